@@ -80,16 +80,18 @@ data:
     // left behind, it would count towards the majority for ever. A pod that only restarts finds its number still wanted, and changes nothing.
     //
     //   node leave.mjs <StatefulSet> <folder of the service account>
+    import { spawnSync } from 'node:child_process';
     import { readFileSync } from 'node:fs';
-    import { request as plainRequest } from 'node:http';
     import { request } from 'node:https';
+    import { setTimeout as delay } from 'node:timers/promises';
     
     const [set, account] = process.argv.slice(2);
-    const { POD_NAME: self, POD_NAMESPACE: namespace, QUORATE_ENDPOINTS: member } = process.env;
-    const { QUORATE_CACERT: ca, QUORATE_CERT: cert, QUORATE_KEY: key } = process.env;
+    const { POD_NAME: self, POD_NAMESPACE: namespace } = process.env;
     const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
-    // Less than the pod's grace period, so that the member can still stop in peace.
-    const deadline = Date.now() + 30_000;
+    // The deadline is shorter than the pod's grace period, so that the member can still stop in peace.
+    const deadline = Date.now() + 45_000;
+    // Exit codes of `quorate`.
+    const [OK, USAGE, NOT_FOUND] = [0, 2, 3];
     
     function askKubernetes() {
       const options = {
@@ -120,43 +122,72 @@ data:
       return metadata.deletionTimestamp === undefined ? spec.replicas : 0;
     }
     
-    // Resolves with the status, or with undefined: the member stops as soon as it is removed.
-    function askMember(method, path) {
-      const [host, port] = member.split(':');
-      const secured = ca && { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
-      return new Promise((resolve) => {
-        const ask = secured ? request : plainRequest;
-        const asked = ask({ host, port, method, path, agent: false, ...secured }, (answer) => {
-          answer.resume().on('end', () => resolve(answer.statusCode));
-        });
-        asked.on('error', () => resolve(undefined)).end();
-      });
+    // The command takes the endpoint, the certificates and the user from the pod's environment.
+    function quorate(...words) {
+      return spawnSync('quorate', words, { encoding: 'utf8', timeout: Math.max(1000, deadline - Date.now()) });
     }
     
     async function remove(name) {
-      while (Date.now() < deadline) {
-        const status = await askMember('DELETE', `/cluster/members/${name}`);
-        if (status === 200 || status === 404) return;
-        await new Promise((resolve) => setTimeout(resolve, 500));
+      for (;;) {
+        const tried = quorate('member', 'remove', name, '--rejoin');
+        // An image before 0.4.0 refuses the flag, and lets every removed member rejoin.
+        const { status, stderr, error } = tried.status === USAGE ? quorate('member', 'remove', name) : tried;
+        if (status === OK || status === NOT_FOUND) return;
+        if (Date.now() >= deadline) {
+          throw new Error(`${name} is still a member, remove it with quorate member remove ${name}: ${error ?? stderr}`);
+        }
+        await delay(500);
       }
-      throw new Error(`${name} could not be removed: do it with quorate member remove ${name}`);
     }
     
     const wanted = await podsWanted();
     if (wanted > 0 && Number(self.slice(set.length + 1)) >= wanted) await remove(self);
   backup.mjs: |
-    // Saves the cluster to a new file, and removes the oldest ones.
+    // Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is complete.
     //
     //   node backup.mjs <folder> <files to keep>
     import { spawnSync } from 'node:child_process';
-    import { readdirSync, rmSync } from 'node:fs';
+    import { readdirSync, rmSync, statfsSync, statSync } from 'node:fs';
     
     const [folder, keep] = process.argv.slice(2);
     const name = `quorate-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}.db`;
-    const { status } = spawnSync('quorate', ['snapshot', 'save', `${folder}/${name}`], { stdio: 'inherit' });
-    if (status !== 0) process.exit(1);
-    const saved = readdirSync(folder).filter((file) => /^quorate-[\d-]+T[\d-]+\.db$/.test(file));
-    for (const old of saved.toSorted().slice(0, -Number(keep))) rmSync(`${folder}/${old}`);
+    const BACKUP = /^quorate-[\d-]+T[\d-]+\.db$/;
+    // A job that was killed leaves such a file behind.
+    const UNFINISHED = /^\.quorate-[\d-]+T[\d-]+\.db\.\d+\.part$/;
+    
+    /** Returns the paths of the matching files, oldest first. */
+    function files(pattern) {
+      const names = readdirSync(folder).filter((file) => pattern.test(file));
+      return names.toSorted().map((file) => `${folder}/${file}`);
+    }
+    
+    /** Returns false if only the newest backup is left. */
+    function removeOldest() {
+      const [oldest, ...newer] = files(BACKUP);
+      if (newer.length === 0) return false;
+      console.error(`removing ${oldest} to make room: the volume is too small for ${keep} backups`);
+      rmSync(oldest);
+      return true;
+    }
+    
+    function hasRoomForAnother() {
+      const newest = files(BACKUP).at(-1);
+      const { bavail, bsize } = statfsSync(folder);
+      return newest === undefined || bavail * bsize >= statSync(newest).size;
+    }
+    
+    for (const file of files(UNFINISHED)) rmSync(file);
+    while (!hasRoomForAnother() && removeOldest());
+    for (;;) {
+      const options = { encoding: 'utf8', stdio: ['ignore', 'inherit', 'pipe'] };
+      const { status, stderr, error } = spawnSync('quorate', ['snapshot', 'save', `${folder}/${name}`], options);
+      if (error !== undefined) throw error;
+      process.stderr.write(stderr);
+      if (status === 0) break;
+      // The data may have grown since the newest backup. No other failure costs a backup.
+      if (!/\b(?:ENOSPC|EDQUOT)\b/.test(stderr) || !removeOldest()) process.exit(1);
+    }
+    for (const old of files(BACKUP).slice(0, -Number(keep))) rmSync(old);
 
 ---
 # Source: quorate/templates/serviceaccount.yaml
@@ -382,6 +413,8 @@ spec:
               - ALL
             readOnlyRootFilesystem: true
           resources:
+            limits:
+              memory: 4352Mi
             requests:
               cpu: 100m
               memory: 256Mi

@@ -1,5 +1,5 @@
-# Makes the volume of the first pod out of a backup: docs/operations.md, "Restore in Kubernetes". Name the file, and your release if it is
-# not called quorate in the namespace quorate.
+# Makes the volume of the first pod out of a backup: docs/operations.md, "Restore in Kubernetes". Name the file and its claim, and your
+# release if it is not called quorate in the namespace quorate.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

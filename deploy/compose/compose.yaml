@@ -27,6 +27,9 @@ x-cluster: &cluster
   # All members have this setting. Once all three have said that they belong to no cluster, they found one together.
   QUORATE_EXPECT: "3"
   SERVICE_RAFT_JOIN_ADDR: node1:2379,node2:2379,node3:2379
+  # For users from the first start, set both in your shell or in .env beside this file. The token needs 16 characters.
+  QUORATE_ROOT_PASSWORD:
+  QUORATE_JOIN_TOKEN:
 
 services:
   node1:

@@ -21,14 +21,34 @@ extraEnvVars: []
 extraArgs: []
 
 tls:
-  # Secrets with tls.crt, tls.key and ca.crt, as cert-manager makes them. Members read them again when they change.
-  # For clients, who then need a certificate of that CA. It must be valid for localhost, <fullname>,
-  # *.<fullname>-headless and *.<fullname>-headless.<namespace>.svc.
+  # Makes CAs and certificates for each port that has no Secret below. Clients get theirs in the Secret <fullname>-client.
+  generate: false
+  # Validity of generated certificates. Another number issues them again. The CAs last ten years.
+  days: 1095
+  # Further names and addresses in the generated certificate of the client port, such as those of a load balancer.
+  extraHosts: []
+  # Your own Secrets with tls.crt, tls.key and ca.crt, as cert-manager makes them. Members read them again when they change.
+  # Both certificates must be valid for servers and for clients.
+  # For clients, who then need a certificate of that CA. Names: localhost, <fullname> and *.<fullname>-headless.<namespace>.svc.
   clientSecret: ""
   # For the members among each other. Its CA must sign nothing else.
+  # Names: <fullname>-headless.<namespace>.svc and *.<fullname>-headless.<namespace>.svc.
   peerSecret: ""
+  # Revocation lists in PEM, best given with --set-file. Members read a changed list without a restart.
+  clientRevocationList: ""
+  peerRevocationList: ""
   # "allowed" serves members and clients without TLS too, while a running cluster changes over.
   plain: refused
+
+auth:
+  # Every call needs a user, from the first start on. The chart's backups and scaling act as root.
+  enabled: false
+  # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value does not change root's password in the cluster.
+  rootPassword: ""
+  # The secret with which members join, 16 to 256 characters. Default: generated where members need one.
+  joinToken: ""
+  # Your own Secret in place of the two values, with the keys root-password and join-token.
+  existingSecret: ""
 
 persistence:
   # Without it a pod that restarts has lost its data and gets it back from the others. If all stop, everything is lost.
@@ -42,7 +62,8 @@ persistence:
     whenScaled: Retain
     whenDeleted: Retain
 
-# Keys, values and their history are in memory. By default they may take half of what the limit leaves beyond 256 MiB.
+# Keys, values and their history are in memory. By default they may take half of what the limit leaves beyond 256 MiB, and at most 2 GiB.
+# The limit is 4352Mi, enough for those 2 GiB, unless you give a limit, another request or QUORATE_QUOTA_BYTES.
 resources:
   requests:
     cpu: 100m
@@ -95,7 +116,7 @@ serviceAccount:
   annotations: {}
 
 scaleDown:
-  # Pods may read their own StatefulSet, to see whether they are to go for good. False: remove members yourself, before you scale.
+  # Pods may read their own StatefulSet, to see whether they are to go for good. False: run `quorate member remove --rejoin` yourself first.
   removeMembers: true
   # Members that were not heard of for so long are removed as long as three are left: their pods could not do it. They may come back.
   # "" waits for them for ever.
@@ -136,8 +157,10 @@ backup:
   # Saves the whole cluster to a volume of its own, with `quorate snapshot save`.
   enabled: false
   schedule: "17 */6 * * *"
-  # So many files are kept.
+  # Most files to keep. If the volume is too small for them, older files make room; the newest always stays.
   keep: 28
+  # A job that has not finished by then fails, and the next one can start.
+  deadlineSeconds: 3600
   persistence:
     # Default: a volume that the chart claims.
     existingClaim: ""

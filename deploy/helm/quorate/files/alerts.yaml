@@ -9,6 +9,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader: nothing can be written through it"
           description: Most members are down or cannot reach each other. Start them again with their volumes.
+      - alert: QuorateTwoClusters
+        expr: count(count by (cluster_id) (quorate_cluster_info{job="quorate"})) > 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The members belong to {{ $value }} different clusters
+          description: Clients see different data. Stop the writers, save a backup of each cluster, and start the members of the wrong one with empty data directories.
+      - alert: QuorateTwoLeaders
+        expr: sum(etcd_server_is_leader{job="quorate"}) > 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} members lead at the same time"
+          description: The cluster has split, for example after --force-new-cluster. Stop the writers, save a backup of each part, and start the members of the wrong one with empty data directories.
+      - alert: QuorateMeetsSecondCluster
+        expr: quorate_second_cluster{job="quorate"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} meets a second cluster where it expects its own"
+          description: The member's log names the other cluster, which may be one that nobody monitors. Stop its members.
       - alert: QuorateMemberDown
         expr: up{job="quorate"} == 0
         for: 3m
@@ -63,8 +87,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}"
-          description: After that, nobody can connect to this member. Replace the files; members read them without a restart.
+          summary: "A certificate or a CA of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}"
+          description: After that, nobody can connect to this member. The member's log names the file. Replace it; members read it without a restart.
       - alert: QuorateCertificateRefused
         expr: increase(quorate_tls_reload_failures_total{job="quorate"}[1h]) > 0
         for: 10m

@@ -2,16 +2,18 @@
 // left behind, it would count towards the majority for ever. A pod that only restarts finds its number still wanted, and changes nothing.
 //
 //   node leave.mjs <StatefulSet> <folder of the service account>
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { request as plainRequest } from 'node:http';
 import { request } from 'node:https';
+import { setTimeout as delay } from 'node:timers/promises';
 
 const [set, account] = process.argv.slice(2);
-const { POD_NAME: self, POD_NAMESPACE: namespace, QUORATE_ENDPOINTS: member } = process.env;
-const { QUORATE_CACERT: ca, QUORATE_CERT: cert, QUORATE_KEY: key } = process.env;
+const { POD_NAME: self, POD_NAMESPACE: namespace } = process.env;
 const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port } = process.env;
-// Less than the pod's grace period, so that the member can still stop in peace.
-const deadline = Date.now() + 30_000;
+// The deadline is shorter than the pod's grace period, so that the member can still stop in peace.
+const deadline = Date.now() + 45_000;
+// Exit codes of `quorate`.
+const [OK, USAGE, NOT_FOUND] = [0, 2, 3];
 
 function askKubernetes() {
   const options = {
@@ -42,26 +44,22 @@ async function podsWanted() {
   return metadata.deletionTimestamp === undefined ? spec.replicas : 0;
 }
 
-// Resolves with the status, or with undefined: the member stops as soon as it is removed.
-function askMember(method, path) {
-  const [host, port] = member.split(':');
-  const secured = ca && { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
-  return new Promise((resolve) => {
-    const ask = secured ? request : plainRequest;
-    const asked = ask({ host, port, method, path, agent: false, ...secured }, (answer) => {
-      answer.resume().on('end', () => resolve(answer.statusCode));
-    });
-    asked.on('error', () => resolve(undefined)).end();
-  });
+// The command takes the endpoint, the certificates and the user from the pod's environment.
+function quorate(...words) {
+  return spawnSync('quorate', words, { encoding: 'utf8', timeout: Math.max(1000, deadline - Date.now()) });
 }
 
 async function remove(name) {
-  while (Date.now() < deadline) {
-    const status = await askMember('DELETE', `/cluster/members/${name}`);
-    if (status === 200 || status === 404) return;
-    await new Promise((resolve) => setTimeout(resolve, 500));
+  for (;;) {
+    const tried = quorate('member', 'remove', name, '--rejoin');
+    // An image before 0.4.0 refuses the flag, and lets every removed member rejoin.
+    const { status, stderr, error } = tried.status === USAGE ? quorate('member', 'remove', name) : tried;
+    if (status === OK || status === NOT_FOUND) return;
+    if (Date.now() >= deadline) {
+      throw new Error(`${name} is still a member, remove it with quorate member remove ${name}: ${error ?? stderr}`);
+    }
+    await delay(500);
   }
-  throw new Error(`${name} could not be removed: do it with quorate member remove ${name}`);
 }
 
 const wanted = await podsWanted();

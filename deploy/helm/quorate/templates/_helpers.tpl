@@ -32,41 +32,22 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- with .Values.image.registry }}{{ . }}/{{ end }}{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
 {{- end -}}
 
-{{/* Where a secret's files are in the pod: the names in it are those of cert-manager. */}}
-{{- define "quorate.tlsEnv" -}}
-{{- if .Values.tls.clientSecret }}
-- name: QUORATE_TLS_CERT_FILE
-  value: /tls/client/tls.crt
-- name: QUORATE_TLS_KEY_FILE
-  value: /tls/client/tls.key
-- name: QUORATE_TLS_CA_FILE
-  value: /tls/client/ca.crt
-# The kubelet has no certificate.
-- name: QUORATE_TLS_PLAIN
-  value: {{ ternary "allowed" "probes" (eq .Values.tls.plain "allowed") }}
-{{- end }}
-{{- if .Values.tls.peerSecret }}
-- name: QUORATE_PEER_TLS_CERT_FILE
-  value: /tls/peer/tls.crt
-- name: QUORATE_PEER_TLS_KEY_FILE
-  value: /tls/peer/tls.key
-- name: QUORATE_PEER_TLS_CA_FILE
-  value: /tls/peer/ca.crt
-- name: QUORATE_PEER_TLS_PLAIN
-  value: {{ .Values.tls.plain }}
-{{- end }}
+{{/* The settings that extraEnvVars and extraArgs give, as one text in the spelling of variables. */}}
+{{- define "quorate.extraSettings" -}}
+{{- list .Values.extraEnvVars .Values.extraArgs | toJson | upper | replace "-" "_" -}}
 {{- end -}}
 
-{{/* Certificates of the commands in a pod. */}}
-{{- define "quorate.commandTlsEnv" -}}
-{{- if .Values.tls.clientSecret }}
-- name: QUORATE_CACERT
-  value: /tls/client/ca.crt
-- name: QUORATE_CERT
-  value: /tls/client/tls.crt
-- name: QUORATE_KEY
-  value: /tls/client/tls.key
-{{- end }}
+{{/*
+A member's resources. The default limit yields the largest default quota, 2 GiB. A release that sizes its memory itself gets no limit from
+the chart, because the limit could be below that release's request or data.
+*/}}
+{{- define "quorate.resources" -}}
+{{- $resources := deepCopy (.Values.resources | default dict) -}}
+{{- $hasDefaultRequest := eq (toString ($resources.requests).memory) "256Mi" -}}
+{{- if and $hasDefaultRequest (not (contains "QUOTA_BYTES" (include "quorate.extraSettings" .))) -}}
+{{- $resources = merge $resources (dict "limits" (dict "memory" "4352Mi")) -}}
+{{- end -}}
+{{- toYaml $resources -}}
 {{- end -}}
 
 {{/*

@@ -1,4 +1,5 @@
 {{- $name := include "quorate.fullname" . -}}
+{{- $clientSecret := include "quorate.clientSecret" . -}}
 {{- if .Values.backup.enabled }}
 {{- with .Values.backup }}
 apiVersion: batch/v1
@@ -12,6 +13,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 3
+      # No job starts while another is unfinished, so a pod that stays pending would stop all later backups.
+      activeDeadlineSeconds: {{ .deadlineSeconds | default 3600 | int }}
       template:
         metadata:
           labels:
@@ -32,7 +35,7 @@ spec:
               env:
                 - name: QUORATE_ENDPOINTS
                   value: {{ $name }}:{{ $.Values.service.port }}
-                {{- with include "quorate.commandTlsEnv" $ }}
+                {{- with include "quorate.commandSecurityEnv" $ }}
                 {{- . | trim | nindent 16 }}
                 {{- end }}
               securityContext: {{- toYaml $.Values.containerSecurityContext | nindent 16 }}
@@ -43,9 +46,14 @@ spec:
                 - name: scripts
                   mountPath: /scripts
                   readOnly: true
-                {{- if $.Values.tls.clientSecret }}
+                {{- if $clientSecret }}
                 - name: client-tls
                   mountPath: /tls/client
+                  readOnly: true
+                {{- end }}
+                {{- if ($.Values.auth).enabled }}
+                - name: auth
+                  mountPath: /auth
                   readOnly: true
                 {{- end }}
           volumes:
@@ -55,10 +63,16 @@ spec:
             - name: scripts
               configMap:
                 name: {{ $name }}-scripts
-            {{- with $.Values.tls.clientSecret }}
+            {{- with $clientSecret }}
             - name: client-tls
               secret:
                 secretName: {{ . }}
+            {{- end }}
+            {{- if ($.Values.auth).enabled }}
+            - name: auth
+              secret:
+                secretName: {{ include "quorate.authSecret" $ }}
+                items: [{ key: root-password, path: root-password }]
             {{- end }}
 {{- if not .persistence.existingClaim }}
 ---

@@ -1,4 +1,8 @@
 {{- $name := include "quorate.fullname" . -}}
+{{- $clientSecret := include "quorate.clientSecret" . -}}
+{{- $peerSecret := include "quorate.peerSecret" . -}}
+{{- $authSecret := include "quorate.authSecret" . -}}
+{{- $hasRevocationList := or .Values.tls.clientRevocationList .Values.tls.peerRevocationList -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -99,10 +103,10 @@ spec:
             {{- end }}
             - name: QUORATE_ENDPOINTS
               value: localhost:2379
-            {{- with include "quorate.tlsEnv" . }}
+            {{- with include "quorate.serverSecurityEnv" . }}
             {{- . | trim | nindent 12 }}
             {{- end }}
-            {{- with include "quorate.commandTlsEnv" . }}
+            {{- with include "quorate.commandSecurityEnv" . }}
             {{- . | trim | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnvVars }}
@@ -133,7 +137,7 @@ spec:
                   - /var/run/secrets/kubernetes.io/serviceaccount
           {{- end }}
           securityContext: {{- toYaml .Values.containerSecurityContext | nindent 12 }}
-          resources: {{- toYaml .Values.resources | nindent 12 }}
+          resources: {{- include "quorate.resources" . | nindent 12 }}
           volumeMounts:
             - name: data
               mountPath: /data
@@ -142,14 +146,24 @@ spec:
               mountPath: /scripts
               readOnly: true
             {{- end }}
-            {{- if .Values.tls.clientSecret }}
+            {{- if $clientSecret }}
             - name: client-tls
               mountPath: /tls/client
               readOnly: true
             {{- end }}
-            {{- if .Values.tls.peerSecret }}
+            {{- if $peerSecret }}
             - name: peer-tls
               mountPath: /tls/peer
+              readOnly: true
+            {{- end }}
+            {{- if $hasRevocationList }}
+            - name: revoked
+              mountPath: /tls/revoked
+              readOnly: true
+            {{- end }}
+            {{- if $authSecret }}
+            - name: auth
+              mountPath: /auth
               readOnly: true
             {{- end }}
       volumes:
@@ -158,13 +172,23 @@ spec:
           configMap:
             name: {{ $name }}-scripts
         {{- end }}
-        {{- with .Values.tls.clientSecret }}
+        {{- with $clientSecret }}
         - name: client-tls
           secret:
             secretName: {{ . }}
         {{- end }}
-        {{- with .Values.tls.peerSecret }}
+        {{- with $peerSecret }}
         - name: peer-tls
+          secret:
+            secretName: {{ . }}
+        {{- end }}
+        {{- if $hasRevocationList }}
+        - name: revoked
+          configMap:
+            name: {{ $name }}-revoked
+        {{- end }}
+        {{- with $authSecret }}
+        - name: auth
           secret:
             secretName: {{ . }}
         {{- end }}

@@ -16,6 +16,8 @@ import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 export interface WorkloadOptions {
   /** Returns the host:port of each member that clients may contact, including members that are down. Called before each operation. */
   readonly addresses: () => readonly string[];
+  /** Sends a request, for example with TLS and a user; default: httpCall(). */
+  readonly call?: (call: HttpCall) => Promise<HttpResult>;
   /** Prefix of all keys; different for each workload on the same cluster. */
   readonly prefix: string;
   /** Number of clients; default 4. */
@@ -61,7 +63,11 @@ export class Workload {
   #fault: unknown;
 
   constructor(options: WorkloadOptions) {
-    this.#options = { ...DEFAULTS, ...options };
+    this.#options = {
+      call: httpCall,
+      ...DEFAULTS,
+      ...options,
+    };
     this.#keys = Array.from({ length: this.#options.keys }, (_, i) => `${options.prefix}-${i + 1}`);
   }
 
@@ -186,7 +192,12 @@ export class Workload {
   ): Promise<Operation> {
     const { requestTimeoutMs: timeoutMs } = this.#options;
     const invokedAtMs = performance.now();
-    const result = await httpCall({ ...requestOf(kind, key, value), address, agent, timeoutMs });
+    const result = await this.#options.call({
+      ...requestOf(kind, key, value),
+      address,
+      agent,
+      timeoutMs,
+    });
     const returnedAtMs = performance.now();
     const outcome = outcomeOf(kind, result);
     const operation: Operation = {

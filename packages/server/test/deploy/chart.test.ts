@@ -1,23 +1,40 @@
-/** Tests the Helm chart's output, and runs its pods as local processes while clients write. */
+/** Tests what the Helm chart renders. chart-pods.test.ts runs the result. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { after, before, describe, it, test } from 'node:test';
-import { promisify } from 'node:util';
-import { parseAllDocuments } from 'yaml';
-import { serveCommand, underLoad, writesGoOn } from '../processes/support.js';
-import { Pods } from './pods.js';
-import { DEPLOY, ROOT, toolFor } from './tools.js';
+import { type TestContext, test } from 'node:test';
+import { MODES } from './callers.js';
+import { type Container, Release, VALUES } from './release.js';
+import { CHART, DEPLOY, ROOT, toolFor } from './tools.js';
 
-const CHART = path.join(DEPLOY, 'helm', 'quorate');
-/** Makes the cluster remove absent members after two seconds. The chart's setting, ten minutes, is too long for a test. */
-const SOONER = { QUORATE_REMOVE_ABSENT_AFTER: '2s' };
 const RENDERED = path.join(DEPLOY, 'kubernetes.yaml');
+const SECURE = VALUES['with TLS and users'];
 
-test('helm finds no fault with the chart', async (t) => {
-  await toolFor(t, 'helm')?.run('lint', '--strict', CHART);
-});
+/** Defines a test that gets a Kubernetes without any release. */
+function helmTest(name: string, body: (release: Release) => Promise<void>): void {
+  test(name, async (t: TestContext) => {
+    const helm = toolFor(t, 'helm');
+    if (helm === undefined) return;
+    const release = await Release.open(helm);
+    t.after(() => release.close());
+    await body(release);
+  });
+}
+
+function memberOf(release: Release): Container {
+  return release.get('StatefulSet', 'quorate').spec.template.spec.containers[0];
+}
+
+function variableOf(release: Release, variable: string): string | undefined {
+  return memberOf(release).env?.find(({ name }) => name === variable)?.value;
+}
+
+for (const mode of MODES) {
+  test(`${mode}: helm finds no fault with the chart`, async (t) => {
+    await toolFor(t, 'helm')?.run('lint', '--strict', CHART, ...VALUES[mode]);
+  });
+}
 
 test('kubernetes.yaml is the output of the chart', async (t) => {
   const rendered = await toolFor(t, 'helm')?.run('template', 'quorate', CHART, '--namespace', 'quorate');
@@ -36,82 +53,90 @@ test('the files in deploy/ run the version of this repository', () => {
   }
 });
 
-describe('the pods', { skip: process.platform !== 'linux' && 'each needs a loopback address of its own' }, () => {
-  let pods: Pods;
-  before(async () => {
-    pods = await Pods.start(RENDERED, SOONER);
-    await pods.cluster.waitReady();
+helmTest(
+  'an upgrade keeps generated secrets, and issues a certificate again only when its names change',
+  async (release) => {
+    const names = ['auth', 'ca', 'client', 'peer-tls', 'tls'];
+    const secrets = (): unknown[] => names.map((name) => release.secret(`quorate-${name}`));
+    await release.install(...SECURE);
+    const installed = secrets();
+    await release.install(...SECURE, '--set', 'replicaCount=5');
+    assert.deepEqual(secrets(), installed);
+
+    await release.install(...SECURE, '--set', 'tls.extraHosts={kv.example.org,192.0.2.7}');
+    assert.deepEqual(secrets().slice(0, -1), installed.slice(0, -1));
+    const certificate = new X509Certificate(release.secret('quorate-tls')['tls.crt'] ?? '');
+    assert.ok(certificate.verify(new X509Certificate(release.secret('quorate-ca')['ca.crt'] ?? '').publicKey));
+    assert.equal(certificate.checkIP('192.0.2.7'), '192.0.2.7');
+    for (const host of ['kv.example.org', 'quorate.quorate.svc']) assert.equal(certificate.checkHost(host), host);
+  },
+);
+
+helmTest('given secrets take the place of generated ones', async (release) => {
+  await release.install(...SECURE, '--set', 'auth.existingSecret=mine,tls.clientSecret=front,tls.peerSecret=back');
+  const { volumes } = release.get('StatefulSet', 'quorate').spec.template.spec;
+  assert.deepEqual(
+    volumes.flatMap(({ secret }) => secret?.secretName ?? []),
+    ['front', 'back', 'mine'],
+  );
+  for (const name of ['quorate-auth', 'quorate-ca']) assert.equal(release.has('Secret', name), false);
+
+  await release.install(
+    '--set',
+    'auth.enabled=true,auth.rootPassword=a good password,auth.joinToken=the-token-of-all-members',
+  );
+  assert.deepEqual(release.secret('quorate-auth'), {
+    'root-password': 'a good password',
+    'join-token': 'the-token-of-all-members',
   });
-  after(() => pods?.stop());
+});
 
-  it('are scaled to four and back, lose a volume, and are all killed: nothing acknowledged is lost', async () => {
-    const clusterId = await pods.clusterId();
-    await underLoad(pods.cluster, async (workload) => {
-      await pods.scale(4);
-      await pods.settle();
-      pods.kill('quorate-0', { losesVolume: true });
-      await writesGoOn(pods.cluster, workload);
-      await pods.settle();
-      for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
-      await pods.settle();
-      // Kill the pod before scaling down, so that its member stays in the cluster. In a normal shutdown, the pod's preStop hook would
-      // remove the member.
-      pods.kill('quorate-3', { losesVolume: false });
-      await pods.scale(3);
-      await pods.settle();
-      // Scale up again, so that the pod that was just killed returns with its old volume.
-      await pods.scale(4);
-      await pods.settle();
-    });
-    assert.equal(await pods.clusterId(), clusterId);
-  });
-
-  it('serve every metric that the alerts and the dashboard ask for', async () => {
-    const [member] = pods.cluster.members;
-    const answer = await member?.call({ method: 'GET', path: '/metrics' });
-    const served = answer?.kind === 'answer' ? answer.body : '';
-    const asked = ['alerts.yaml', 'dashboard.json'].flatMap((file) => {
-      const text = readFileSync(path.join(CHART, 'files', file), 'utf8');
-      return [...text.matchAll(/\b(?:etcd|grpc|nodejs|process|quorate)_\w+(?=\{)/g)].map(([name]) => name);
-    });
-    assert.ok(asked.length > 20);
-    const missing = asked.filter((name) => !served.includes(`# TYPE ${name.replace(/_(?:bucket|sum|count)$/, '')} `));
-    assert.deepEqual(missing, []);
-  });
-
-  it("are saved by the backup's script, which keeps the given number of files, and restored from a backup", async () => {
-    const [first] = pods.cluster.members;
-    await first?.call({ method: 'PUT', path: '/key/saved', body: { value: 'yes' } });
-    const folder = path.join(pods.cluster.folder, 'backup');
-    mkdirSync(folder);
-    for (const day of ['01', '02']) writeFileSync(path.join(folder, `quorate-2026-01-${day}T00-00-00.db`), '');
-    const programs = path.join(pods.cluster.folder, 'bin');
-    mkdirSync(programs);
-    const [node, quorate] = serveCommand();
-    writeFileSync(path.join(programs, 'quorate'), `#!/bin/sh\nexec ${node} ${quorate} "$@"\n`, { mode: 0o755 });
-    const env = {
-      PATH: `${programs}:${process.env['PATH']}`,
-      QUORATE_ENDPOINTS: pods.cluster.addresses().join(','),
-    };
-    const script = path.join(CHART, 'files', 'backup.mjs');
-    await promisify(execFile)(process.execPath, [script, folder, '2'], { env });
-    const [old, saved = ''] = readdirSync(folder).toSorted();
-    assert.equal(old, 'quorate-2026-01-02T00-00-00.db');
-
-    await pods.scale(0);
-    pods.deleteVolumes();
-    const [, restore] = parseAllDocuments(readFileSync(path.join(DEPLOY, 'restore.yaml'), 'utf8')).map(
-      (document) =>
-        document.toJS() as { readonly spec: { readonly containers: readonly [{ readonly args: string[] }] } },
+helmTest(
+  'members with certificates for the peer port alone get a join token, unless they have one',
+  async (release) => {
+    await release.install('--set', 'tls.peerSecret=back');
+    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), '/auth/join-token');
+    assert.equal(variableOf(release, 'QUORATE_ROOT_PASSWORD_FILE'), undefined);
+    await release.install(
+      '--set',
+      'tls.peerSecret=back,extraEnvVars[0].name=QUORATE_JOIN_TOKEN,extraEnvVars[0].value=x',
     );
-    assert.ok(restore !== undefined);
-    const words = pods
-      .argumentsIn('quorate-0', restore.spec.containers[0])
-      .map((word) => (word.startsWith('/backup/') ? path.join(folder, saved) : word));
-    await promisify(execFile)(path.join(programs, 'quorate'), [...words]);
-    await pods.scale(3);
-    await pods.settle();
-    const read = await pods.cluster.member('quorate-2').call({ method: 'GET', path: '/key/saved' });
-    assert.equal(read.kind === 'answer' && read.body, '{ "saved" : "yes" }');
-  });
+    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), undefined);
+  },
+);
+
+helmTest('values that would have no effect, or stop every pod, are refused', async (release) => {
+  const refused = {
+    'auth.rootPassword=a good password': /no effect without auth\.enabled/,
+    'auth.existingSecret=mine,auth.joinToken=the-token-of-all-members':
+      /leave auth\.rootPassword and auth\.joinToken empty/,
+    'auth.joinToken=short': /joinToken.*does not match/i,
+    'tls.clientRevocationList=x': /needs tls\.generate or tls\.clientSecret/,
+    'tls.peerRevocationList=x': /needs tls\.generate or tls\.peerSecret/,
+  };
+  for (const [values, cause] of Object.entries(refused)) await assert.rejects(release.install('--set', values), cause);
+});
+
+helmTest('a backup has a deadline, also with the reused values of an older chart', async (release) => {
+  await release.install('--set', 'auth=null,tls.generate=null,backup.deadlineSeconds=null,backup.enabled=true');
+  assert.equal(release.get('CronJob', 'quorate-backup').spec.jobTemplate.spec.activeDeadlineSeconds, 3600);
+});
+
+helmTest('members have a memory limit, unless the release sizes its memory itself', async (release) => {
+  const limits = {
+    'replicaCount=3': '4352Mi',
+    'resources.limits.cpu=2': '4352Mi',
+    'resources.limits.memory=1Gi': '1Gi',
+    'resources.requests.memory=8Gi': undefined,
+    'extraArgs[0]=--quorate-quota-bytes=8000000000': undefined,
+  };
+  for (const [values, limit] of Object.entries(limits)) {
+    await release.install('--set', values);
+    assert.equal(memberOf(release).resources?.limits?.['memory'], limit, values);
+  }
+});
+
+helmTest('a single replica asks nobody else before it bootstraps', async (release) => {
+  await release.install('--set', 'replicaCount=1');
+  assert.equal(variableOf(release, 'SERVICE_RAFT_JOIN_ADDR'), 'quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379');
 });

@@ -1,91 +1,118 @@
 /**
- * Simulates containers and machines with local processes, each with its own loopback address and volume folder. The environment comes
- * from the manifest, with host names, addresses and paths rewritten as follows:
+ * Simulates containers and machines with local processes. Each place has a loopback address of its own (see place-network.ts), and
+ * directories for its mounts. Processes get the environment and arguments of the shipped files, with only the paths rewritten:
  *
- *     SERVER_ADDRESS=:2379                     127.83.201.1:2379
- *     SERVICE_RAFT_JOIN_ADDR=node1:2379,…      127.83.201.1:2379,…
  *     SERVICE_RAFT_STORE_DIR=/data/member      /tmp/…/node1/data/member
  */
+import { execFile } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { ProcessMember } from '@quorate/replica/testing';
-import { shortLivedCommand } from '../processes/support.js';
+import { promisify } from 'node:util';
+import { type HttpCall, type HttpResult, ProcessMember, shortLived } from '@quorate/replica/testing';
+import type { Caller } from './callers.js';
 
 export type Env = Readonly<Record<string, string>>;
+/** Local directories by their mount points. */
+export type Mounts = Readonly<Record<string, string>>;
 
-/** A random range of loopback addresses, chosen to make clashes with other listeners on this machine unlikely. */
-const NETWORK = `127.${randomInt(64, 250)}.${randomInt(1, 250)}`;
-let placesSoFar = 0;
+/** A member's first call with a password waits for the hash, which takes seconds on a busy machine. */
+const CALL_TIMEOUT_MS = 15_000;
 
-export interface PlaceOptions {
-  /** Host name that other containers use to reach this one. */
-  readonly name: string;
-  /** Local folder that holds the mounted volumes. */
-  readonly folder: string;
-  /** Mount points inside the container. The first one holds the data. */
-  readonly mounts: readonly string[];
+export const ON_LINUX = { skip: process.platform !== 'linux' && 'each member needs a loopback address of its own' };
+
+/** Replaces a file in one step, because running processes may read it. */
+export function replaceFile(file: string, content: string | Uint8Array): void {
+  writeFileSync(`${file}.new`, content);
+  renameSync(`${file}.new`, file);
 }
 
-/** A container or machine with a host name. */
+/** The addresses and host names that places share. */
+export class Network {
+  /** A random range of loopback addresses, chosen to make clashes with other listeners on this machine unlikely. */
+  readonly #range = `127.${randomInt(64, 250)}.${randomInt(1, 250)}`;
+  readonly #addresses = new Map<string, string>();
+  readonly #folder: string;
+
+  constructor(folder: string) {
+    this.#folder = folder;
+    mkdirSync(path.join(folder, 'bin'));
+    const words = shortLived('quorate').map((word) => `'${word}'`);
+    writeFileSync(path.join(folder, 'bin', 'quorate'), `#!/bin/sh\nexec ${words.join(' ')} "$@"\n`, { mode: 0o755 });
+    this.publish({});
+  }
+
+  addressOf(name: string): string {
+    const address = this.#addresses.get(name) ?? `${this.#range}.${this.#addresses.size + 1}`;
+    this.#addresses.set(name, address);
+    return address;
+  }
+
+  /** Sets all host names. Each resolves to the addresses of the named places. */
+  publish(hosts: Readonly<Record<string, readonly string[]>>): void {
+    const resolved = Object.entries(hosts).map(([host, names]) => [host, names.map((name) => this.addressOf(name))]);
+    replaceFile(path.join(this.#folder, 'hosts.json'), JSON.stringify(Object.fromEntries(resolved)));
+  }
+
+  /** The variables that put a process into this network, with `quorate` on its path. */
+  envOf(name: string): Env {
+    return {
+      PATH: `${path.join(this.#folder, 'bin')}${path.delimiter}${process.env['PATH'] ?? ''}`,
+      NODE_OPTIONS: `--import=${new URL('place-network.js', import.meta.url).href}`,
+      PLACE_ADDRESS: this.addressOf(name),
+      PLACE_HOSTS: path.join(this.#folder, 'hosts.json'),
+    };
+  }
+}
+
+/** A container or machine. */
 export class Place {
   readonly name: string;
-  readonly address: string;
-  readonly #folder: string;
-  readonly #mounts: readonly string[];
+  readonly #network: Network;
+  readonly #mounts: Mounts;
+  readonly #env: Env;
 
-  constructor({ name, folder, mounts }: PlaceOptions) {
-    placesSoFar += 1;
+  constructor(network: Network, name: string, mounts: Mounts, env: Env) {
     this.name = name;
-    this.address = `${NETWORK}.${placesSoFar}`;
-    this.#folder = path.join(folder, name);
+    this.#network = network;
     this.#mounts = mounts;
-    this.mount();
+    for (const folder of Object.values(mounts)) mkdirSync(folder, { recursive: true });
+    const local = Object.entries(env).map(([variable, text]) => [variable, this.path(text)] as const);
+    this.#env = { ...network.envOf(name), ...Object.fromEntries(local) };
   }
 
-  /** Creates any missing mount folders. */
-  mount(): void {
-    for (const mount of this.#mounts) mkdirSync(this.path(mount), { recursive: true });
-  }
-
-  /** Returns the path on this machine for a path in the container. */
+  /** Returns the path on this machine for a path in the place, and any other text as it is. */
   path(inside: string): string {
-    const isMounted = this.#mounts.some((mount) => inside === mount || inside.startsWith(`${mount}/`));
-    return isMounted ? path.join(this.#folder, inside) : inside;
-  }
-
-  /**
-   * Rewrites an environment value or command argument to use this machine's addresses and paths. `hostOf` resolves a host name, and
-   * returns undefined for any other text.
-   */
-  value(text: string, hostOf: (name: string) => string | undefined): string {
-    const words = text.split(',').map((word) => {
-      const [, scheme = '', host = '', port] = /^(http:\/\/)?([\w.-]*):(\d+)$/.exec(word) ?? [];
-      if (port === undefined) return this.path(word);
-      const address = host === '' || host === 'localhost' ? this.address : hostOf(host);
-      return address === undefined ? word : `${scheme}${address}:${port}`;
+    return inside.replace(/^(--[\w-]+=)?(\/.*)$/, (_all, flag: string | undefined, file: string) => {
+      if (file === '/usr/local/bin/node') return process.execPath;
+      if (file === '/usr/local/bin/quorate') return 'quorate';
+      const mount = Object.entries(this.#mounts).find(([point]) => `${file}/`.startsWith(`${point}/`));
+      return `${flag ?? ''}${mount === undefined ? file : mount[1] + file.slice(mount[0].length)}`;
     });
-    return words.join(',');
   }
 
-  env(env: Env, hostOf: (name: string) => string | undefined): Env {
-    return Object.fromEntries(Object.entries(env).map(([name, text]) => [name, this.value(text, hostOf)]));
+  /** Runs a command in the place, and returns its output. Rejects if the command fails. */
+  async run(command: readonly string[], options: { readonly signal?: AbortSignal } = {}): Promise<string> {
+    const [program = '', ...words] = command.map((word) => this.path(word));
+    const { stdout } = await promisify(execFile)(program, words, { env: this.#env, ...options });
+    return stdout;
   }
 
-  /**
-   * Creates a `quorate serve` process. `env` must already use local addresses and paths (see env()). The whole data volume counts as the
-   * process's data folder.
-   */
-  member(env: Env): ProcessMember {
-    const [data = '/'] = this.#mounts;
-    return new ProcessMember({
+  /** Creates the place's server process. Tests reach it through `caller`, and wipe() removes the whole mount `data`. */
+  member(command: readonly string[], data: string, caller: Caller): ProcessMember {
+    const host = this.#network.addressOf(this.name);
+    return new (class extends ProcessMember {
+      override call(call: Omit<HttpCall, 'address'>): Promise<HttpResult> {
+        return caller({ ...call, address: this.address, timeoutMs: CALL_TIMEOUT_MS });
+      }
+    })({
       name: this.name,
-      address: env['SERVER_ADDRESS'] ?? '',
-      peerAddress: env['SERVICE_RAFT_ADDR'] ?? '',
+      address: `${host}:2379`,
+      peerAddress: `${host}:2380`,
       dataFolder: this.path(data),
-      command: shortLivedCommand(),
-      workingFolder: this.#folder,
-      env,
+      command: command.map((word) => this.path(word)),
+      workingFolder: path.dirname(this.path(data)),
+      env: this.#env,
     });
   }
 }

@@ -1,88 +1,67 @@
 /**
- * Simulates the chart's StatefulSet with local processes and a fake Kubernetes API that reports the replica count. Containers restart
- * when they exit, and scaled-down pods run their preStop hook and keep their volumes.
+ * Runs the pods of a release as local processes. Containers restart when they exit, pods that are scaled away run their preStop hook and
+ * keep their volumes, and the client Service leads to the pods whose probe succeeds.
  */
-import { execFileSync, spawn } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
-import { parseAllDocuments } from 'yaml';
+import { isDeepStrictEqual } from 'node:util';
+import { httpCall, ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
 import { shortLivedCommand } from '../processes/support.js';
-import { type Env, Place } from './places.js';
+import { type Caller, type Credentials, callerWith } from './callers.js';
+import { type Env, Network, Place, replaceFile } from './places.js';
+import { type Container, NAMESPACE, type PodSpec, type Release, type Volume } from './release.js';
 
-interface Variable {
-  readonly name: string;
-  readonly value?: string;
-  readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } };
-}
-
-interface Container {
-  readonly args: readonly string[];
-  readonly env: readonly Variable[];
-  readonly lifecycle: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
-  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
-}
-
-interface StatefulSet {
-  readonly kind: string;
-  readonly metadata: { readonly name: string };
-  readonly spec: {
-    readonly replicas: number;
-    readonly serviceName: string;
-    readonly template: { readonly spec: { readonly containers: readonly [Container] } };
-  };
-}
-
-interface ConfigMap {
-  readonly kind: string;
-  readonly data: Readonly<Record<string, string>>;
-}
-
-const NAMESPACE = 'quorate';
+/** The name of the StatefulSet and of the client Service. */
+const NAME = 'quorate';
 const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
-const TOKEN = 'a token';
+const ENTRYPOINT = '/usr/local/bin/quorate';
 /** Delay before a container restarts. Kubernetes waits longer after the first restart. */
 const RESTART_MS = 200;
+const PROBE_EVERY_MS = 400;
 /** Timeout for settle(). A member restarted on an old volume may need sixty election timeouts to conclude that it was removed. */
 const SETTLE_TIMEOUT_MS = 180_000;
 
 interface Pod {
+  readonly spec: PodSpec;
   readonly place: Place;
   readonly member: ProcessMember;
-  readonly env: Env;
   isDeleted: boolean;
+  /** Whether the pod's node is down. */
+  isAway: boolean;
+  isReady: boolean;
   hasLostVolume: boolean;
-  ended: Promise<void>;
+  ended: Promise<unknown>;
 }
 
 export class Pods {
   /** A cluster whose members are the pods of the StatefulSet. */
   readonly cluster: ProcessCluster;
-  readonly #set: StatefulSet;
+  /** The certificate and the password that the release has generated for clients. */
+  readonly credentials: Credentials;
+  readonly caller: Caller;
+  readonly #release: Release;
   readonly #instead: Env;
-  readonly #scripts: Readonly<Record<string, string>>;
-  readonly #places = new Map<string, Place>();
+  readonly #network: Network;
   readonly #pods = new Map<string, Pod>();
-  #api: Server | undefined;
-  #apiPort = 0;
-  #replicas = 0;
 
-  private constructor(cluster: ProcessCluster, manifests: readonly unknown[], instead: Env) {
+  private constructor(cluster: ProcessCluster, release: Release, instead: Env) {
     this.cluster = cluster;
+    this.#release = release;
     this.#instead = instead;
-    this.#set = (manifests as readonly StatefulSet[]).find(({ kind }) => kind === 'StatefulSet') as StatefulSet;
-    this.#scripts = ((manifests as readonly ConfigMap[]).find(({ kind }) => kind === 'ConfigMap') as ConfigMap).data;
+    this.#network = new Network(cluster.folder);
+    const [files, auth] = [`${NAME}-client`, `${NAME}-auth`].map((name) =>
+      release.has('Secret', name) ? release.secret(name) : undefined,
+    );
+    const tls = files && { ca: files['ca.crt'], cert: files['tls.crt'], key: files['tls.key'] };
+    this.credentials = { tls, rootPassword: auth?.['root-password'] };
+    this.caller = callerWith(this.credentials);
   }
 
-  /** Starts the pods of a rendered chart. The second argument overrides or adds environment variables. */
-  static async start(file: string, instead: Env = {}): Promise<Pods> {
-    const manifests = parseAllDocuments(readFileSync(file, 'utf8')).map((document) => document.toJS() as unknown);
-    const pods = new Pods(await ProcessCluster.create({ size: 0, command: shortLivedCommand }), manifests, instead);
-    await pods.#startApi();
-    await pods.scale(pods.#set.spec.replicas);
+  /** Starts the pods of an installed release. `instead` overrides or adds environment variables of the members. */
+  static async start(release: Release, instead: Env = {}): Promise<Pods> {
+    const pods = new Pods(await ProcessCluster.create({ size: 0, command: shortLivedCommand }), release, instead);
+    await pods.follow();
     return pods;
   }
 
@@ -90,45 +69,72 @@ export class Pods {
     return [...this.#pods.keys()];
   }
 
-  /** Resolves when the surplus pods have stopped. New pods may still be starting. */
-  async scale(replicas: number): Promise<void> {
-    this.#replicas = replicas;
-    const { name } = this.#set.metadata;
-    const wanted = Array.from({ length: replicas }, (_, ordinal) => `${name}-${ordinal}`);
-    const leaving = [...this.#pods.values()].filter(({ place }) => !wanted.includes(place.name));
-    for (const one of wanted) if (!this.#pods.has(one)) this.#create(one);
-    await Promise.all(leaving.map((pod) => this.#delete(pod)));
+  get #set(): { replicas: number; readonly serviceName: string; readonly template: { readonly spec: PodSpec } } {
+    return this.#release.get('StatefulSet', NAME).spec;
   }
 
-  /** Simulates the loss of a Kubernetes node by killing the pod's process at once. With `losesVolume`, the pod also loses its volume. */
-  kill(name: string, options: { readonly losesVolume: boolean }): void {
-    const pod = this.#pod(name);
-    pod.hasLostVolume ||= options.losesVolume;
-    void pod.member.kill('SIGKILL');
-  }
-
-  /** Removes the volumes of pods that are not running. */
-  deleteVolumes(): void {
-    for (const [name, place] of this.#places) {
-      if (this.#pods.has(name)) throw new Error(`${name} runs`);
-      rmSync(place.path('/data'), { recursive: true });
-      place.mount();
-    }
-  }
-
-  /** Rewrites a container's arguments to use local addresses and paths. Paths are resolved against the mounts of the pod `name`. */
-  argumentsIn(name: string, container: { readonly args: readonly string[] }): readonly string[] {
-    return container.args.map((word) => this.#placeOf(name).value(word, (host) => this.#hostOf(host)));
+  /** Like `kubectl scale`. */
+  scale(replicas: number): Promise<void> {
+    this.#set.replicas = replicas;
+    return this.follow();
   }
 
   /**
-   * Replaces one pod, as `kubectl delete pod` or a rolling update would. Runs the preStop hook and sends SIGTERM. A new pod then starts on
-   * the same volume.
+   * Makes the pods match the release, and resolves when the surplus pods have stopped. As in Kubernetes, outdated pods are replaced one
+   * after the other without waiting for the surplus ones, and the others get changed Secrets and ConfigMaps while they run.
    */
-  async restart(name: string): Promise<void> {
+  async follow(): Promise<void> {
+    const wanted = Array.from({ length: this.#set.replicas }, (_, ordinal) => `${NAME}-${ordinal}`);
+    const surplus = this.names.filter((name) => !wanted.includes(name));
+    for (const name of wanted) if (!this.#pods.has(name)) this.#create(name);
+    for (const { spec } of this.#pods.values()) for (const volume of spec.volumes) this.#mount(volume);
+    const outdated = wanted.filter((name) => !isDeepStrictEqual(this.#pod(name).spec, this.#set.template.spec));
+    const roll = async (): Promise<void> => {
+      for (const name of outdated.toReversed()) {
+        await this.restart(name);
+        await this.cluster.waitFor(() => this.#pod(name).isReady, `${name} is ready`, SETTLE_TIMEOUT_MS);
+      }
+    };
+    await Promise.all([roll(), ...surplus.map((name) => this.#delete(name))]);
+  }
+
+  /** Simulates the loss of a Kubernetes node by killing the pod's process at once. With `staysAway`, the pod waits for bringBack(). */
+  kill(name: string, options: { readonly losesVolume: boolean; readonly staysAway?: boolean }): void {
     const pod = this.#pod(name);
-    await this.#runHook(pod);
-    await pod.member.kill('SIGTERM');
+    pod.hasLostVolume ||= options.losesVolume;
+    pod.isAway = options.staysAway === true;
+    this.#setReady(pod, false);
+    void pod.member.kill('SIGKILL');
+  }
+
+  bringBack(): void {
+    for (const pod of this.#pods.values()) pod.isAway = false;
+  }
+
+  /** Replaces one pod, as `kubectl delete pod` would. The new pod has the same volume. */
+  async restart(name: string): Promise<void> {
+    await this.#delete(name);
+    this.#create(name);
+  }
+
+  /** Like `kubectl exec`. */
+  exec(name: string, ...command: readonly string[]): Promise<string> {
+    return this.#pod(name).place.run(command);
+  }
+
+  /** Runs a pod of another kind to its end, such as that of a job. */
+  run(name: string, spec: PodSpec): Promise<string> {
+    const [container] = spec.containers;
+    return this.#placeOf(name, spec, {}).run(commandOf(container));
+  }
+
+  /** The local directory of a PersistentVolumeClaim. */
+  claim(name: string): string {
+    return path.join(this.cluster.folder, 'claims', name);
+  }
+
+  deleteClaim(name: string): void {
+    rmSync(this.claim(name), { recursive: true, force: true });
   }
 
   /** Whether every pod of the StatefulSet is a voter, there are no other members, and all pods agree on this. */
@@ -139,19 +145,14 @@ export class Pods {
       const voters = status?.members.map(({ name, voter }) => (voter ? name : '')) ?? [];
       return status?.leaderId !== 0 && voters.toSorted().join() === names;
     });
-    return statuses.length === this.#replicas && isKnownToAll;
+    return statuses.length === this.#set.replicas && isKnownToAll;
   }
 
   /** Resolves when the cluster's members are exactly the StatefulSet's pods, and all are ready. Pods may exit and restart meanwhile. */
   async settle(): Promise<void> {
-    const what = `the members are the ${this.#replicas} pods, and ready`;
-    await this.cluster.waitFor(async () => (await this.isWhole()) && (await this.#areReady()), what, SETTLE_TIMEOUT_MS);
-  }
-
-  async #areReady(): Promise<boolean> {
-    const probe = { method: 'GET', path: '/readyz' } as const;
-    const answers = await Promise.all(this.cluster.members.map((member) => member.call(probe)));
-    return answers.every((answer) => answer.kind === 'answer' && answer.status === 200);
+    const what = `the members are the ${this.#set.replicas} pods, and ready`;
+    const areReady = (): boolean => [...this.#pods.values()].every(({ isReady }) => isReady);
+    await this.cluster.waitFor(async () => areReady() && (await this.isWhole()), what, SETTLE_TIMEOUT_MS);
   }
 
   /** Returns the cluster id that all pods share. Throws if their ids differ. */
@@ -163,10 +164,10 @@ export class Pods {
   }
 
   async stop(): Promise<void> {
-    for (const pod of this.#pods.values()) pod.isDeleted = true;
+    const pods = [...this.#pods.values()];
+    for (const pod of pods) pod.isDeleted = true;
+    await Promise.all(pods.map(({ member, ended }) => Promise.all([member.kill('SIGKILL'), ended])));
     await this.cluster.stop();
-    await Promise.all([...this.#pods.values()].map(({ ended }) => ended));
-    this.#api?.close();
   }
 
   #pod(name: string): Pod {
@@ -175,108 +176,110 @@ export class Pods {
     return pod;
   }
 
-  /** Returns the address for a pod's name within its headless Service. */
-  #hostOf(host: string): string | undefined {
-    const [name = '', service, namespace = NAMESPACE, kind = 'svc'] = host.split('.');
-    if (service !== this.#set.spec.serviceName || namespace !== NAMESPACE || kind !== 'svc') return undefined;
-    return this.#placeOf(name).address;
+  /** Publishes the names of both Services. Without a ready pod, the client Service leads to an address that refuses connections. */
+  #publish(): void {
+    const { serviceName } = this.#set;
+    const ready = this.names.filter((name) => this.#pod(name).isReady);
+    const short = [
+      [NAME, ready.length > 0 ? ready : ['nobody']] as const,
+      [serviceName, this.names] as const,
+      ...this.names.map((name) => [`${name}.${serviceName}`, [name]] as const),
+    ];
+    const long = short.map(([host, names]) => [`${host}.${NAMESPACE}.svc`, names] as const);
+    this.#network.publish(Object.fromEntries([...short, ...long]));
   }
 
-  /** Returns the pod's address and folder. Both outlive the pod, so that a restarted pod finds its volume again. */
-  #placeOf(name: string): Place {
-    const [container] = this.#set.spec.template.spec.containers;
-    const mounts = [...container.volumeMounts.map(({ mountPath }) => mountPath), ACCOUNT];
-    const place = this.#places.get(name) ?? new Place({ name, folder: this.cluster.folder, mounts });
-    this.#places.set(name, place);
-    return place;
+  /** Writes the files of a volume, and returns its directory. */
+  #mount({ configMap, secret, persistentVolumeClaim }: Volume): string {
+    if (persistentVolumeClaim !== undefined) return this.claim(persistentVolumeClaim.claimName);
+    const name = secret?.secretName ?? configMap?.name ?? '';
+    const files = secret === undefined ? this.#release.get('ConfigMap', name).data : this.#release.secret(name);
+    const keys = secret?.items?.map(({ key }) => key);
+    const folder = path.join(this.cluster.folder, 'files', [name, ...(keys ?? [])].join('-'));
+    mkdirSync(folder, { recursive: true });
+    for (const key of keys ?? Object.keys(files)) replaceFile(path.join(folder, key), files[key] ?? '');
+    return folder;
+  }
+
+  #placeOf(pod: string, { containers: [container], volumes }: PodSpec, instead: Env): Place {
+    const mounts = container.volumeMounts.map(({ name, mountPath }) => {
+      // A mount without a volume comes from the StatefulSet's template for claims.
+      const volume = volumes.find((one) => one.name === name);
+      return [mountPath, volume === undefined ? this.claim(`${name}-${pod}`) : this.#mount(volume)] as const;
+    });
+    const fields: Env = { 'metadata.name': pod, 'metadata.namespace': NAMESPACE };
+    const env: Record<string, string> = {};
+    for (const { name, value, valueFrom } of container.env ?? []) {
+      const text = value ?? fields[valueFrom?.fieldRef.fieldPath ?? ''] ?? '';
+      env[name] = text.replace(/\$\((\w+)\)/g, (all, other: string) => env[other] ?? all);
+    }
+    const all = { ...Object.fromEntries(mounts), [ACCOUNT]: this.#release.account };
+    return new Place(this.#network, pod, all, { ...env, ...this.#release.env, ...instead });
   }
 
   #create(name: string): void {
-    const place = this.#placeOf(name);
-    for (const [file, text] of Object.entries(this.#scripts)) {
-      writeFileSync(path.join(place.path('/scripts'), file), text);
-    }
-    writeFileSync(path.join(place.path(ACCOUNT), 'token'), TOKEN);
-    writeFileSync(path.join(place.path(ACCOUNT), 'ca.crt'), readFileSync(path.join(this.cluster.folder, 'ca.crt')));
-    const env = place.env(this.#variables(name), (host) => this.#hostOf(host));
-    const member = place.member(env);
-    const pod: Pod = { place, member, env, isDeleted: false, hasLostVolume: false, ended: Promise.resolve() };
+    const { spec } = this.#set.template;
+    const place = this.#placeOf(name, spec, this.#instead);
+    const member = place.member(commandOf(spec.containers[0]), '/data', this.caller);
+    const state = { isDeleted: false, isAway: false, isReady: false, hasLostVolume: false };
+    const pod: Pod = { spec, place, member, ...state, ended: Promise.resolve() };
     this.#pods.set(name, pod);
     this.cluster.members.push(member);
-    pod.ended = this.#keepRunning(pod);
-  }
-
-  #variables(name: string): Env {
-    const fields: Env = { 'metadata.name': name, 'metadata.namespace': NAMESPACE };
-    const env: Record<string, string> = {};
-    for (const variable of this.#set.spec.template.spec.containers[0].env) {
-      const text =
-        this.#instead[variable.name] ?? variable.value ?? fields[variable.valueFrom?.fieldRef.fieldPath ?? ''] ?? '';
-      env[variable.name] = text.replace(/\$\((\w+)\)/g, (all, other: string) => env[other] ?? all);
-    }
-    return { ...env, ...this.#instead };
+    this.#publish();
+    pod.ended = Promise.all([this.#keepRunning(pod), this.#keepProbing(pod)]);
   }
 
   async #keepRunning(pod: Pod): Promise<void> {
-    while (!pod.isDeleted) {
+    for (; !pod.isDeleted; await delay(RESTART_MS)) {
+      if (pod.isAway) continue;
       if (pod.hasLostVolume) {
         pod.hasLostVolume = false;
         pod.member.wipe();
-        pod.place.mount();
+        mkdirSync(pod.member.dataFolder);
       }
       pod.member.start();
       await pod.member.exited;
-      await delay(RESTART_MS);
+      this.#setReady(pod, false);
     }
   }
 
-  async #delete(pod: Pod): Promise<void> {
+  /** Probes as the kubelet does, without TLS and without a user. */
+  async #keepProbing(pod: Pod): Promise<void> {
+    for (; !pod.isDeleted; await delay(PROBE_EVERY_MS)) {
+      const answer = await httpCall({ address: pod.member.address, method: 'GET', path: '/readyz' });
+      this.#setReady(pod, answer.kind === 'answer' && answer.status === 200 && pod.member.isRunning);
+    }
+  }
+
+  #setReady(pod: Pod, isReady: boolean): void {
+    if (pod.isReady === isReady) return;
+    pod.isReady = isReady;
+    this.#publish();
+  }
+
+  async #delete(name: string): Promise<void> {
+    const pod = this.#pod(name);
     pod.isDeleted = true;
     await this.#runHook(pod);
     await pod.member.kill('SIGTERM');
     await pod.ended;
-    this.#pods.delete(pod.place.name);
+    this.#pods.delete(name);
     this.cluster.members.splice(this.cluster.members.indexOf(pod.member), 1);
+    this.#publish();
   }
 
-  /** Runs the pod's preStop hook, but only if its container is running. */
-  async #runHook({ place, member, env }: Pod): Promise<void> {
-    if (!member.isRunning) return;
-    const [, ...words] = this.#set.spec.template.spec.containers[0].lifecycle.preStop.exec.command;
-    const kubernetes = { KUBERNETES_SERVICE_HOST: '127.0.0.1', KUBERNETES_SERVICE_PORT: String(this.#apiPort) };
-    const hook = spawn(
-      process.execPath,
-      words.map((word) => place.path(word)),
-      { env: { ...env, ...kubernetes }, stdio: ['ignore', 'inherit', 'inherit'] },
-    );
-    // As in Kubernetes, the preStop hook is killed when its container exits.
-    void member.exited.then(() => hook.kill('SIGKILL'));
-    await new Promise((resolve) => {
-      hook.once('close', resolve);
+  /** Runs the pod's preStop hook, but only while its container is running. Kubernetes only reports a failed hook. */
+  async #runHook({ spec, place, member }: Pod): Promise<void> {
+    const command = spec.containers[0].lifecycle?.preStop.exec.command;
+    if (command === undefined || !member.isRunning) return;
+    const exited = new AbortController();
+    void member.exited.then(() => exited.abort());
+    await place.run(command, { signal: exited.signal }).catch((error: unknown) => {
+      if (!exited.signal.aborted) process.stderr.write(`the hook of ${place.name} failed: ${String(error)}\n`);
     });
   }
+}
 
-  async #startApi(): Promise<void> {
-    const { folder } = this.cluster;
-    const [key, certificate] = [path.join(folder, 'ca.key'), path.join(folder, 'ca.crt')];
-    const subject = ['-subj', '/CN=kubernetes', '-addext', 'subjectAltName=IP:127.0.0.1'];
-    const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '2'];
-    execFileSync('openssl', ['req', '-x509', ...kind, ...subject, '-keyout', key, '-out', certificate], {
-      stdio: 'ignore',
-    });
-    const { name } = this.#set.metadata;
-    const own = `/apis/apps/v1/namespaces/${NAMESPACE}/statefulsets/${name}`;
-    const api = createServer({ key: readFileSync(key), cert: readFileSync(certificate) }, (incoming, outgoing) => {
-      const isKnown = incoming.headers.authorization === `Bearer ${TOKEN}`;
-      const status = isKnown ? (incoming.url === own ? 200 : 404) : 401;
-      outgoing.writeHead(status, { 'content-type': 'application/json' });
-      outgoing.end(JSON.stringify({ metadata: { name }, spec: { replicas: this.#replicas } }));
-    });
-    await new Promise<void>((resolve) => {
-      api.listen(0, '127.0.0.1', resolve);
-    });
-    this.#api = api;
-    this.#apiPort = (api.address() as AddressInfo).port;
-    rmSync(key);
-  }
+function commandOf({ command = [ENTRYPOINT], args = [] }: Container): readonly string[] {
+  return [...command, ...args];
 }

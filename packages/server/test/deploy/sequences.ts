@@ -86,7 +86,7 @@ export async function runSequence(pods: Pods, seed: number): Promise<readonly st
     await pods.settle();
   };
   try {
-    await underLoad(pods.cluster, scenario);
+    await underLoad(pods.cluster, scenario, { call: pods.caller });
   } catch (error) {
     throw new Error(`seed ${seed}: ${done.join('; ')}`, { cause: error });
   } finally {

@@ -1,22 +1,28 @@
 /**
  * Runs many random sequences of pod events, one after another on the same cluster:
  *
- *     node packages/server/dist/test/deploy/soak.js --sequences 100 --seed 1
+ *     node packages/server/dist/test/deploy/soak.js --sequences 100 --seed 1 [--secure]
  *
  * The pods use the chart's environment, except that absent members are removed sooner and the key limit is higher.
  */
-import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { Pods } from './pods.js';
+import { Release, VALUES } from './release.js';
 import { runSequence } from './sequences.js';
-import { DEPLOY } from './tools.js';
+import { findTool, Tool } from './tools.js';
 
 const { values } = parseArgs({
-  options: { sequences: { type: 'string', default: '100' }, seed: { type: 'string', default: '1' } },
+  options: {
+    sequences: { type: 'string', default: '100' },
+    seed: { type: 'string', default: '1' },
+    secure: { type: 'boolean' },
+  },
 });
 const first = Number(values.seed);
 const begunMs = performance.now();
-const pods = await Pods.start(path.join(DEPLOY, 'kubernetes.yaml'), {
+const release = await Release.open(new Tool(findTool('helm') ?? 'helm'));
+await release.install(...VALUES[values.secure === true ? 'with TLS and users' : 'plain']);
+const pods = await Pods.start(release, {
   QUORATE_REMOVE_ABSENT_AFTER: '5s',
   SERVICE_MAX_MAP_SIZE: '1000000',
 });
@@ -29,4 +35,5 @@ try {
   process.stdout.write(`${values.sequences} sequences: no acknowledged write lost, one cluster\n`);
 } finally {
   await pods.stop();
+  release.close();
 }

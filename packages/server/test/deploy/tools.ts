@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 
 export const ROOT: string = fileURLToPath(new URL('../../../../..', import.meta.url));
 export const DEPLOY: string = path.join(ROOT, 'deploy');
+export const CHART: string = path.join(DEPLOY, 'helm', 'quorate');
 
 /** Folders to search: PATH, the sbin folders that PATH may lack, and the install folders of tools/install-test-tools.sh. */
 const FOLDERS: readonly string[] = [
@@ -63,7 +64,7 @@ export function toolFor(test: TestContext, name: string): Tool | undefined {
   return undefined;
 }
 
-function findTool(name: string): string | undefined {
+export function findTool(name: string): string | undefined {
   return FOLDERS.map((folder) => path.join(folder, name)).find((file) => {
     try {
       accessSync(file, constants.X_OK);
