@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runEtcd } from './etcd/support.js';
 
-test('a body that is not UTF-8 is refused with the cause, and a byte order mark is skipped', async (t) => {
+test('a body that is not UTF-8 is refused with the cause, and a replacement character is text', async (t) => {
   const { address, member } = await runEtcd(t);
   const send = async (method: string, path: string, body: Buffer): Promise<unknown> => {
     const response = await fetch(`http://${address}${path}`, { method, body });
@@ -15,6 +15,6 @@ test('a body that is not UTF-8 is refused with the cause, and a byte order mark 
     assert.deepEqual([await send('POST', '/key', body), await send('PUT', '/key/city', body)], [refusal, refusal]);
   }
   assert.equal(await member.kv.get('city'), undefined);
-  await send('POST', '/key', Buffer.from('\ufeff{"key":"city","value":"Zürich \ufffd"}'));
+  await send('POST', '/key', Buffer.from('{"key":"city","value":"Zürich \ufffd"}'));
   assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
 });

@@ -7,7 +7,7 @@
  * - Text after the first value is ignored.
  * - Lone surrogates become U+FFFD.
  *
- * Unlike Go, this decoder skips a byte order mark and refuses invalid UTF-8, which would be stored garbled.
+ * Unlike Go, this decoder refuses invalid UTF-8, which would be stored garbled.
  */
 import { isUtf8 } from 'node:buffer';
 import { endOfString, isNestedTooDeep } from '@quorate/proto';
@@ -42,8 +42,7 @@ export function decodeStringFields<Name extends string>(
 
 function asText(body: Uint8Array): string {
   const buffer = Buffer.isBuffer(body) ? body : Buffer.from(body.buffer, body.byteOffset, body.byteLength);
-  const text = buffer.toString('utf8');
-  return text.startsWith('\ufeff') ? text.slice(1) : text;
+  return buffer.toString('utf8');
 }
 
 function matching<Name extends string>(name: string, names: readonly Name[]): Name | undefined {
