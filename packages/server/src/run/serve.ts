@@ -183,6 +183,30 @@ async function startWith(
   const { member } = opened;
   api.attach(member, recordedFounders(config, member));
   etcd.attach(member);
+  becomeReady(member, config, { api, tls, users, log }, etcdOptions);
+  const access = { security: tls.calls, token: config.joinToken };
+  const second = watchForSecondCluster(member, config, { api, tls, callers, access, log });
+  metrics.addCluster(second);
+  void member.stopped.then(() => tls.close());
+  const server = new Server(config, log, { api, http, etcd, second, users }, member, formatAddress(taken));
+  accesses.set(server, access);
+  return server;
+}
+
+/** The parts of a server that exist before its member. */
+interface Parts {
+  readonly api: HttpApi;
+  readonly tls: PortSecurity;
+  readonly log: Log;
+}
+
+/** Enables authentication if the settings ask for it, warns of open ports, and logs when the member is ready. */
+function becomeReady(
+  member: Member,
+  config: Config,
+  { api, tls, users, log }: Parts & { readonly users: ServerUsers },
+  etcdOptions: EtcdOptions | undefined,
+): void {
   const gate = users.callers.gateOf(member.door as ServedDoor);
   api.health.awaitsAuth = () => gate.awaitsAuth;
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
@@ -190,23 +214,18 @@ async function startWith(
   const secured = secureStart(member, config, { gate, addresses, requireCertificates }, log);
   void secured.then(() => warnIfPeerPortIsOpen(member, config, tls, log));
   announceReady(member, secured, log);
-  const access = { security: tls.calls, token: config.joinToken };
-  const hasCredentials = config.joinToken !== undefined || tls.members?.requiresCertificate === true;
-  const second = new SecondClusterWatch({
-    member,
-    addresses: config.raftJoinAddresses,
-    callers,
-    access,
-    isShutOut: () => !hasCredentials && member.door.rights().auth.isEnabled,
-    health: api.health,
-    log,
-  });
-  metrics.addCluster(second);
+}
+
+function watchForSecondCluster(
+  member: Member,
+  { joinToken, raftJoinAddresses: addresses }: Config,
+  { api, tls, callers, access, log }: Parts & { readonly callers: ForeignCallers; readonly access: MemberAccess },
+): SecondClusterWatch {
+  const hasCredentials = joinToken !== undefined || tls.members?.requiresCertificate === true;
+  const isShutOut = (): boolean => !hasCredentials && member.door.rights().auth.isEnabled;
+  const second = new SecondClusterWatch({ member, addresses, callers, access, isShutOut, health: api.health, log });
   second.watch();
-  void member.stopped.then(() => tls.close());
-  const server = new Server(config, log, { api, http, etcd, second, users }, member, formatAddress(taken));
-  accesses.set(server, access);
-  return server;
+  return second;
 }
 
 /** The founders that the data folder records. Undefined without QUORATE_EXPECT. */
