@@ -40,7 +40,7 @@ describe('a cluster that is secure from its first start', () => {
   let cluster: ProcessCluster;
   let stranger: Agent;
   let polling: Promise<void>;
-  let isPolling = true;
+  const ended = new AbortController();
   let writer: SteadyWriter;
 
   function call(member: ProcessMember, [method, url, body]: readonly [string, string, object?]) {
@@ -56,7 +56,7 @@ describe('a cluster that is secure from its first start', () => {
   }
 
   async function poll(): Promise<void> {
-    for (let round = 0; isPolling; round += 1) {
+    for (let round = 0; !ended.signal.aborted; round += 1) {
       const attempt = FORBIDDEN[round % FORBIDDEN.length] ?? FORBIDDEN[0];
       const ask = async (member: ProcessMember): Promise<void> => {
         const { status = 0, text = '' } = (await call(member, attempt)) ?? {};
@@ -128,7 +128,7 @@ describe('a cluster that is secure from its first start', () => {
   });
 
   after(async () => {
-    isPolling = false;
+    ended.abort();
     await Promise.all([polling, writer?.stop()]);
     await Promise.all(clients.map((client) => client.close()));
     stranger.destroy();

@@ -37,7 +37,8 @@ it('a restart keeps the password that root has chosen since the first start', as
   await member.waitReady();
   const as = (password: string) => ({ QUORATE_ENDPOINTS: member.address, QUORATE_USER: `root:${password}` });
   const client = new Client({ endpoints: [member.address], auth: { user: 'root', password: 'the first password' } });
-  await client.auth.changePassword('root', 'the second password').finally(() => client.close());
+  await client.auth.changePassword('root', 'the second password');
+  await client.close();
   await member.kill('SIGTERM');
   member.start();
   await member.waitReady();
@@ -59,16 +60,17 @@ it('a member that cannot enable authentication serves nobody, lets nobody join, 
   );
 });
 
+const warned = async (address: string, { isEnabled = false, requireCertificates = false } = {}) => {
+  const warnings: unknown[] = [];
+  const door = { rights: () => ({ auth: { isEnabled } }) };
+  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
+  const ports = { gate: { awaitsAuth: false }, addresses: ['localhost:1', address], requireCertificates };
+  const log = { warn: (fields: { addresses: unknown }) => warnings.push(fields.addresses) };
+  await secureStart(member as never, {} as never, ports, log as never);
+  return warnings.flat();
+};
+
 it('warns only of a port that other machines can reach without credentials', async () => {
-  const warned = async (address: string, { isEnabled = false, requireCertificates = false } = {}) => {
-    const warnings: unknown[] = [];
-    const door = { rights: () => ({ auth: { isEnabled } }) };
-    const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
-    const ports = { gate: { awaitsAuth: false }, addresses: ['localhost:1', address], requireCertificates };
-    const log = { warn: (fields: { addresses: unknown }) => warnings.push(fields.addresses) };
-    await secureStart(member as never, {} as never, ports, log as never);
-    return warnings.flat();
-  };
   for (const open of [':2379', '0.0.0.0:2379', '[::]:2379', '127.example.org:2379']) {
     assert.deepEqual(await warned(open), [open]);
   }
