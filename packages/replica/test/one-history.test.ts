@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { type Member, type OpenOptions, open, restore } from '../src/index.js';
-import { Directory, encodeMembers, removalContext } from '../src/replica/members/directory.js';
+import { Directory, encodeMembers, encodePublication, removalContext } from '../src/replica/members/directory.js';
 import { isOtherRestore, restoredMarks } from '../src/replica/members/restores.js';
 import { freePorts, waitUntil } from '../src/testing/index.js';
 
@@ -105,12 +105,21 @@ it('[M9] a member left from an earlier restore of the same backup takes no part 
   assert.equal((await second.kv.get('k'))?.value.toString(), 'second attempt');
 });
 
-it('only restored data directories count as another restore', () => {
-  const none = new Directory();
-  const marks = (instance: string): ReturnType<typeof restoredMarks> => restoredMarks({ memberId: 1, instance }, none);
-  assert.equal(isOtherRestore(marks('restored-00000001'), marks('restored-00000002')), true);
-  assert.equal(isOtherRestore(marks('restored-00000001'), marks('restored-00000001')), false);
-  assert.equal(isOtherRestore(marks('00000001'), marks('00000002')), false);
+it('restored data directories count as soon as they are in the log, and no other directory does', () => {
+  const marks = (memberId: number, instance: string, published = ''): ReturnType<typeof restoredMarks> => {
+    const entry = {
+      index: 1,
+      term: 2,
+      type: 'normal',
+      data: encodePublication({ id: 1, instance: published }),
+    } as const;
+    const raft = { core: { vote: 0, log: { applied: 0, lastIndex: 1, entry: () => entry } } };
+    return restoredMarks({ memberId, instance }, { state: { directory: new Directory() }, raft });
+  };
+  const first = marks(1, 'restored-00000001');
+  assert.equal(isOtherRestore(first, marks(2, 'joined', 'restored-00000002')), true);
+  assert.equal(isOtherRestore(first, marks(2, 'restored-00000002', 'restored-00000001')), false);
+  assert.equal(isOtherRestore(marks(1, '00000001'), marks(2, 'joined', '00000002')), false);
 });
 
 it('[M9] forceNewCluster that stays set removes nobody at the next start, and acts again after a start without it', async (t) => {

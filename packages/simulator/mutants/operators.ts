@@ -1,6 +1,13 @@
 /** Mutants that are exposed only when an operator starts, moves, wipes or copies members in unexpected ways. */
 import { inReplica, type Mutant, replicaTest, serverTest } from './mutant.js';
 
+const foundInDeployments = {
+  bug: 'own',
+  kind: 'safety',
+  test: 'packages/simulator/dist/test/identity-run.test.js',
+  outOfReach: 'these runs have one cluster; runs in which several can arise are in that test',
+} as const;
+
 export const operators: readonly Mutant[] = [
   {
     bug: 'own',
@@ -95,5 +102,25 @@ export const operators: readonly Mutant[] = [
       inReplica('replica/tenure/vigil', 'if (last === sign)', 'if (true)'),
     ],
     test: replicaTest('replica/tenure'),
+  },
+  {
+    ...foundInDeployments,
+    name: 'former-member-bootstraps',
+    planted: 'boot: a removed member that has set its data aside counts as new',
+    edits: [
+      inReplica('replica/boot/boot', 'readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE)', 'undefined'),
+    ],
+  },
+  {
+    ...foundInDeployments,
+    name: 'second-cluster-ignored',
+    planted: 'second cluster: a member stays ready beside a working cluster of its size',
+    edits: [inReplica('replica/members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
+  },
+  {
+    ...foundInDeployments,
+    name: 'two-restores-mix',
+    planted: 'restores: members from two restores of one backup accept each other',
+    edits: [inReplica('replica/members/restores', 'other.mark !== mark', 'false')],
   },
 ];

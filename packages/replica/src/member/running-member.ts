@@ -272,7 +272,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     view: (about) => encodePeerView(driver().replica.peerView(about)),
     isRemoved: (id) => directory().isRemoved(id),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
-    restored: () => restoredMarks(options, directory()),
+    restored: () => restoredMarks(options, driver().replica),
     random: systemRandom,
     trace,
     versions: { ...VERSIONS, highest },

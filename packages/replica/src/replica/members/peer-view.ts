@@ -52,7 +52,7 @@ export function peerViewOf(
   return { isMember: true, clusterId, memberId, members, isRemoved: directory.isRemoved(about) };
 }
 
-interface Traced {
+export interface Traced {
   readonly core: {
     readonly vote: MemberId;
     readonly log: Pick<Raft['core']['log'], 'applied' | 'entry' | 'lastIndex'>;
@@ -66,13 +66,19 @@ interface Traced {
  *
  * Uncommitted entries count too, because this member's commit index may be stale after a restart.
  */
-export function tracesIn({ core: { log, vote } }: Traced): MemberId[] {
-  const found = [vote];
+export function tracesIn(raft: Traced): MemberId[] {
+  const started = unappliedPublications(raft).filter(provesStart);
+  return [raft.core.vote, ...started.map(({ id }) => id)];
+}
+
+/** The publications in the log that this member has not applied yet. */
+export function unappliedPublications({ core: { log } }: Traced): Publication[] {
+  const found: Publication[] = [];
   for (let index = log.applied + 1; index <= log.lastIndex; index += 1) {
     const { type, data } = log.entry(index);
     if (type !== 'normal' || data[0] !== PUBLICATION_TAG) continue;
     const publication = decodePublication(data);
-    if (publication !== undefined && provesStart(publication)) found.push(publication.id);
+    if (publication !== undefined) found.push(publication);
   }
   return found;
 }

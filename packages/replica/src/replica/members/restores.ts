@@ -9,6 +9,7 @@
  */
 import type { MemberId } from '@quorate/raft';
 import type { Directory } from './directory.js';
+import { type Traced, unappliedPublications } from './peer-view.js';
 
 /** Start of the instance id of a restored data directory. Random hexadecimal digits follow. */
 export const RESTORED_PREFIX = 'restored-';
@@ -28,13 +29,23 @@ interface Self {
   readonly instance?: string | undefined;
 }
 
-/** The restored directories that a member knows, beginning with its own. */
-export function restoredMarks({ memberId, instance = '' }: Self, directory: Directory): readonly RestoredMark[] {
-  const others = directory.list().filter(({ id }) => id !== memberId);
-  return [{ id: memberId, instance }, ...others]
-    .filter((member) => member.instance.startsWith(RESTORED_PREFIX))
-    .slice(0, RESTORED_MARKS_MAX)
-    .map((member) => ({ id: member.id, mark: Number.parseInt(member.instance.slice(-MARK_DIGITS), 16) || 0 }));
+interface Knowledge {
+  readonly state: { readonly directory: Directory };
+  readonly raft: Traced;
+}
+
+/**
+ * The restored directories that a member knows, beginning with its own. Unapplied entries count, because the commit index may be stale
+ * after a restart.
+ */
+export function restoredMarks({ memberId, instance = '' }: Self, { state, raft }: Knowledge): readonly RestoredMark[] {
+  const known = [{ id: memberId, instance }, ...state.directory.list(), ...unappliedPublications(raft)];
+  const marks = new Map<MemberId, RestoredMark>();
+  for (const { id, instance: given = '' } of known) {
+    if (marks.has(id) || !given.startsWith(RESTORED_PREFIX)) continue;
+    marks.set(id, { id, mark: Number.parseInt(given.slice(-MARK_DIGITS), 16) || 0 });
+  }
+  return [...marks.values()].slice(0, RESTORED_MARKS_MAX);
 }
 
 /** Whether the two lists name different directories for one member. */

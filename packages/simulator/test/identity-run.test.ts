@@ -1,0 +1,21 @@
+/** Runs deployments whose members leave, return, are wiped, restored or forced (swarm/identity-run.ts). */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runIdentities } from '../src/swarm/identity-run.js';
+
+const SEEDS = 25;
+
+test('[M9] at most one cluster is ready, whatever joins, leaves, is wiped or restored', () => {
+  const split = new Set<string>();
+  for (let seed = 1; seed <= SEEDS; seed += 1) {
+    const { failure, episode, histories } = runIdentities(seed);
+    if (failure !== undefined)
+      assert.fail(`seed ${seed}:\n${runIdentities(seed, 60).lines.join('\n')}\n${failure.stack}`);
+    if (histories > 1) split.add(episode);
+  }
+  assert.deepEqual([...split].toSorted(), ['force', 'restore-each', 'restore-twice', 'wipe']);
+});
+
+test('a seed gives the same run again', () => {
+  assert.deepEqual(runIdentities(1, 1000), runIdentities(1, 1000));
+});
