@@ -42,7 +42,7 @@ async function expectSetAside(dir: string, id: number): Promise<void> {
   assert.equal(value, 'kept');
 }
 
-for (const file of ['member/snap/db', 'member/wal/0000000000000000-0000000000000000.wal']) {
+for (const file of ['member/snap/db', 'snap/db', 'member/wal/0000000000000000-0000000000000000.wal']) {
   test(`no member starts empty beside etcd's ${file}`, async (t) => {
     const dir = newDirectory(t);
     mkdirSync(path.dirname(path.join(dir, file)), { recursive: true });

@@ -108,7 +108,8 @@ const ETCD_DATA =
 
 function holdsEtcdData(disk: Disk): boolean {
   try {
-    return disk.list('member').includes('wal') || disk.list('member/snap').includes('db');
+    // The data directory may also be etcd's `member` itself.
+    return disk.list('member').includes('wal') || ['member/snap', 'snap'].some((dir) => disk.list(dir).includes('db'));
   } catch (error) {
     // A plain file named `member` cannot be listed.
     if (error instanceof DiskError && error.code === 'io') return false;

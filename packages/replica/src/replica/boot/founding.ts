@@ -1,6 +1,6 @@
 /**
  * Decides whether a member with an empty data folder may bootstrap a static cluster, or join a running cluster that has added it. The
- * decision is based on the other members' views of the cluster (peer-view.ts).
+ * decision is based on the other members' views of the cluster (peer-view.ts). A bootstrap gets here through may-bootstrap.ts.
  *
  * Bootstrapping cannot create two clusters, because all founding members compute the same ids and write the same entries. The danger is a
  * lost data folder [B35]. A member could then bootstrap again under its old id, having forgotten its votes and the writes that it
