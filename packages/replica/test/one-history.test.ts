@@ -105,17 +105,19 @@ it('[M9] a member left from an earlier restore of the same backup takes no part 
   assert.equal((await second.kv.get('k'))?.value.toString(), 'second attempt');
 });
 
+/** The marks of a member whose log holds the publication of `published` by member 1, not yet applied. */
+function marks(memberId: number, instance: string, published = ''): ReturnType<typeof restoredMarks> {
+  const entry = {
+    index: 1,
+    term: 2,
+    type: 'normal',
+    data: encodePublication({ id: 1, instance: published }),
+  } as const;
+  const raft = { core: { vote: 0, log: { applied: 0, lastIndex: 1, entry: () => entry } } };
+  return restoredMarks({ memberId, instance }, { state: { directory: new Directory() }, raft });
+}
+
 it('restored data directories count as soon as they are in the log, and no other directory does', () => {
-  const marks = (memberId: number, instance: string, published = ''): ReturnType<typeof restoredMarks> => {
-    const entry = {
-      index: 1,
-      term: 2,
-      type: 'normal',
-      data: encodePublication({ id: 1, instance: published }),
-    } as const;
-    const raft = { core: { vote: 0, log: { applied: 0, lastIndex: 1, entry: () => entry } } };
-    return restoredMarks({ memberId, instance }, { state: { directory: new Directory() }, raft });
-  };
   const first = marks(1, 'restored-00000001');
   assert.equal(isOtherRestore(first, marks(2, 'joined', 'restored-00000002')), true);
   assert.equal(isOtherRestore(first, marks(2, 'restored-00000002', 'restored-00000001')), false);

@@ -115,7 +115,7 @@ export async function runServer(
 }
 
 /**
- * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many members. If QUORATE_EXPECT is set, its
+ * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many voters. If QUORATE_EXPECT is set, its
  * value is the minimum instead.
  */
 const KEPT_MEMBERS = 3;

@@ -8,6 +8,13 @@ import { ProcessCluster, ProcessMember } from '@quorate/replica/testing';
 import { quorate } from '../command-line.js';
 import { expectStatus, shortLivedCommand } from './support.js';
 
+async function expectYielding(member: ProcessMember, reason: RegExp): Promise<void> {
+  await member.waitLog(new RegExp(`${reason.source}.* not ready`));
+  const probe = await member.call({ method: 'GET', path: '/readyz' });
+  expectStatus(probe, 503);
+  assert.match(probe.kind === 'answer' ? probe.body : '', reason);
+}
+
 describe('three members with TLS and users', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-two-clusters-'));
   const tls = { QUORATE_TLS_DIR: path.join(root, 'certificates') };
@@ -15,13 +22,6 @@ describe('three members with TLS and users', () => {
   let cluster: ProcessCluster;
   let first: ProcessMember;
   let others: readonly ProcessMember[];
-
-  async function expectYielding(member: ProcessMember, reason: RegExp): Promise<void> {
-    await member.waitLog(new RegExp(`${reason.source}.* not ready`));
-    const probe = await member.call({ method: 'GET', path: '/readyz' });
-    expectStatus(probe, 503);
-    assert.match(probe.kind === 'answer' ? probe.body : '', reason);
-  }
 
   before(async () => {
     await quorate(['certificates', '--dir', tls.QUORATE_TLS_DIR]);

@@ -312,9 +312,8 @@ export class Pod {
     this.disk = disk;
     this.history = undefined;
     this.#founders = undefined;
-    const done = (): void => {};
-    disk.create(FORMER_IDENTITY_FILE, 0, done);
-    disk.writeSynced(FORMER_IDENTITY_FILE, 0, [identity], done);
+    disk.create(FORMER_IDENTITY_FILE, 0, () => {});
+    disk.writeSynced(FORMER_IDENTITY_FILE, 0, [identity], () => {});
   }
 
   #end(why: string): void {

@@ -67,18 +67,11 @@ const WAITING_FOR_OTHERS =
 /** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
 export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict<Bootstrap> {
   if (hasBelonged) return { kind: 'refuse', reason: FORMER_MEMBER };
-  switch (plan.kind) {
-    case 'join-only':
-      return { kind: 'refuse', reason: WAITING_TO_JOIN };
-    case 'alone':
-      return alone(plan.findings, plan.isLastCall);
-    case 'together':
-      return together(plan.size, plan.self, plan.findings);
-    case 'listed': {
-      const verdict = judgeFounding(plan, plan.views, plan.isLastCall);
-      return verdict.kind === 'go' ? { kind: 'go', value: {} } : verdict;
-    }
-  }
+  if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
+  if (plan.kind === 'alone') return alone(plan.findings, plan.isLastCall);
+  if (plan.kind === 'together') return together(plan.size, plan.self, plan.findings);
+  const verdict = judgeFounding(plan, plan.views, plan.isLastCall);
+  return verdict.kind === 'go' ? { kind: 'go', value: {} } : verdict;
 }
 
 function alone(findings: readonly Finding[], isLastCall: boolean): Verdict<Bootstrap> {
