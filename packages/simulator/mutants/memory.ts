@@ -1,4 +1,4 @@
-/** Mutants that let readers fill the quota or the memory. */
+/** Mutants that let readers or small requests fill the quota or the memory. */
 import { inReplica, type Mutant } from './mutant.js';
 
 const found = {
@@ -20,5 +20,17 @@ export const memory: readonly Mutant[] = [
     name: 'readers-are-never-aborted',
     planted: 'store: stalled readers keep their versions, however much memory they hold together',
     edits: [inReplica('store/readers', 'abort(cost.reader);', '')],
+  },
+  {
+    ...found,
+    name: 'writes-are-charged-by-their-request',
+    planted: 'quota: a put that keeps, appends to or merges into a value is charged only the bytes that were sent',
+    edits: [inReplica('store/cost', 'key.length + keptBytes + newBytes', 'key.length + newBytes')],
+  },
+  {
+    ...found,
+    name: 'pending-writes-are-free',
+    planted: 'quota: the leader reserves nothing for the writes that it has proposed and not applied',
+    edits: [inReplica('replica/upkeep/store-duties', 'reservations.reserve(cost);', '')],
   },
 ];

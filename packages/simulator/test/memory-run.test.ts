@@ -6,19 +6,27 @@ import { type MemoryRunResult, QUOTA_BYTES, runWithQuota } from '../src/swarm/me
 const SEEDS = [1, 2, 3, 4];
 const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
 
-function passed(seed: number): MemoryRunResult {
-  const result = runWithQuota(seed);
+function passed(seed: number, hasBursts = false): MemoryRunResult {
+  const result = runWithQuota(seed, hasBursts);
   assert.equal(result.failure, undefined, `seed ${seed}: ${result.failure?.message}`);
   return result;
 }
 
 test('[K6] with little live data no reader causes NOSPACE, and memory stays below the quota plus a constant', () => {
-  const results = SEEDS.map(passed);
+  const results = SEEDS.map((seed) => passed(seed));
   // The runs must write the quota many times over and end readers, or the test would prove nothing.
   const isTelling = results.some(
     ({ writtenBytes, endedReaders }) => writtenBytes > 8 * QUOTA_BYTES && endedReaders > 10,
   );
   assert.ok(isTelling, JSON.stringify(results));
+});
+
+test('[K6] bursts of small requests that store whole values stop at the quota', () => {
+  const results = [2, 3].map((seed) => passed(seed, true));
+  assert.ok(
+    results.some(({ refusedWrites }) => refusedWrites > 0),
+    JSON.stringify(results),
+  );
 });
 
 test(`fresh seed ${FRESH_SEED} breaks no rule about memory`, () => void passed(FRESH_SEED));

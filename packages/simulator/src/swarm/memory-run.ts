@@ -3,8 +3,19 @@
  *
  *   no space   a member has the NOSPACE alarm, although the live data is far below the quota
  *   memory     a store and its readers hold more than the quota plus a constant
+ *
+ * Some writes are small requests that store a whole value. A run with bursts sends many of them at once. A burst may rightly raise the
+ * alarm, so such a run checks only the memory.
  */
-import { type Command, EVERY_KEY_FROM, encodeCommand, putOf, type Replica, rangeOf } from '@quorate/replica/internal';
+import {
+  type Command,
+  EVERY_KEY_FROM,
+  encodeCommand,
+  type Operation,
+  putOf,
+  type Replica,
+  rangeOf,
+} from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
@@ -18,6 +29,8 @@ export interface MemoryRunResult extends Pick<RunResult, 'seed' | 'failure'> {
   readonly writtenBytes: number;
   /** Number of readers that the members have aborted or ended as compacted. */
   readonly endedReaders: number;
+  /** Number of writes in bursts that the quota has refused. */
+  readonly refusedWrites: number;
 }
 
 const KiB = 1024;
@@ -28,13 +41,17 @@ const MEMORY_BYTES_MAX: number = 3 * QUOTA_BYTES;
 const SLAB_BYTES_MAX: number = 2 * MEMORY_BYTES_MAX + 4096 * KiB;
 const KEYS = 16;
 const VALUE_BYTES = 4 * KiB;
+/** Number of writes in a burst. Together they would store more than MEMORY_BYTES_MAX. */
+const BURST_WRITES = 250;
 const TICKS = 1_500;
 /** Probabilities per tick. */
 const READER_CHANCE = 0.1;
 const DELETION_CHANCE = 0.02;
+const COMPUTED_CHANCE = 0.3;
+const BURST_CHANCE = 0.01;
 const RESUME_CHANCE = 0.05;
 
-export function runWithQuota(seed: number): MemoryRunResult {
+export function runWithQuota(seed: number, hasBursts = false): MemoryRunResult {
   const drawn = scenarioOf(seed);
   const scenario: Scenario & { readonly quotaBytes: number } = {
     ...drawn,
@@ -53,7 +70,7 @@ export function runWithQuota(seed: number): MemoryRunResult {
     limits: { committedBytesPerTurnMax: 32 * KiB, logMemoryStepBytes: 16 * KiB, snapshotSliceBytes: 4 * KiB },
   };
   const world = new World({ seed, scenario, linesMax: 0, tamper: {} });
-  const run = new MemoryRun(world);
+  const run = new MemoryRun(world, hasBursts);
   let failure: RunResult['failure'];
   try {
     run.run();
@@ -61,21 +78,25 @@ export function runWithQuota(seed: number): MemoryRunResult {
     failure = failureOf(error);
   }
   world.end();
-  return { seed, failure, writtenBytes: run.writtenBytes, endedReaders: run.endedReaders };
+  const { writtenBytes, endedReaders, refusedWrites } = run;
+  return { seed, failure, writtenBytes, endedReaders, refusedWrites };
 }
 
 class MemoryRun {
   writtenBytes = 0;
   endedReaders = 0;
+  refusedWrites = 0;
   #writes = 0;
   readonly #world: World;
   readonly #random: Stream;
+  readonly #hasBursts: boolean;
   /** Callbacks that let a slow watcher take one more batch. */
   readonly #resumes: (() => void)[] = [];
   /** The member that has yet to answer the last write. One write at a time keeps the writes in flight far below the quota. */
   #asked: Replica | undefined;
 
-  constructor(world: World) {
+  constructor(world: World, hasBursts: boolean) {
+    this.#hasBursts = hasBursts;
     this.#world = world;
     this.#random = world.random.stream('memory');
   }
@@ -96,7 +117,8 @@ class MemoryRun {
   #tick(): void {
     const { upMembers, leader } = this.#world;
     const random = this.#random;
-    for (const member of upMembers) check(member);
+    for (const member of upMembers) check(member, this.#hasBursts);
+    if (leader !== undefined && this.#hasBursts && random.chance(BURST_CHANCE)) this.#burst(leader);
     if (leader !== undefined && leader.replica !== this.#asked) this.#write(leader);
     if (upMembers.length > 0 && random.chance(READER_CHANCE)) this.#read(random.pick(upMembers));
     for (const resume of this.#resumes) if (random.chance(RESUME_CHANCE)) resume();
@@ -104,11 +126,12 @@ class MemoryRun {
 
   #write(leader: Member): void {
     const random = this.#random;
-    // Every value is unique, because the cluster's rules take two equal puts for a repeated one.
-    const mark = `${++this.#writes}`;
+    const key = `key${random.integer(KEYS)}`;
     const operation: Command['operation'] = random.chance(DELETION_CHANCE)
       ? { kind: 'delete', key: 'key', rangeEnd: EVERY_KEY_FROM, returnPrevious: false }
-      : putOf(`key${random.integer(KEYS)}`, new TextEncoder().encode(mark.padEnd(VALUE_BYTES)));
+      : random.chance(COMPUTED_CHANCE)
+        ? this.#computed(key)
+        : putOf(key, encoded(JSON.stringify({ text: this.#mark().padEnd(VALUE_BYTES) })));
     const { replica } = leader;
     this.#asked = replica;
     const isTaken = leader.execute(encodeCommand(this.#world.platform, { operation, limits: undefined }), (result) => {
@@ -116,6 +139,32 @@ class MemoryRun {
       if (result.ok && result.value.kind === 'put') this.writtenBytes += VALUE_BYTES;
     });
     if (!isTaken) this.#asked = undefined;
+  }
+
+  #burst(leader: Member): void {
+    const key = `key${this.#random.integer(KEYS)}`;
+    for (let count = 0; count < BURST_WRITES; count++) {
+      const data = encodeCommand(this.#world.platform, { operation: this.#computed(key), limits: undefined });
+      leader.execute(data, (result) => {
+        if (result.ok && result.value.kind === 'error' && result.value.code === 'no-space') this.refusedWrites += 1;
+      });
+    }
+  }
+
+  /** Returns a small transaction that stores the key's whole value again. Its comparison is always true. */
+  #computed(key: string): Command['operation'] {
+    const put = this.#random.pick<Operation>([
+      putOf(key, encoded(''), { ignoreValue: true }),
+      putOf(key, encoded(' '), { update: { computation: 'append', ttlMs: 0 } }),
+      putOf(key, encoded('{"merged":true}'), { update: { computation: 'merge', ttlMs: 0 } }),
+    ]);
+    const compare = { key: this.#mark(), rangeEnd: undefined, target: 'version', result: 'equal', operand: 0 } as const;
+    return { kind: 'txn', compares: [compare], success: [put], failure: [] };
+  }
+
+  /** Every write carries a unique text, because the cluster's rules take two equal writes for a repeated one. */
+  #mark(): string {
+    return `${++this.#writes}`;
   }
 
   /** Begins a list or a backup that is never read, or a watch that is read slowly or never. */
@@ -142,11 +191,15 @@ class MemoryRun {
   }
 }
 
-function check({ name, replica }: Member): void {
+function encoded(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}
+
+function check({ name, replica }: Member, mayBeFull: boolean): void {
   if (replica === undefined) return;
   const { bytes, historyBytes, pinnedBytes, slabBytes } = replica.state.store;
   const figures = (): string =>
     `${name} holds ${bytes} bytes with ${historyBytes} of history, and ${pinnedBytes} for readers, in ${slabBytes} of slabs`;
-  require(replica.state.store.alarms().length === 0, 'no space', figures);
+  require(mayBeFull || replica.state.store.alarms().length === 0, 'no space', figures);
   require(bytes + pinnedBytes <= MEMORY_BYTES_MAX && slabBytes <= SLAB_BYTES_MAX, 'memory', figures);
 }
