@@ -117,7 +117,14 @@ describe('a token', () => {
   it('lives on while it is used, at each member that has seen it', () => {
     let nowMs = 1_000_000;
     const { auth } = storeWithAnna();
-    const [here, there] = [0, 1].map(() => new SignedTokens(1000, () => nowMs)) as [SignedTokens, SignedTokens];
+    const [here, there] = [0, 1].map(
+      () =>
+        new SignedTokens(
+          1000,
+          () => 1,
+          () => nowMs,
+        ),
+    ) as [SignedTokens, SignedTokens];
     const token = here.issue(auth, 'anna');
     for (let use = 0; use < 5; use += 1) {
       nowMs += 800;
@@ -134,7 +141,7 @@ describe('a token', () => {
 
   it('without a name, or a certificate without one, is nobody, not the system', () => {
     const store = storeWithAnna();
-    const secret = Buffer.from('shared secret');
+    const secret = Buffer.from('a shared secret that is long enough');
     const jwt = { method: 'HS256', publicKey: undefined, privateKey: secret, ttlMs: 60_000 };
     const callers = new Callers(() => store, { ...CALLER_DEFAULTS, jwt });
     const token = new Jwt(jwt).issue('', store.auth.revision);
@@ -174,7 +181,7 @@ describe('a JSON Web Token', () => {
   }
 
   it('needs a whole revision, and to have begun', () => {
-    const secret = Buffer.from('shared secret');
+    const secret = Buffer.from('a shared secret that is long enough');
     const jwt = new Jwt({ method: 'HS256', publicKey: secret, privateKey: undefined, ttlMs: 60_000 });
     const exp = Date.now() / 1000 + 60;
     const tokenOf = (claims: object): string => {

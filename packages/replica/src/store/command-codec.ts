@@ -7,6 +7,7 @@
  *     raise-revision  in version 2: 0 | kind u8 | revision varint
  *     version 3       flags u8: LIMITS, TIMED, and AUTHOR or BY_SYSTEM | cluster time u64, if TIMED | the limits
  *                     | operation, or kind u8 and a change of auth/codec.ts | the author, if AUTHOR
+ *     version 4       like version 3; only for the change `rotate-key`
  *
  * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
@@ -43,11 +44,18 @@ const KIND_AUTH = 12;
 const SECOND_VERSION = 2;
 /** The format version that added authors, puts with a computed value or a TTL (PutUpdate), and the operations in THIRD_KINDS. */
 export const THIRD_VERSION = 3;
+/** The format version that added the change `rotate-key`. */
+const FOURTH_VERSION = 4;
 /** Operation kinds that were introduced in format version 3. */
 const THIRD_KINDS: ReadonlySet<Command['operation']['kind']> = new Set(['auth']);
 
 function isThird(operation: Command['operation']): boolean {
   return THIRD_KINDS.has(operation.kind) || extentOf(operation) !== 'plain';
+}
+
+/** Returns the format version of a command that has the layout of version 3. */
+function versionFor(operation: Command['operation']): number {
+  return operation.kind === 'auth' && operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
 }
 
 // Flags of a command of version 3.
@@ -111,7 +119,7 @@ function encodeThird(platform: Platform, { operation, limits, author, timeMs = 0
     platform,
     COMMAND_HEAD_BYTES + INT64_BYTES + LIMITS_BYTES_MAX + thirdBytesMax(operation) + authorBytes,
   );
-  writer.byte(THIRD_VERSION);
+  writer.byte(versionFor(operation));
   const by = author === SYSTEM ? BY_SYSTEM : named === undefined ? 0 : AUTHOR;
   writer.byte((isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | by);
   if (isTimed) writeTime(writer, timeMs);
@@ -142,7 +150,7 @@ function bytesOfAuthor(platform: Platform, { user, revision }: NamedAuthor): Uin
 }
 
 /**
- * Returns a copy of an encoded command in format version 3, with the author appended. The original must have no author.
+ * Returns a copy of an encoded command in format version 3 or later, with the author appended. The original must have no author.
  *
  * Converting an older command only requires rewriting its two header bytes. The remaining bytes already match a version 3 command without
  * the TIMED flag.
@@ -152,7 +160,7 @@ export function withAuthor(platform: Platform, command: Uint8Array, author: Auth
   const authored = platform.allocate(command.length + suffix.length);
   authored.set(command);
   authored.set(suffix, command.length);
-  authored[0] = THIRD_VERSION;
+  authored[0] = Math.max(THIRD_VERSION, command[0] ?? 0);
   authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
   return authored;
 }
@@ -185,12 +193,13 @@ function readThird(reader: ByteReader): Command['operation'] {
   return isControlKind(kind) ? readControl(reader, kind) : readCommandOperation(reader, kind);
 }
 
-/** Reads the rest of a version 3 command, after the version byte. */
-function readThirdVersion(reader: ByteReader): Command {
+/** Reads the rest of a command of version 3 or 4, after the version byte. */
+function readThirdVersion(reader: ByteReader, version: number): Command {
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED);
   const time = (flags & TIMED) === 0 ? undefined : { timeMs: readTime(reader) };
   const limits = (flags & LIMITS) === 0 ? undefined : readLimits(reader);
   const operation = readThird(reader);
+  if (versionFor(operation) !== version) throw new StoreCodecError(`a ${operation.kind} in version ${version}`);
   if (limits !== undefined && !mayHaveLimits(operation)) throw new StoreCodecError(`limits on a ${operation.kind}`);
   if ((extentOf(operation) === 'timed') !== (time !== undefined))
     throw new StoreCodecError('a time without use, or none');
@@ -247,7 +256,7 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new ByteReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
   if (version === SECOND_VERSION) return readSecondVersion(reader);
-  if (version === THIRD_VERSION) return readThirdVersion(reader);
+  if (version === THIRD_VERSION || version === FOURTH_VERSION) return readThirdVersion(reader, version);
   if (version !== COMMAND_FORMAT_VERSION) throw new StoreVersionError('a command of version', version);
   const limits = reader.boolean() ? readLimits(reader) : undefined;
   const operation = readTopOperation(reader, limits);

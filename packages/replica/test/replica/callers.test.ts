@@ -9,6 +9,7 @@ import { type AuthChange, type Command, putOf, SYSTEM } from '../../src/store/in
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const ENABLE: AuthChange = { change: 'enable', tokenKey: Uint8Array.of(1) };
+const ROTATE: AuthChange = { change: 'rotate-key', tokenKey: Uint8Array.of(2) };
 const PUT = putOf('key', Uint8Array.of(1));
 
 function doorOf({ id, replica }: VirtualMember): ReplicaDoor {
@@ -94,7 +95,7 @@ describe('a member that lags', () => {
 
   const ENDS_OF_A_LOGIN: Readonly<Record<string, readonly AuthChange[]>> = {
     'a new password': [{ change: 'change-password', user: 'anna', passwordHash: 'y' }],
-    'a new key for tokens': [{ change: 'disable' }, { change: 'enable', tokenKey: Uint8Array.of(2) }],
+    'a new key for tokens': [ROTATE],
   };
   for (const [name, changes] of Object.entries(ENDS_OF_A_LOGIN)) {
     it(`carries nothing out for a login that ${name} has ended`, () => {
@@ -130,6 +131,15 @@ describe('the leader', () => {
       ),
     );
     assert.deepEqual(outcomes, ['permission-denied', 'permission-denied', 'permission-denied', 'ok']);
+  });
+});
+
+describe('a cluster at version 3', () => {
+  it('refuses to rotate the key for tokens', () => {
+    const cluster = new VirtualCluster(3, { versions: { lowest: 1, highest: 3 } });
+    const asked = cluster.theLeader.execute({ kind: 'auth', ...ROTATE });
+    cluster.until(() => asked.result !== undefined);
+    assert.match(asked.result?.ok === false ? asked.result.message : '', /needs cluster version 4/u);
   });
 });
 

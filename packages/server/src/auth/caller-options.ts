@@ -7,7 +7,7 @@ import { Jwt, type JwtOptions } from './jwt.js';
 
 /** etcd's default for `ttl`. */
 const JWT_TTL_MS = 5 * 60_000;
-const KNOWN = ['sign-method', 'pub-key', 'priv-key', 'ttl'];
+const KNOWN = ['sign-method', 'pub-key', 'priv-key', 'ttl', 'aud'];
 
 export async function callerOptions(config: Omit<AuthConfig, 'auditLog'>): Promise<CallerOptions> {
   const { authToken, authTokenTtlMs: tokenTtlMs, passwordBytesMin } = config;
@@ -44,6 +44,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
     publicKey: await keyOf('pub-key'),
     privateKey: await keyOf('priv-key'),
     ttlMs,
+    audience: given.get('aud'),
   };
   // Validate the keys now, so that an error is reported with the setting's name.
   void new Jwt(options);

@@ -71,12 +71,12 @@ export class Callers {
   readonly #checked = new Map<string, { readonly user: string; readonly passwordRevision: number }>();
   readonly #salt = randomBytes(SALT_BYTES);
 
-  /** Throws if the keys for JSON Web Tokens cannot be used. */
-  constructor(rights: () => StoreRights, options: CallerOptions = CALLER_DEFAULTS) {
+  /** Tokens name the cluster that `clusterId` returns. Throws if the keys for JSON Web Tokens cannot be used. */
+  constructor(rights: () => StoreRights, options: CallerOptions = CALLER_DEFAULTS, clusterId: () => number = () => 0) {
     this.#rights = rights;
     this.#options = options;
-    this.#tokens = new SignedTokens(options.tokenTtlMs);
-    this.#jwt = options.jwt && new Jwt(options.jwt);
+    this.#tokens = new SignedTokens(options.tokenTtlMs, clusterId);
+    this.#jwt = options.jwt && new Jwt(options.jwt, clusterId);
   }
 
   get isNeeded(): boolean {

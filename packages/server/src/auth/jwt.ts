@@ -2,7 +2,11 @@
  * Issues and verifies JSON Web Tokens like those of etcd's `--auth-token jwt,…`. A token has the claims `username`, `revision` and `exp`.
  * Any change to users or roles invalidates all earlier tokens.
  *
- * Only the configured signing method is accepted, even if a token's header names another one.
+ * Only the configured signing method is accepted, even if a token's header names another one. A token for another audience (`aud`), or
+ * with header fields that a verifier must understand (`crit`), is refused.
+ *
+ * A token issued here also names its cluster, because a restored copy often runs with the same key. Tokens of other issuers need no such
+ * claim.
  */
 import {
   constants,
@@ -25,6 +29,8 @@ export interface JwtOptions {
    */
   readonly privateKey: Uint8Array | undefined;
   readonly ttlMs: number;
+  /** The name that every token must have in its `aud`. Default: only tokens without `aud` are accepted. */
+  readonly audience?: string | undefined;
 }
 
 export interface JwtClaims {
@@ -42,6 +48,9 @@ const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: '
 const METHOD = /^(?:(?:RS|PS|ES|HS)(?:256|384|512)|EdDSA)$/;
 /** Maximum size of the cache of verified tokens. */
 const KNOWN_MAX = 10_000;
+/** Minimum length of a shared secret. Anyone who holds one token can guess a shorter secret offline. */
+const SECRET_BYTES_MIN = 32;
+const CLUSTER_CLAIM = 'quorate_cluster';
 
 interface Signer {
   readonly sign: ((text: string) => Buffer) | undefined;
@@ -51,16 +60,20 @@ interface Signer {
 export class Jwt {
   readonly #method: string;
   readonly #ttlMs: number;
+  readonly #audience: string | undefined;
+  readonly #clusterId: (() => number) | undefined;
   readonly #signer: Signer;
   readonly #known = new Map<string, JwtClaims>();
 
   /** Throws if the signing method is unknown or a key does not match the method. */
-  constructor({ method, publicKey, privateKey, ttlMs }: JwtOptions) {
+  constructor({ method, publicKey, privateKey, ttlMs, audience }: JwtOptions, clusterId?: () => number) {
     if (!METHOD.test(method)) {
       throw new Error(`the method ${method} is unknown: take one of RS, PS, ES, HS with 256, 384 or 512, or EdDSA`);
     }
     this.#method = method;
     this.#ttlMs = ttlMs;
+    this.#audience = audience;
+    this.#clusterId = clusterId;
     this.#signer = method.startsWith('HS')
       ? sharedSecret(method, privateKey ?? publicKey)
       : keyPair(method, publicKey, privateKey);
@@ -75,7 +88,7 @@ export class Jwt {
     const exp = Math.floor((Date.now() + this.#ttlMs) / 1000);
     const text = [
       { alg: this.#method, typ: 'JWT' },
-      { username, revision, exp },
+      { username, revision, exp, aud: this.#audience, [CLUSTER_CLAIM]: this.#cluster },
     ]
       .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
       .join('.');
@@ -91,11 +104,23 @@ export class Jwt {
     return undefined;
   }
 
+  get #cluster(): string | undefined {
+    return this.#clusterId?.().toString(16);
+  }
+
+  #isMeantForUs({ aud, [CLUSTER_CLAIM]: cluster }: Record<string, unknown>): boolean {
+    if (cluster !== undefined && cluster !== this.#cluster) return false;
+    return Array.isArray(aud) ? aud.includes(this.#audience) : aud === this.#audience;
+  }
+
   #check(token: string): JwtClaims | undefined {
     const [header = '', body = '', signature = '', rest] = token.split('.');
-    if (rest !== undefined || objectIn(header)?.['alg'] !== this.#method) return undefined;
+    const { alg, crit } = objectIn(header) ?? {};
+    if (rest !== undefined || alg !== this.#method || crit !== undefined) return undefined;
     if (!this.#signer.isValid(`${header}.${body}`, Buffer.from(signature, 'base64url'))) return undefined;
-    const { username, revision, exp, nbf = 0 } = objectIn(body) ?? {};
+    const given = objectIn(body) ?? {};
+    if (!this.#isMeantForUs(given)) return undefined;
+    const { username, revision, exp, nbf = 0 } = given;
     const isWhole = Number.isSafeInteger(revision) && (revision as number) >= 0;
     if (typeof username !== 'string' || !isWhole || typeof exp !== 'number' || typeof nbf !== 'number')
       return undefined;
@@ -120,8 +145,10 @@ function objectIn(base64url: string): Record<string, unknown> | undefined {
 }
 
 function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
-  // Reject an empty secret, which would let anyone forge tokens.
-  if (secret === undefined || secret.length === 0) throw new Error(`${method} needs a secret`);
+  if (secret === undefined || secret.length < SECRET_BYTES_MIN) {
+    const found = `this one has ${secret?.length ?? 0}; \`openssl rand -base64 32\` makes one`;
+    throw new Error(`${method} needs a secret of at least ${SECRET_BYTES_MIN} bytes, and ${found}`);
+  }
   const signed = (text: string): Buffer =>
     createHmac(`sha${method.slice(2)}`, secret)
       .update(text)

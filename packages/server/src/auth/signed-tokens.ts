@@ -4,7 +4,8 @@
  *
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
- * Deleting the user, changing the password or disabling authentication invalidates a token.
+ * Deleting the user, changing the password, rotating the key or disabling authentication invalidates a token. A token names its cluster,
+ * because a cluster restored from a backup has the same key as the original.
  *
  * A token also expires after `ttlMs` without use. Each member tracks use separately, so a request extends the token's life only on the
  * member that served the request.
@@ -15,6 +16,14 @@ import type { AuthState } from '@quorate/replica/internal';
 /** Maximum size of the cache of verified tokens. */
 const KNOWN_MAX = 10_000;
 const NONCE_BYTES = 9;
+const KEY_BYTES = 32;
+
+/** Release 0.3.0 neither writes nor reads `clusterId`. Its tokens stay valid, so that its members can be upgraded one by one. */
+type Claims = readonly [user: string, passwordRevision: number, issuedMs: number, nonce: string, clusterId?: number];
+
+export function newTokenKey(): Uint8Array {
+  return randomBytes(KEY_BYTES);
+}
 
 interface Known {
   readonly user: string;
@@ -25,23 +34,26 @@ interface Known {
 
 export class SignedTokens {
   readonly #ttlMs: number;
+  readonly #clusterId: () => number;
   readonly #nowMs: () => number;
   /** Cache of tokens verified against `#key`. Verifying a signature takes longer than most reads. */
   readonly #known = new Map<string, Known>();
   #key: Uint8Array | undefined;
 
-  constructor(ttlMs: number, nowMs: () => number = Date.now) {
+  constructor(ttlMs: number, clusterId: () => number, nowMs: () => number = Date.now) {
     this.#ttlMs = ttlMs;
+    this.#clusterId = clusterId;
     this.#nowMs = nowMs;
   }
 
   /** Issues a token for `user`, who must exist. */
   issue(auth: AuthState, user: string): string {
-    const claims = [
+    const claims: Claims = [
       user,
-      auth.users.get(user)?.passwordRevision,
+      auth.users.get(user)?.passwordRevision ?? 0,
       this.#nowMs(),
       randomBytes(NONCE_BYTES).toString('base64'),
+      this.#clusterId(),
     ];
     const text = Buffer.from(JSON.stringify(claims)).toString('base64url');
     return `${text}.${signature(auth.tokenKey, text).toString('base64url')}`;
@@ -74,11 +86,10 @@ export class SignedTokens {
     const expected = signature(tokenKey, text);
     const given = Buffer.from(signed, 'base64url');
     if (given.length !== expected.length || !timingSafeEqual(given, expected)) return undefined;
-    const [user, passwordRevision, usedMs] = JSON.parse(Buffer.from(text, 'base64url').toString()) as [
-      string,
-      number,
-      number,
-    ];
+    const [user, passwordRevision, usedMs, , clusterId] = JSON.parse(
+      Buffer.from(text, 'base64url').toString(),
+    ) as Claims;
+    if (clusterId !== undefined && clusterId !== this.#clusterId()) return undefined;
     const known = { user, passwordRevision, usedMs };
     if (this.#known.size >= KNOWN_MAX) {
       const [oldest = token] = this.#known.keys();

@@ -1,4 +1,4 @@
-/** Commands for members and leadership. */
+/** Commands for members, leadership and the key of tokens. */
 import type { JoinResult, MemberInfo } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
 import { printable } from '../common/printable.js';
@@ -25,6 +25,11 @@ function named({ name, id }: MemberInfo): string {
 
 function print(context: Context, value: unknown, text: string): void {
   context.io.out(context.json ? `${JSON.stringify(value)}\n` : text);
+}
+
+export async function rotateKey(context: Context): Promise<void> {
+  await succeed(context, { method: 'POST', path: '/cluster/rotate-token-key' });
+  print(context, { rotated: true }, 'tokens are signed with a new key: every client must log in again\n');
 }
 
 export async function memberList(context: Context): Promise<void> {

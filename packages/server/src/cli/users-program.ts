@@ -1,6 +1,7 @@
 /** Defines the options and help text for `quorate user`, `role` and `auth`. The implementations are loaded on demand. */
 import { type Command, Option } from 'commander';
-import { type ClientOptions, clientCommand, examples } from './client-command.js';
+import { type ClientOptions, clientCommand, contextOf, examples } from './client-command.js';
+import { rotateKey } from './commands.js';
 import type { CliIo } from './io.js';
 import type { KeyFlags, Keys } from './users.js';
 
@@ -17,6 +18,9 @@ function addAuth(auth: Command, io: CliIo): void {
   examples(enable, 'quorate user add root', 'quorate auth enable');
   clientCommand(auth, 'disable', 'Let everybody in again.').action(async (options: ClientOptions) =>
     (await import('./users.js')).disable(io, options),
+  );
+  clientCommand(auth, 'rotate-key', 'Sign tokens with a new key. All tokens end.').action(
+    async (options: ClientOptions) => rotateKey(contextOf(io, options)),
   );
   clientCommand(auth, 'status', 'Show whether authentication is enabled.').action(async (options: ClientOptions) =>
     (await import('./users.js')).status(io, options),

@@ -8,7 +8,7 @@ import type { MethodKind } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type StoreRights } from '@quorate/replica';
 import { readDirectly } from '@quorate/replica/internal';
-import { Callers } from '../auth/callers.js';
+import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import { Headers } from '../etcd/header.js';
 import type { EtcdOwner } from '../etcd/owner.js';
 import type { Served } from '../etcd/service.js';
@@ -113,7 +113,8 @@ export class EtcdEndpoint {
     };
     door.onStop(() => this.beginStop());
     this.#rights = () => door.rights();
-    this.#services = etcdServices(owner, this.#options.callers ?? new Callers(this.#rights), this.#options);
+    const callers = this.#options.callers ?? new Callers(this.#rights, CALLER_DEFAULTS, () => door.header.clusterId);
+    this.#services = etcdServices(owner, callers, this.#options);
     this.#server = grpcServer(this.#services, this.counts, {
       messageBytesMax: this.#messageBytesMax,
       connectionsMax,

@@ -1,15 +1,13 @@
 /** Implements etcd's Auth service: users, roles and logins [E39]. rights.ts lists the permission that each method requires. */
-import { randomBytes } from 'node:crypto';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/replica/internal';
 import { type Callers, nameOf, textOf } from '../auth/callers.js';
+import { newTokenKey } from '../auth/signed-tokens.js';
 import { etcdFailure, invalidArgument, memberFailure, storeFailure } from './errors.js';
 import { loginFailure, passwordFailure } from './login-failures.js';
 import type { EtcdOwner } from './owner.js';
 import { type CallContext, type Reply, type RpcFailure, type Served, unary } from './service.js';
 import { keyBytes, keyOf, rangeEndOf } from './translate.js';
-
-const TOKEN_KEY_BYTES = 32;
 
 const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = {
   READ: 'read',
@@ -45,7 +43,7 @@ export class AuthService {
         ),
       ),
       unary(methods.AuthEnable, (_, _call, reply) =>
-        this.#change({ change: 'enable', tokenKey: randomBytes(TOKEN_KEY_BYTES) }, reply),
+        this.#change({ change: 'enable', tokenKey: newTokenKey() }, reply),
       ),
       unary(methods.AuthDisable, (_, _call, reply) => this.#change({ change: 'disable' }, reply)),
       unary(methods.Authenticate, ({ name, password }, call, reply) => this.#logIn(name, password, call, reply)),

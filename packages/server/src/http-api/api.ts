@@ -16,6 +16,7 @@ import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterCalls } from './cluster-calls.js';
 import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
+import { rotateTokenKey } from './token-key.js';
 
 export interface HttpApiOptions {
   /** Size and key count limits of the HTTP API at /key. */
@@ -104,6 +105,7 @@ export class HttpApi implements RequestHandler {
     const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
       cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),
+      door: through,
       noting: (note) => handlersOver(...noting(kv, cluster, note), through),
     });
     const own = handlersOver(member.kv, member.cluster, door);
@@ -174,6 +176,10 @@ export class HttpApi implements RequestHandler {
       if (path.charCodeAt(KEY_PATH.length) === SLASH) {
         return oneKey(request, path.slice(KEY_PATH.length + 1), query, keys);
       }
+    }
+    if (path === '/cluster/rotate-token-key') {
+      if (request.method !== 'POST') return methodRefused('POST');
+      return handlers === undefined ? this.#withoutMember() : rotateTokenKey(handlers.door);
     }
     return this.#other(request, path, query, handlers?.cluster);
   }

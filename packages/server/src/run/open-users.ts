@@ -19,7 +19,11 @@ export interface ServerUsers {
 /** The `member` callback returns the server's member, or undefined while the member is not open yet. */
 export async function openUsers(config: AuthConfig, log: Log, member: () => Member | undefined): Promise<ServerUsers> {
   const options = { ...(await callerOptions(config)), isAuthRequired: declaresRoot(config) };
-  const callers = new Callers(() => member()?.door.rights() ?? NO_RIGHTS, options);
+  const callers = new Callers(
+    () => member()?.door.rights() ?? NO_RIGHTS,
+    options,
+    () => member()?.door.header.clusterId ?? 0,
+  );
   const { auditLog, userRequestsPerSecond: perUser, addressRequestsPerSecond: perAddress } = config;
   const hasLimits = perUser !== undefined || perAddress !== undefined;
   const requestLimits = hasLimits ? new RequestLimits(callers, { perUser, perAddress }) : undefined;

@@ -41,7 +41,7 @@ const ADMITTED: readonly RegExp[] = [
 const verdictOf = (answer: string): string =>
   REFUSAL.exec(answer)?.[1] ?? (ADMITTED.some((one) => one.test(answer)) ? 'may' : answer);
 const httpVerdictOf = (status: number): string | number =>
-  [200, 201, 400, 404, 409].includes(status) ? 'may' : status;
+  [200, 201, 400, 404, 405, 409].includes(status) ? 'may' : status;
 
 /** Sends every request as every caller, and lists the responses that differ from what rights-table.ts expects. */
 async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> {

@@ -139,6 +139,8 @@ export class AuthModel {
         this.#isEnabled = false;
         return wasEnabled;
       }
+      case 'rotate-key':
+        return this.#isEnabled;
       case 'add-user':
         return !users.has(operation.user) && users.set(operation.user, new Set()).size > 0;
       case 'delete-user':

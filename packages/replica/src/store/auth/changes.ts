@@ -17,6 +17,8 @@ export function changed(state: AuthState, change: AuthChange): AuthState | AuthE
       return enabled(state, change.tokenKey);
     case 'disable':
       return state.isEnabled ? next(state, { isEnabled: false }) : state;
+    case 'rotate-key':
+      return state.isEnabled ? next(state, { tokenKey: Uint8Array.from(change.tokenKey) }) : 'auth-invalid';
     case 'add-user':
       return userAdded(state, change.user, change.passwordHash);
     case 'delete-user':

@@ -40,6 +40,7 @@ const CHANGES: readonly AuthChange['change'][] = [
   'delete-role',
   'grant-permission',
   'revoke-permission',
+  'rotate-key',
 ];
 
 const textBytes = (text: string | undefined): number => VARINT_BYTES_MAX + (text?.length ?? 0);
@@ -67,6 +68,7 @@ export function writeChange(writer: ByteWriter, change: AuthChange): void {
   writer.byte(codeOf(CHANGES, change.change, 'the change'));
   switch (change.change) {
     case 'enable':
+    case 'rotate-key':
       writer.bytes(change.tokenKey);
       break;
     case 'disable':
@@ -107,6 +109,7 @@ export function readChange(reader: ByteReader): AuthOperation {
   const change = CHANGES[reader.byte()];
   switch (change) {
     case 'enable':
+    case 'rotate-key':
       return { kind, change, tokenKey: Uint8Array.from(reader.bytes()) };
     case 'disable':
       return { kind, change };

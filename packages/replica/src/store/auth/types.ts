@@ -34,7 +34,7 @@ export interface AuthState {
   readonly isEnabled: boolean;
   /** Auth revision: starts at 1 and increases with every change except enabling authentication. */
   readonly revision: number;
-  /** Token signing key, regenerated each time authentication is enabled. Empty if authentication has never been enabled. */
+  /** Token signing key, replaced by `enable` and `rotate-key`. Empty if authentication has never been enabled. */
   readonly tokenKey: Uint8Array;
   readonly users: ReadonlyMap<string, User>;
   readonly roles: ReadonlyMap<string, Role>;
@@ -68,6 +68,8 @@ export type Author = NamedAuthor | typeof SYSTEM;
 export type AuthChange =
   | { readonly change: 'enable'; readonly tokenKey: Uint8Array }
   | { readonly change: 'disable' }
+  /** Replaces the key that signs tokens. Requires cluster version 4. */
+  | { readonly change: 'rotate-key'; readonly tokenKey: Uint8Array }
   /** An empty hash creates a user without a password. */
   | { readonly change: 'add-user'; readonly user: string; readonly passwordHash: string }
   | { readonly change: 'delete-user'; readonly user: string }

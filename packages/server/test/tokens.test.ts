@@ -1,0 +1,101 @@
+/** Tests which tokens a cluster accepts: its own, those of release 0.3.0, and JSON Web Tokens that are meant for it. */
+import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
+import { describe, it } from 'node:test';
+import { SERVICES } from '@quorate/proto';
+import { type AuthState, NO_AUTH } from '@quorate/replica/internal';
+import { Jwt, type JwtOptions } from '../src/auth/jwt.js';
+import { SignedTokens } from '../src/auth/signed-tokens.js';
+import { quorate } from './command-line.js';
+import { guard, PASSWORD } from './etcd/guarded-server.js';
+import { bytes, call, refuses, runEtcd, Watching } from './etcd/support.js';
+
+const AUTH = SERVICES['etcdserverpb.Auth'];
+const KV = SERVICES['etcdserverpb.KV'];
+
+describe('a token that the cluster signs', () => {
+  const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
+  const auth: AuthState = { ...NO_AUTH, isEnabled: true, tokenKey: Uint8Array.of(7), users: new Map([['anna', anna]]) };
+  const tokensOf = (clusterId: number): SignedTokens =>
+    new SignedTokens(
+      1000,
+      () => clusterId,
+      () => 5000,
+    );
+
+  it('is refused by another cluster that has the same key', () => {
+    const token = tokensOf(1).issue(auth, 'anna');
+    assert.deepEqual([tokensOf(1).userOf(auth, token), tokensOf(2).userOf(auth, token)], ['anna', undefined]);
+  });
+
+  it('passes between this release and 0.3.0', () => {
+    // Release 0.3.0 issued this token for the same state and time.
+    const old = 'WyJhbm5hIiwyLDUwMDAsInFJMzhtMDI2REp5ayJd.A1vTAP46R9GbRFpfZqlaymMFIvkbgDNewcCvmliLn9g';
+    assert.equal(tokensOf(1).userOf(auth, old), 'anna');
+    // That release reads the first three claims.
+    const claimsOf = (token: string): unknown[] =>
+      JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as unknown[];
+    assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
+  });
+
+  it('ends with `quorate auth rotate-key`, and so do its watches', async (t) => {
+    const server = await runEtcd(t);
+    const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
+    assert.match((await rotate()).err, /authentication is disabled/u);
+    const { reader, writer } = await guard(server);
+    const watching = new Watching(server, { token: reader });
+    watching.create({ key: bytes('mine') });
+    await watching.next();
+    assert.match((await rotate('--user', `writer:${PASSWORD}`)).err, /permission denied/u);
+    const rotated = await rotate('--user', `root:${PASSWORD}`);
+    assert.equal(rotated.code, 0, rotated.err);
+    const put = { key: bytes('mine') };
+    await refuses(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
+    await refuses(call(server, KV.Put, put), 'UserEmpty');
+    const { token } = await call(server, AUTH.Authenticate, { name: 'writer', password: PASSWORD });
+    await call(server, KV.Put, put, { token });
+    const { canceled, events } = await watching.next();
+    assert.deepEqual([canceled, events], [true, []]);
+    watching.stream.cancel();
+  });
+});
+
+describe('a JSON Web Token', () => {
+  const secret = Buffer.alloc(32, 's');
+  const options: JwtOptions = { method: 'HS256', publicKey: secret, privateKey: undefined, ttlMs: 60_000 };
+
+  function isAccepted(jwt: Jwt, claims: object, header: object = {}): boolean {
+    const parts = [
+      { alg: 'HS256', ...header },
+      { username: 'anna', revision: 5, exp: Date.now() / 1000 + 60, ...claims },
+    ];
+    const text = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+    return jwt.read(`${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`) !== undefined;
+  }
+
+  it('must name the configured audience, or none if none is configured', () => {
+    const audiences = [undefined, 'store', ['other', 'store'], 'other', [], [null]];
+    const acceptedBy = (jwt: Jwt): unknown[] => audiences.filter((aud) => isAccepted(jwt, { aud }));
+    assert.deepEqual(acceptedBy(new Jwt(options)), [undefined]);
+    const named = new Jwt({ ...options, audience: 'store' });
+    assert.deepEqual(acceptedBy(named), ['store', ['other', 'store']]);
+    assert.equal(named.read(named.issue('anna', 5) ?? '')?.username, 'anna');
+  });
+
+  it('is refused with a critical header field', () => {
+    assert.equal(isAccepted(new Jwt(options), {}, { crit: ['scope'], scope: 'read' }), false);
+  });
+
+  it('is refused by another cluster than its issuer', () => {
+    const [here, there] = [new Jwt(options, () => 1), new Jwt(options, () => 2)];
+    const token = here.issue('anna', 5) ?? '';
+    assert.deepEqual([here.read(token)?.username, there.read(token)], ['anna', undefined]);
+  });
+
+  it('needs a secret of 32 bytes', () => {
+    assert.throws(
+      () => new Jwt({ ...options, publicKey: secret.subarray(1) }),
+      /at least 32 bytes, and this one has 31/u,
+    );
+  });
+});
