@@ -68,8 +68,12 @@ export class ClientGate {
   /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be judged afterwards. */
   pass(purpose: Purpose, done: (result: Result<undefined>) => void): void {
     const door = this.#door;
-    // An operator asks several members for their status with a short timeout, so a status that needs a user does not wait for a leader.
-    if (this.isOpen || (purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose))) {
+    // A backup contains the key for tokens, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
+    // waits for no leader, because an operator asks several members with a short timeout.
+    const isImmediate = this.isOpen
+      ? purpose !== 'backup'
+      : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
+    if (isImmediate) {
       done(PASSED);
       return;
     }
