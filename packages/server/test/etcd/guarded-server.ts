@@ -4,11 +4,11 @@ import { scryptSync } from 'node:crypto';
 import type { TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
+import type { Member } from '@quorate/replica';
 import { EtcdServers, freePorts, TestCa } from '@quorate/replica/testing';
 import { Jwt } from '../../src/auth/jwt.js';
 import { Doors } from './rights-doors.js';
 import { type CallerName, LEASE, LOCK_LEASE, TOKEN_CALLERS, type TokenCaller } from './rights-table.js';
-import type { RunningEtcd } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
 export const PASSWORD = 'correct horse battery';
@@ -37,24 +37,36 @@ async function enable(client: Client, addUser: (name: string) => Promise<unknown
   await auth.enable();
 }
 
-async function logIn(client: Client): Promise<Tokens> {
-  const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17' };
+/** Logs every user in. `former` is the token for the caller of that name, if its user is deleted already. */
+export async function logIn(client: Client, former?: string): Promise<Tokens> {
+  const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17', ...(former && { former }) };
   for (const name of TOKEN_CALLERS) {
     tokens[name] ??= (await client.call(AUTH.Authenticate, { name, password: PASSWORD })).token;
   }
-  await client.call(AUTH.UserDelete, { name: 'former' }, { metadata: { token: tokens['root'] ?? '' } });
   return tokens as Tokens;
 }
 
+async function logInAndDeleteFormer(client: Client): Promise<Tokens> {
+  const tokens = await logIn(client);
+  await client.call(AUTH.UserDelete, { name: 'former' }, { metadata: { token: tokens.root } });
+  return tokens;
+}
+
 /** Creates the users from rights-table.ts and enables authentication. Returns each caller's token. */
-export async function guard({ address, member }: RunningEtcd): Promise<Tokens> {
+export async function guard({
+  address,
+  member,
+}: {
+  readonly address: string;
+  readonly member: Pick<Member, 'door'>;
+}): Promise<Tokens> {
   const client = new Client({ endpoints: [address] });
   try {
     await enable(client, (user) => {
       const operation = { kind: 'auth', change: 'add-user', user, passwordHash: CHEAP_HASH } as const;
       return new Promise((resolve) => member.door.execute({ operation, limits: undefined }, resolve));
     });
-    return await logIn(client);
+    return await logInAndDeleteFormer(client);
   } finally {
     await client.close();
   }
@@ -76,7 +88,7 @@ export async function startWithPasswords(t: TestContext, command: readonly strin
   const client = new Client({ endpoints: servers.endpoints });
   t.after(() => Promise.all([client.close(), servers.stop()]));
   await enable(client, (name) => client.auth.addUser(name, PASSWORD));
-  const callers = doorsOf(t, servers.member(0).address, await logIn(client));
+  const callers = doorsOf(t, servers.member(0).address, await logInAndDeleteFormer(client));
   return { callers, revision: (await client.auth.status()).revision };
 }
 

@@ -5,8 +5,9 @@ import { SERVICES } from '@quorate/proto';
 import { directDoor, type ServedDoor, UserDoor } from '@quorate/replica';
 import { QUORATE_ETCD } from '@quorate/replica/testing';
 import { rightOf } from '../../src/etcd/rights.js';
-import { type DoorsByCaller, doorsOf, guard, PASSWORD, startWithCertificates } from './guarded-server.js';
-import { LEASE, ROWS, refusalOf, type TokenCaller } from './rights-table.js';
+import { doorsOf, guard, PASSWORD, startWithCertificates } from './guarded-server.js';
+import { LEASE, ROWS, type TokenCaller } from './rights-table.js';
+import { wrongAnswers } from './rights-verdicts.js';
 import { bytes, Conversation, call, refuses, runEtcd, Watching } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -24,45 +25,6 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and no
     ['Authenticate'],
   );
 });
-
-const REFUSAL = /etcdserver: (user name is empty|permission denied|invalid auth token|revision of auth store is old)$/u;
-/**
- * Responses that show that the caller passed the permission check. The list includes errors, because many of the test's permitted requests
- * fail afterwards, for example on a missing lease or user.
- */
-const ADMITTED: readonly RegExp[] = [
-  /^ok$/u,
-  /^(?:NOT_FOUND|FAILED_PRECONDITION|INVALID_ARGUMENT|OUT_OF_RANGE|UNIMPLEMENTED) /u,
-  /election: not leader$/u,
-  // The test's member runs without Raft, so it rejects membership changes with this error.
-  /unhealthy cluster$/u,
-];
-
-const verdictOf = (answer: string): string =>
-  REFUSAL.exec(answer)?.[1] ?? (ADMITTED.some((one) => one.test(answer)) ? 'may' : answer);
-const httpVerdictOf = (status: number): string | number =>
-  [200, 201, 400, 404, 405, 409].includes(status) ? 'may' : status;
-
-/** Sends every request as every caller, and lists the responses that differ from what rights-table.ts expects. */
-async function wrongAnswers(callers: DoorsByCaller): Promise<readonly string[]> {
-  const wrong: string[] = [];
-  for (const row of ROWS) {
-    const { method, may, http = [], name = method.name } = row;
-    for (const [caller, doors] of callers) {
-      const [text, status] = may.includes(caller) ? ['may', 'may'] : refusalOf(caller);
-      const check = (door: string, found: string | number, expected: string | number): void => {
-        if (found !== expected) wrong.push(`${door}: ${name} by ${caller}: ${found}, expected ${expected}`);
-      };
-      check('gRPC', verdictOf(await doors.grpc(row)), text);
-      if (method.httpPaths.length > 0) check('JSON', verdictOf(await doors.gateway(row)), text);
-      // The HTTP API at /key and /cluster refuses an outdated JWT for every call. etcd's API differs: it accepts an outdated JWT for admin
-      // calls.
-      const httpStatus = caller === 'old JWT of root' ? 401 : status;
-      for (const one of http) check(`${one[0]} ${one[1]}`, httpVerdictOf(await doors.keyApi(one)), httpStatus);
-    }
-  }
-  return wrong;
-}
 
 describe('every call through every door', () => {
   it('by callers with a token, a wrong one or none', async (t) => {
