@@ -37,4 +37,11 @@ export const rights: readonly Mutant[] = [
     planted: 'store: users and roles may have changed since the author of a command was established',
     edits: [inReplica('store/auth/judge', 'if (author.revision < state.revision)', 'if (false)')],
   },
+  {
+    ...found,
+    bug: 'own',
+    name: 'serves-before-catching-up',
+    planted: 'gate: a member that joins or restarts serves clients on the permissions that it has so far',
+    edits: [inReplica('replica/requests/client-gate', 'this.#door.behind === undefined && ', '')],
+  },
 ];

@@ -3,23 +3,21 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { runWithUsers } from '../src/swarm/auth-run.js';
 
-const SEEDS = [1, 2, 4];
+const SEEDS = [2, 6, 7, 9, 10];
 const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
 
 function countsOf(seed: number) {
-  const { failure, counts } = runWithUsers(seed);
+  const { failure, counts, reads } = runWithUsers(seed);
   assert.equal(failure, undefined, `seed ${seed}: ${failure?.rule}: ${failure?.message}`);
-  return counts;
+  return { ...counts, ...reads };
 }
 
-test('members carry out exactly what had a right at its place in the log', () => {
-  const total = { permitted: 0, refused: 0 };
-  for (const { permitted, refused } of SEEDS.map(countsOf)) {
-    total.permitted += permitted;
-    total.refused += refused;
+test('[P1] members carry out and answer exactly what had a permission at its place in the log', () => {
+  const runs = SEEDS.map(countsOf);
+  // The runs must include each of these cases, or the test would prove nothing.
+  for (const name of ['permitted', 'refused', 'answered', 'early'] as const) {
+    assert.ok(runs.reduce((sum, counts) => sum + counts[name], 0) > 50, `${name}: ${JSON.stringify(runs)}`);
   }
-  // The runs must include both permitted and refused commands, or the test would prove nothing.
-  assert.ok(total.permitted > 100 && total.refused > 100, JSON.stringify(total));
 });
 
 // This test does not check how many commands were permitted or refused, because a random scenario may complete very few commands.

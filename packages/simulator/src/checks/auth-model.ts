@@ -4,6 +4,8 @@
  *
  * The model keeps users and roles in plain lists and checks permissions key by key. It applies the committed log to StoreModel, skipping
  * unauthorized commands. A member that decides differently ends up with a different revision or different keys.
+ *
+ * The rule `denied answer` covers reads: no caller gets an answer that the committed permissions deny [P1].
  */
 import type { Entry, MemberId } from '@quorate/raft';
 import {
@@ -28,6 +30,7 @@ import { tell } from './questions.js';
 import { require } from './violation.js';
 
 export const RIGHTS = 'rights';
+const DENIED_ANSWER = 'denied answer';
 /** The keys and range bounds used in runs with authentication. */
 export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
 /**
@@ -36,7 +39,23 @@ export const AUTH_KEYS = ['a', 'b', 'c', 'd', 'e', 'f'] as const;
  */
 const POINTS = AUTH_KEYS.flatMap((key) => [key, `${key}\0`]);
 
+/** The permissions of each user at one log index. Undefined while authentication is disabled. */
+type Grants = ReadonlyMap<string, readonly Permission[]> | undefined;
+
+/** A read that a member has answered. */
+export interface AnsweredRead {
+  readonly member: string;
+  /** Undefined for the anonymous caller. Never root, who may read everything. */
+  readonly user: string | undefined;
+  readonly operation: Operation;
+  /** Index of the state that answered. */
+  readonly appliedIndex: number;
+  /** Index of the last entry that the answer had to respect. */
+  readonly knownIndex: number;
+}
+
 interface Mark {
+  readonly grants: Grants;
   readonly revision: number;
   readonly authRevision: number;
   readonly why: string;
@@ -50,6 +69,9 @@ export class AuthModel {
   readonly #waiting = new Map<number, Entry>();
   /** The model's revisions after each entry, by log index. */
   readonly #marks: (Mark | undefined)[] = [];
+  /** Answered reads that wait for the model to reach their index. */
+  readonly #reads: AnsweredRead[] = [];
+  #grants: Grants;
   #isEnabled = false;
   #authRevision = 1;
   #index = 0;
@@ -68,6 +90,22 @@ export class AuthModel {
       this.#index = next.index;
       this.#apply(next);
     }
+    for (const read of this.#reads.splice(0)) this.answered(read);
+  }
+
+  /** Checks that the caller of a read had the permission, on the state that answered or on the later state that the member had to know. */
+  answered(read: AnsweredRead): void {
+    const { member, user, operation, appliedIndex, knownIndex } = read;
+    const index = Math.max(appliedIndex, knownIndex);
+    if (index > this.#index) {
+      this.#reads.push(read);
+      return;
+    }
+    const grants = this.#marks[index]?.grants;
+    const permissions = user === undefined ? undefined : grants?.get(user);
+    const isPermitted = grants === undefined || (permissions !== undefined && mayOperate(permissions, operation));
+    require(isPermitted, DENIED_ANSWER, () =>
+      `${member} answered ${tell(operation)} for ${user ?? 'nobody'} at entry ${appliedIndex}, which entry ${index} denies`);
   }
 
   #apply({ index, type, data }: Entry): void {
@@ -83,7 +121,12 @@ export class AuthModel {
       else if (operation.kind === 'auth') this.#change(operation);
       else this.#store.apply(command);
     }
-    this.#marks[index] = { revision: this.#store.revision, authRevision: this.#authRevision, why };
+    this.#marks[index] = {
+      grants: this.#grants,
+      revision: this.#store.revision,
+      authRevision: this.#authRevision,
+      why,
+    };
   }
 
   /** Checks that a member's store revision and auth revision match the model's at the same log index. */
@@ -113,10 +156,9 @@ export class AuthModel {
     const roles = this.#users.get(author.user);
     if (roles?.has(ROOT) === true) return operation.kind === 'auth' || author.revision >= this.#authRevision;
     if (author.revision < this.#authRevision || roles === undefined) return false;
-    const permissions = [...roles].flatMap((role) => this.#roles.get(role) ?? []);
     return (
       (operation.kind === 'put' || operation.kind === 'delete' || operation.kind === 'txn') &&
-      mayOperate(permissions, operation)
+      mayOperate(this.#permissionsOf(roles), operation)
     );
   }
 
@@ -126,6 +168,12 @@ export class AuthModel {
    */
   #change(operation: AuthOperation): void {
     if (this.#changed(operation)) this.#authRevision += 1;
+    const users = [...this.#users].map(([user, roles]) => [user, this.#permissionsOf(roles)] as const);
+    this.#grants = this.#isEnabled ? new Map(users) : undefined;
+  }
+
+  #permissionsOf(roles: ReadonlySet<string>): readonly Permission[] {
+    return [...roles].flatMap((role) => this.#roles.get(role) ?? []);
   }
 
   #changed(operation: AuthOperation): boolean {

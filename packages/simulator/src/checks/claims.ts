@@ -56,6 +56,8 @@ export class Claims {
   /** Term of each committed entry by index. */
   readonly #committed: number[] = [];
   #highestCommit = 0;
+  /** The highest committed index at the start of each member's present process. */
+  readonly #commitsAtStart = new Map<MemberId, number>();
   readonly #writes = new Map<string, number>();
   /**
    * For each member, the index of a log entry that removes or demotes a leader, and that the member has confirmed as committed. After a
@@ -76,9 +78,15 @@ export class Claims {
     return this.#highestCommit;
   }
 
+  /** The highest index that any leader had committed when the member's process started. */
+  commitAtStartOf(id: MemberId): number {
+    return this.#commitsAtStart.get(id) ?? 0;
+  }
+
   /** Starts tracking a new member process. Returns the tracking state to pass to step(). */
   watch(id: MemberId, replica: Replica): Seen {
     const { raft } = replica;
+    this.#commitsAtStart.set(id, this.#highestCommit);
     const told = this.#farewells.get(id) ?? 0;
     require(raft.commit >= told, 'farewell', () =>
       `member ${id} has said that it knows ${told} to be committed, and starts with ${raft.commit}`);

@@ -17,7 +17,7 @@ import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
-const USERS = ['anna', 'ben', 'carl'] as const;
+export const USERS = ['anna', 'ben', 'carl'] as const;
 const ROLES = ['one', 'two'] as const;
 const TYPES = ['read', 'write', 'readwrite'] as const;
 const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
@@ -29,6 +29,8 @@ const ENDS = [undefined, ...AUTH_KEYS.slice(1), '\0'] as const;
 const UNJUDGED_CHANCE = 0.3;
 /** Probability that the root user is the author of an auth change. Otherwise the author is SYSTEM, meaning the member itself. */
 const ROOT_CHANCE = 0.3;
+/** Probability that a writer or a reader is the anonymous caller. */
+export const ANONYMOUS_CHANCE = 0.2;
 const SWITCH_CHANCE = 0.1;
 
 /** Initial setup: creates the users and roles, gives every user some permissions, and enables authentication. */
@@ -141,7 +143,7 @@ export class Administrator extends Person {
 }
 
 /**
- * A client that writes as a random user. As in production, the receiving member checks the user's permissions before proposing the command.
+ * A client that writes as a random user or anonymously. As in production, the receiving member checks the user's permissions before proposing the command.
  */
 export class Writer extends Person {
   readonly #number: number;
@@ -153,7 +155,8 @@ export class Writer extends Person {
   }
 
   protected next(store: Store): Command | undefined {
-    const author: NamedAuthor = { user: this.random.pick(USERS), revision: store.auth.revision };
+    const named: NamedAuthor = { user: this.random.pick(USERS), revision: store.auth.revision };
+    const author = this.random.chance(ANONYMOUS_CHANCE) ? undefined : named;
     const operation = this.#draw();
     const isRefused = refuses(store, author, operation) && !this.random.chance(UNJUDGED_CHANCE);
     return isRefused ? undefined : { operation, limits: undefined, author };
@@ -172,12 +175,12 @@ export class Writer extends Person {
   }
 }
 
-function refuses(store: Store, author: Author, operation: Operation): boolean {
+function refuses(store: Store, author: Author | undefined, operation: Operation): boolean {
   return store.refusalOf(author, operation) !== undefined;
 }
 
 /** Returns a random non-empty key range. */
-function drawRange(random: Stream): { readonly key: string; readonly rangeEnd: string | undefined } {
+export function drawRange(random: Stream): { readonly key: string; readonly rangeEnd: string | undefined } {
   const key = random.pick(AUTH_KEYS);
   const rangeEnd = random.pick(ENDS);
   return { key, rangeEnd: rangeEnd === undefined || rangeEnd === '\0' || rangeEnd > key ? rangeEnd : undefined };

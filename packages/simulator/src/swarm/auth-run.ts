@@ -1,18 +1,20 @@
 /**
  * Simulates changes to users, roles and permissions while clients write and faults are injected. Every member must execute exactly the
- * commands that are authorized at their log index (see checks/auth-model.ts).
+ * commands that are authorized at their log index, and answer no read that the permissions deny (see checks/auth-model.ts).
  */
 import { AuthModel } from '../checks/auth-model.js';
 import { require } from '../checks/violation.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
 import { Administrator, Writer } from './auth-people.js';
+import { Reader } from './auth-reader.js';
 import { Nemesis } from './nemesis.js';
 import { failureOf, type RunResult, scenarioOf } from './run.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   /** How many user commands in the log were permitted, and how many were refused. */
   readonly counts: AuthModel['counts'];
+  readonly reads: Reader['counts'];
 }
 
 const WRITERS = 4;
@@ -36,14 +38,15 @@ export function runWithUsers(seed: number, linesMax: number = 0): AuthRunResult 
   const model = new AuthModel(world.platform);
   world.rules.onDecided = (entry) => model.decided(entry);
   world.rules.onPosition = (id, state) => model.position(id, state);
+  const reader = new Reader(world, model);
   let failure: RunResult['failure'];
   try {
-    new AuthRun(world, model).run();
+    new AuthRun(world, model).run(reader);
   } catch (error) {
     failure = failureOf(error);
   }
   world.end();
-  return { seed, failure, lines: world.log.lines(), counts: model.counts };
+  return { seed, failure, lines: world.log.lines(), counts: model.counts, reads: reader.counts };
 }
 
 class AuthRun {
@@ -58,7 +61,7 @@ class AuthRun {
     world.onEnd = (member) => this.#nemesis.restartLater(member);
   }
 
-  run(): void {
+  run(reader: Reader): void {
     const world = this.#world;
     const { stormMs, electionTicks, tickMs } = world.scenario;
     const administrator = new Administrator(world, 'administrator');
@@ -69,9 +72,11 @@ class AuthRun {
     this.#until(FOUNDING_MS_MAX, () => administrator.isReady);
     require(administrator.isReady, 'liveness', () => 'the first users were not made');
     for (const writer of writers) writer.start();
+    reader.start();
     this.#nemesis.start();
     this.#until(stormMs, () => false);
     for (const person of people) person.stop();
+    reader.stop();
     world.isStorm = false;
     world.setNetworkFaults(false);
     this.#nemesis.heal();
