@@ -2,26 +2,31 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { describe, it } from 'node:test';
+import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { type AuthState, NO_AUTH } from '@quorate/replica/internal';
 import { Jwt, type JwtOptions } from '../src/auth/jwt.js';
 import { SignedTokens } from '../src/auth/signed-tokens.js';
 import { quorate } from './command-line.js';
 import { guard, PASSWORD } from './etcd/guarded-server.js';
-import { bytes, call, refuses, runEtcd, Watching } from './etcd/support.js';
+import { bytes, call, refuses, runEtcd, until, Watching } from './etcd/support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
 const KV = SERVICES['etcdserverpb.KV'];
 
+const tokensOf = (clusterId: number): SignedTokens =>
+  new SignedTokens(
+    1000,
+    () => clusterId,
+    () => 5000,
+  );
+
+const claimsOf = (token: string): unknown[] =>
+  JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as unknown[];
+
 describe('a token that the cluster signs', () => {
   const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
   const auth: AuthState = { ...NO_AUTH, isEnabled: true, tokenKey: Uint8Array.of(7), users: new Map([['anna', anna]]) };
-  const tokensOf = (clusterId: number): SignedTokens =>
-    new SignedTokens(
-      1000,
-      () => clusterId,
-      () => 5000,
-    );
 
   it('is refused by another cluster that has the same key', () => {
     const token = tokensOf(1).issue(auth, 'anna');
@@ -33,12 +38,10 @@ describe('a token that the cluster signs', () => {
     const old = 'WyJhbm5hIiwyLDUwMDAsInFJMzhtMDI2REp5ayJd.A1vTAP46R9GbRFpfZqlaymMFIvkbgDNewcCvmliLn9g';
     assert.equal(tokensOf(1).userOf(auth, old), 'anna');
     // That release reads the first three claims.
-    const claimsOf = (token: string): unknown[] =>
-      JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as unknown[];
     assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
   });
 
-  it('ends with `quorate auth rotate-key`, and so do its watches', async (t) => {
+  it('ends with `quorate auth rotate-key`, and a client that has the password resumes its watch', async (t) => {
     const server = await runEtcd(t);
     const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
     assert.match((await rotate()).err, /authentication is disabled/u);
@@ -46,9 +49,15 @@ describe('a token that the cluster signs', () => {
     const watching = new Watching(server, { token: reader });
     watching.create({ key: bytes('mine') });
     await watching.next();
+    const client = new Client({ endpoints: [server.address], auth: { user: 'reader', password: PASSWORD } });
+    t.after(() => client.close());
+    const resumed = client.watch({ key: 'mine' })[Symbol.asyncIterator]().next();
+    await until(() => server.member.metrics().watchers === 2, 'both watches are open');
     assert.match((await rotate('--user', `writer:${PASSWORD}`)).err, /permission denied/u);
     const rotated = await rotate('--user', `root:${PASSWORD}`);
     assert.equal(rotated.code, 0, rotated.err);
+    const { user, outcome } = server.entries.at(-1) ?? assert.fail();
+    assert.deepEqual([user, outcome], ['root', 'ok']);
     const put = { key: bytes('mine') };
     await refuses(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
     await refuses(call(server, KV.Put, put), 'UserEmpty');
@@ -56,6 +65,7 @@ describe('a token that the cluster signs', () => {
     await call(server, KV.Put, put, { token });
     const { canceled, events } = await watching.next();
     assert.deepEqual([canceled, events], [true, []]);
+    assert.equal((await resumed).done, false);
     watching.stream.cancel();
   });
 });

@@ -95,11 +95,15 @@ export class UserDoor implements ServedDoor {
     const caller = this.#caller;
     const revision = caller?.revision ?? caller?.passwordRevision;
     if (caller === undefined || revision === undefined) return false;
-    const { isEnabled, users, tokenKey } = this.#door.rights().auth;
-    if (!isEnabled) return false;
-    const { tokenKey: signedWith = tokenKey } = caller;
-    const isSameKey = signedWith === tokenKey || Buffer.compare(signedWith, tokenKey) === 0;
-    return !isSameKey || revision < (users.get(caller.user)?.passwordRevision ?? 0);
+    const { isEnabled, users } = this.#door.rights().auth;
+    return isEnabled && (revision < (users.get(caller.user)?.passwordRevision ?? 0) || this.hasOldKey);
+  }
+
+  /** Whether the key that signed the caller's token has been replaced. The caller may simply log in again. */
+  get hasOldKey(): boolean {
+    const { tokenKey } = this.#door.rights().auth;
+    const signedWith = this.#caller?.tokenKey ?? tokenKey;
+    return signedWith !== tokenKey && Buffer.compare(signedWith, tokenKey) !== 0;
   }
 
   /** Catches up, and then checks that the caller may change the membership. The result names the caller for the leader's own check. */

@@ -25,10 +25,10 @@ export interface EtcdOwner {
    */
   readonly refusalOf?: ((demand: Demand, call?: CallContext) => RpcFailure | undefined) | undefined;
   /**
-   * Whether the caller still has permission for a watch that is already open. The check uses the current users and roles, which may have
-   * changed since the caller logged in.
+   * Returns the error that ends an open stream or watch whose caller has lost the permission. The check uses the current users and roles,
+   * which may have changed since the caller logged in.
    */
-  readonly stillMay?: ((demand: Demand) => boolean) | undefined;
+  readonly lossOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;
   readonly watchTimes: WatchTimes;

@@ -62,7 +62,7 @@ export class ServicesByCaller {
         door,
         cluster: clusterThrough(owner.cluster, door),
         refusalOf: (demand, call) => (call && this.#credentialsFailure(call)) ?? refusalOf(door, demand),
-        stillMay: (demand) => door.stillMay(demand),
+        lossOf: (demand) => lossOf(door, demand),
       });
       return { door, served: new Map(served.map((one) => [one.method.path, one])) };
     });
@@ -138,10 +138,7 @@ export class ServicesByCaller {
         demand = answer(request as never);
         return this.#credentialsFailure(call);
       },
-      sending: () =>
-        demand === undefined || door.stillMay(demand)
-          ? undefined
-          : (refusalOf(door, demand) ?? etcdFailure('PermissionDenied')),
+      sending: () => demand && lossOf(door, demand),
     };
   }
 
@@ -216,6 +213,12 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
 function refusalOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
   const code = door.refusalOf(demand);
   return code && storeFailure(code);
+}
+
+/** An invalid token makes a client log in again and resume, which is all that a new key for tokens asks of it. */
+function lossOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
+  if (door.stillMay(demand)) return undefined;
+  return door.hasOldKey ? INVALID_TOKEN : etcdFailure('PermissionDenied');
 }
 
 /**

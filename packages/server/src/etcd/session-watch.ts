@@ -45,7 +45,7 @@ export interface WatchOwner {
   /** Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer has drained. */
   mayOverfill(): boolean;
   /** Called when the watch ends because its permission was revoked. */
-  denied(id: number): void;
+  denied(id: number, failure: RpcFailure): void;
   /** Called when the watch ends because its next revision is compacted. */
   compacted(id: number, compactRevision: number): void;
 }
@@ -162,13 +162,14 @@ export class SessionWatch implements WatchSink {
   judge(): boolean {
     const { auth } = this.#etcd.door.rights();
     if (auth === this.#judgedBy) return true;
-    if (this.#etcd.stillMay?.({ kind: 'watch', ...this.#range }) !== false) {
+    const loss = this.#etcd.lossOf?.({ kind: 'watch', ...this.#range });
+    if (loss === undefined) {
       this.#judgedBy = auth;
       return true;
     }
     this.#gathered = undefined;
     this.watcher.close();
-    this.#owner.denied(this.id);
+    this.#owner.denied(this.id, loss);
     return false;
   }
 

@@ -12,7 +12,6 @@
  * - The response reports the lowest revision that the watches have reached.
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
-import { etcdFailure } from './errors.js';
 import type { EtcdOwner, WatchTimes } from './owner.js';
 import type { CallContext, Duplex, RpcFailure } from './service.js';
 import { SessionWatch, type WatchOwner } from './session-watch.js';
@@ -159,11 +158,11 @@ export class WatchSession implements WatchOwner {
     this.stream.send({ ...BLANK, header, watchId: id, canceled: true, compactRevision });
   }
 
-  denied(id: number): void {
+  denied(id: number, failure: RpcFailure): void {
     const watch = this.#watches.get(id);
     this.#watches.delete(id);
     if (watch !== undefined) this.#waiting.delete(watch);
-    this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(etcdFailure('PermissionDenied')) });
+    this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(failure) });
   }
 
   mayOverfill(): boolean {

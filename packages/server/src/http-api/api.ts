@@ -102,11 +102,14 @@ export class HttpApi implements RequestHandler {
     this.#member = member;
     const { callers, limits } = this.#options;
     const door = directDoor(member.door) as ServedDoor;
-    const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor): Handlers => ({
+    const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: Note): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
       cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),
-      door: through,
-      noting: (note) => handlersOver(...noting(kv, cluster, note), through),
+      rotateTokenKey: () => {
+        noted?.({});
+        return rotateTokenKey(through);
+      },
+      noting: (note) => handlersOver(...noting(kv, cluster, note), through, note),
     });
     const own = handlersOver(member.kv, member.cluster, door);
     this.#own = own;
@@ -179,7 +182,7 @@ export class HttpApi implements RequestHandler {
     }
     if (path === '/cluster/rotate-token-key') {
       if (request.method !== 'POST') return methodRefused('POST');
-      return handlers === undefined ? this.#withoutMember() : rotateTokenKey(handlers.door);
+      return handlers === undefined ? this.#withoutMember() : handlers.rotateTokenKey();
     }
     return this.#other(request, path, query, handlers?.cluster);
   }

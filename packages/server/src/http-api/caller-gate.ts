@@ -45,7 +45,7 @@ function needOf(method: string, path: string): Need {
 export interface Handlers {
   readonly keys: KeyCalls;
   readonly cluster: ClusterCalls;
-  readonly door: ServedDoor;
+  rotateTokenKey(): Promise<HttpResponse>;
   /** Returns the same handlers for one audited request. They pass each change to `note`. */
   noting(note: (change: object) => void): Handlers;
 }

@@ -64,7 +64,7 @@ describe('a stream', () => {
     const blobs = new JsonStream(server, '/v3/maintenance/snapshot', { authorization: outsider });
     blobs.request.end('{}');
     assert.equal((await blobs.next()).result.blob, 'AQ==');
-    assert.equal((await blobs.next()).error?.message, 'etcdserver: user name not found');
+    assert.equal((await blobs.next()).error?.message, 'etcdserver: permission denied');
     assert.equal(released, 1);
   });
 

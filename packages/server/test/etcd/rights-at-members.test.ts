@@ -82,6 +82,14 @@ class Valve {
   }
 }
 
+function clientOf(t: TestContext, { address }: RunningServer, user?: string): Client {
+  const client = new Client({ endpoints: [address], ...(user && { auth: { user, password: PASSWORD } }) });
+  t.after(() => client.close());
+  return client;
+}
+
+const isVoter = ({ member }: RunningServer): boolean => !member.door.isLearner();
+
 describe('the table of permissions', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-rights-'));
   const servers: RunningServer[] = [];
@@ -116,14 +124,7 @@ describe('the table of permissions', () => {
     return server;
   }
 
-  function clientOf(t: TestContext, { address }: RunningServer, user?: string): Client {
-    const client = new Client({ endpoints: [address], ...(user && { auth: { user, password: PASSWORD } }) });
-    t.after(() => client.close());
-    return client;
-  }
-
   const join: NonNullable<OpenOptions['join']> = (request) => first.member.cluster.join(request);
-  const isVoter = ({ member }: RunningServer): boolean => !member.door.isLearner();
 
   /** Runs the denied calls while the third member gets no entries. Lets it catch up once the calls that need no leader are answered. */
   async function admittedWhileShut(
