@@ -8,7 +8,8 @@
  * each separator inside a key or the id.
  *
  * Release 0.3.0 knows only the shared marker. A caller who may use that marker reads and writes both, so that a write is also applied once
- * if one attempt comes from a process of that release.
+ * if one attempt comes from a process of that release. If the caller may not use the own marker, or if the request has no room for two
+ * markers, the write has the shared marker alone. It is then the request that release 0.3.0 sends, and fits wherever that one did.
  */
 import { StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
@@ -23,7 +24,7 @@ export class Markers {
   /** False once the store has denied a request for its shared marker alone. Every further denial would add a line to the audit log. */
   #mayShare = true;
 
-  /** Calls `request` with the markers of a write that this caller may use. The `request` callback may be called a second time. */
+  /** Calls `request` with the markers of a write, and again with a single marker if the store refuses them. */
   async use<Result>(
     once: string,
     operations: readonly Operation[],
@@ -32,23 +33,40 @@ export class Markers {
     const changed = operations.flatMap(changedBy);
     // A transaction that changes no key has no own marker, and repeating it does no harm.
     const own = changed.length === 0 ? [] : [ownMarkerOf(once, changed)];
-    if (!this.#mayShare) return await request(own);
+    const shared = [octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)];
+    const first = this.#mayShare ? [...own, ...shared] : own;
     try {
-      return await request([...own, octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)]);
+      return await request(first);
     } catch (error) {
-      if (!(error instanceof StoreError) || error.code !== 'permission-denied') throw error;
-      const result = await request(own);
-      this.#mayShare = false;
-      return result;
+      if (!isRefusal(error)) throw error;
+      const isDenied = error.code === 'permission-denied';
+      for (const markers of isDenied ? [own, shared] : [shared, own]) {
+        if (markers === first) continue;
+        try {
+          const result = await request(markers);
+          if (isDenied) this.#mayShare = markers === shared;
+          return result;
+        } catch (next) {
+          if (!isRefusal(next)) throw next;
+        }
+      }
+      throw error;
     }
   }
+}
+
+/** Whether a request was not applied for a reason that one of its markers may have caused. */
+function isRefusal(error: unknown): error is StoreError {
+  if (!(error instanceof StoreError) || error.outcome === 'unknown') return false;
+  const { code, message } = error;
+  return code === 'permission-denied' || code === 'request-too-large' || message.includes('too many operations');
 }
 
 function ownMarkerOf(once: string, changed: readonly Changed[]): Uint8Array {
   const ranges = changed.map(([key, rangeEnd]) =>
     [key, rangeEnd].flatMap((bound) => (bound?.length ? [escaped(bound, /[%,|#]/g)] : [])).join('|'),
   );
-  const name = `${PREFIX}${[...new Set(ranges)].join(',')}#${escaped(octets(once), /[%/#]/g)}`;
+  const name = `${PREFIX}${ranges.join(',')}#${escaped(octets(once), /[%/#]/g)}`;
   return Uint8Array.from(name, (char) => char.charCodeAt(0));
 }
 

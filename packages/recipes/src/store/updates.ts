@@ -206,7 +206,11 @@ export class Updates {
     const noted = note && plain.get(note.of)?.value;
     for (const copy of note?.in ?? []) {
       const { value = new Uint8Array(0), ...put } = copy.requestPut ?? {};
-      if (noted !== undefined) plain.set(copy, { put: { ...put, value: Uint8Array.from([...value, ...noted]) } });
+      if (noted === undefined) break;
+      const joined = new Uint8Array(value.length + noted.length);
+      joined.set(value);
+      joined.set(noted, value.length);
+      plain.set(copy, { put: { ...put, value: joined } });
     }
     const compare = keys.map((key, index) => when.modRevision(key, '=', present[index]?.modRevision ?? 0));
     const own = { requestTxn: replaced(request, plain) };
