@@ -6,9 +6,10 @@
  * audit-about.ts decides what `about` may contain.
  */
 import { appendFileSync } from 'node:fs';
-import { appendFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { TEXT_MAX } from './audit-about.js';
 import { basicOf, type Callers, type Credentials, textOf } from './callers.js';
+import { RefusalBudget } from './refusal-budget.js';
 
 export interface AuditEntry {
   /** Undefined for an anonymous caller. */
@@ -20,7 +21,7 @@ export interface AuditEntry {
   readonly call: string;
   /** The keys, leases, users or members that the call concerned. A Txn that ran has only the branches that ran. */
   readonly about?: object | undefined;
-  /** `ok`, or the reason why the request was denied or failed. */
+  /** `ok`, `begun` for a backup, `waiting` for a Lock or Campaign in its queue, or the reason why the request was denied or failed. */
   readonly outcome: string;
   /** The store's revision after a Put, DeleteRange or Txn. */
   readonly revision?: number | undefined;
@@ -31,8 +32,13 @@ export interface AuditEntry {
 }
 
 export interface Audit {
-  /** Never throws. */
-  record(entry: AuditEntry): void;
+  /** Never throws. `isRefusal` marks a call that changed nothing, whose line is subject to the budget in refusal-budget.ts. */
+  record(entry: AuditEntry, isRefusal?: boolean): void;
+  /**
+   * Reserves room for the line of a write that has not run yet, and returns the function that gives the room back. Returns undefined if
+   * there is no room. The write must not run then, because long lines could otherwise push its own and other lines out of the log.
+   */
+  reserve?(about: object): (() => void) | undefined;
 }
 
 /** Only the server's own user may read the file. */
@@ -40,6 +46,27 @@ const FILE_MODE = 0o600;
 
 /** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
+/** Writes with a long line are refused while this many characters are buffered or reserved. One more such line fits below WAITING_MAX. */
+const RESERVED_MAX = 4 * 1024 * 1024;
+/** A write with a description of up to this length is never refused. */
+const SHORT_MAX = 1024;
+/** A disk that takes longer for one batch has stalled. The log then loses lines instead of holding up writes. */
+const STALLED_MS = 10_000;
+
+function lineOf(fields: object): string {
+  return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
+}
+
+/** Unlike appendFile(), which takes a turn of the event loop for each 512 KiB, this function keeps up when the member is busy. */
+async function append(path: string, text: string): Promise<void> {
+  const bytes = Buffer.from(text);
+  const file = await open(path, 'a', FILE_MODE);
+  try {
+    for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
+  } finally {
+    await file.close();
+  }
+}
 
 type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
 
@@ -69,6 +96,9 @@ export class AuditLog implements Audit {
   readonly #failed: (error: Error) => void;
   #waiting: string[] = [];
   #waitingLength = 0;
+  #reservedLength = 0;
+  #batchBeganMs = 0;
+  readonly #refusals = new RefusalBudget((omitted) => this.#add(lineOf(omitted)));
   /** The running write loop, or undefined when idle. */
   #writing: Promise<void> | undefined;
   /** Number of dropped lines not yet reported in the audit file. */
@@ -86,16 +116,28 @@ export class AuditLog implements Audit {
     if (target !== 'stderr') appendFileSync(target, '', { mode: FILE_MODE });
   }
 
-  record(entry: AuditEntry): void {
+  record(entry: AuditEntry, isRefusal = false): void {
     try {
-      this.#add(entry);
+      const line = lineOf(entry);
+      if (!isRefusal || this.#refusals.spend(entry.user, entry.address, line.length)) this.#add(line);
     } catch {
       this.#lose(1);
     }
   }
 
-  #add(entry: AuditEntry): void {
-    const line = `${JSON.stringify({ time: new Date().toISOString(), ...entry })}\n`;
+  reserve(about: object): (() => void) | undefined {
+    let { length } = JSON.stringify(about);
+    const isStalled = this.#writing !== undefined && performance.now() - this.#batchBeganMs > STALLED_MS;
+    if (length <= SHORT_MAX || isStalled) return () => {};
+    if (this.#waitingLength + this.#reservedLength > RESERVED_MAX) return undefined;
+    this.#reservedLength += length;
+    return () => {
+      this.#reservedLength -= length;
+      length = 0;
+    };
+  }
+
+  #add(line: string): void {
     if (this.#target === 'stderr') {
       process.stderr.write(line);
       return;
@@ -111,6 +153,7 @@ export class AuditLog implements Audit {
 
   /** Resolves once every buffered line has been written or dropped. */
   async close(): Promise<void> {
+    this.#refusals.endPeriod();
     await this.#writing;
   }
 
@@ -118,8 +161,9 @@ export class AuditLog implements Audit {
     while (this.#waiting.length > 0) {
       const lines = this.#waiting.length;
       const reported = this.#gap;
+      this.#batchBeganMs = performance.now();
       try {
-        await appendFile(this.#target, this.#take(), { mode: FILE_MODE });
+        await append(this.#target, this.#take());
         this.#gap -= reported;
         this.#isFailing = false;
       } catch (error) {

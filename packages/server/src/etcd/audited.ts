@@ -1,6 +1,5 @@
 /** Adds an audit log entry for each etcd API call that writes data or is denied. */
 import {
-  type CampaignResponse,
   GRPC_CODES,
   type MemberAddResponse,
   type TxnResponse,
@@ -10,6 +9,7 @@ import {
 import { type Audit, type AuditEntry, whoOf } from '../auth/audit.js';
 import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import type { Callers } from '../auth/callers.js';
+import { TOO_MANY } from './limited.js';
 import { THROTTLED } from './login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
 import { authorizationOf } from './services-by-caller.js';
@@ -36,6 +36,9 @@ const READS: ReadonlySet<string> = new Set([
   'Watch',
 ]);
 
+/** The methods with which any user can cause long lines. */
+const KEY_WRITES: ReadonlySet<string> = new Set(['Put', 'DeleteRange', 'Txn']);
+
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
 
 /**
@@ -60,7 +63,7 @@ const REFUSED: ReadonlySet<number> = new Set([
 ]);
 
 type Details = Pick<AuditEntry, 'about' | 'revision' | 'succeeded' | 'nestedSucceeded'>;
-type Recorder = (outcome: string, details?: Details) => void;
+type Recorder = (outcome: string, details?: Details, isRefusal?: boolean) => void;
 
 function isDenial({ code, message }: RpcFailure): boolean {
   return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
@@ -72,15 +75,18 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
     const begin = (call: CallContext): { readonly record: Recorder; readonly isAdmitted: () => boolean } => {
       const who = whoOf(callers, { authorization: authorizationOf(call), certificateName: call.certificateName });
       return {
-        record: (outcome, { about, ...result } = {}) =>
-          audit.record({
-            ...who(),
-            address: call.address ?? '',
-            call: name,
-            about,
-            outcome: outcome.slice(0, TEXT_MAX),
-            ...result,
-          }),
+        record: (outcome, { about, ...result } = {}, isRefusal = false) =>
+          audit.record(
+            {
+              ...who(),
+              address: call.address ?? '',
+              call: name,
+              about,
+              outcome: outcome.slice(0, TEXT_MAX),
+              ...result,
+            },
+            isRefusal,
+          ),
         isAdmitted: () => !callers.isNeeded || who().user !== undefined,
       };
     };
@@ -98,31 +104,53 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
       handler: (request, call, reply) => {
         // Do not log an unknown user name: it may be a password or token sent in the wrong field.
         const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
-        const fields = fieldsOf(request);
+        let fields = fieldsOf(request);
         // The fields of a transaction are its writes.
         const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
         const { record, isAdmitted } = begin(call);
-        one.handler(request, call, {
+        // A caller without a user gets no room, because such a caller could otherwise keep the long writes of all users out.
+        const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
+        const release = about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about);
+        if (release === undefined) {
+          record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+          reply.fail(TOO_MANY);
+          return;
+        }
+        const recording: typeof reply = {
+          queued: (candidate, mustWait) => {
+            fields = { ...fields, ...fieldsOf(candidate) };
+            if (mustWait) record('waiting', { about: aboutOf(fields) });
+          },
           ok: (message) => {
+            release();
             if (!isRead) record('ok', detailsOf(name, fields, message));
             reply.ok(message);
           },
           list: (list) => {
+            release();
             const { response, header } = list;
             if (!isRead)
               record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
             reply.list(list);
           },
           fail: (failure) => {
+            release();
             const isDenied = isDenial(failure);
             if (!isRead || isDenied) {
-              const describe = isDenied || REFUSED.has(failure.code) || !isAdmitted() ? brieflyAbout : aboutOf;
-              record(failure.message, { about: hidesName ? undefined : describe(fields) });
+              const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
+              const describe = isRefusal ? brieflyAbout : aboutOf;
+              record(failure.message, { about: hidesName ? undefined : describe(fields) }, isRefusal);
             }
             reply.fail(failure);
           },
           whenRoom: (then) => reply.whenRoom(then),
-        });
+        };
+        try {
+          one.handler(request, call, recording);
+        } catch (error) {
+          release();
+          throw error;
+        }
       },
     };
   });
@@ -142,10 +170,7 @@ function detailsOf(name: string, fields: Fields | undefined, response: unknown):
       return { about: aboutOf(fields, txn), revision: txn.header?.revision, succeeded: txn.succeeded, ...nested };
     }
     case 'LeaseGrant':
-    case 'Lock':
       return withChosen(response);
-    case 'Campaign':
-      return withChosen((response as CampaignResponse).leader);
     case 'MemberAdd':
       return withChosen((response as MemberAddResponse).member);
     default:
@@ -167,9 +192,15 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
   const watches = new Map<number, object | undefined>();
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
     if (canceled) {
-      if (cancelReason !== '') report(cancelReason, { about: created ? about : watches.get(watchId) });
+      if (cancelReason !== '') report(cancelReason, { about: created ? about : watches.get(watchId) }, true);
       if (!created) watches.delete(watchId);
     } else if (created) watches.set(watchId, about);
+  };
+  // A backup begins with its first response, because the caller's permission is checked after the request.
+  let isUnreportedBackup = name === 'Snapshot';
+  const sending = (): void => {
+    if (isUnreportedBackup) report('begun');
+    isUnreportedBackup = false;
   };
   return {
     onMessage: (listener) =>
@@ -178,15 +209,18 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
         // with the fields of the wrong request.
         if (name !== 'LeaseKeepAlive')
           about = brieflyAbout(fieldsOf((request as WatchRequest).createRequest ?? request));
-        if (name === 'Snapshot') report('begun');
         listener(request);
       }),
     onHalfClose: (listener) => duplex.onHalfClose(listener),
     send: (message) => {
       if (name === 'Watch') follow(message as WatchResponse);
+      sending();
       return duplex.send(message);
     },
-    sendEncoded: (parts, head) => duplex.sendEncoded(parts, head),
+    sendEncoded: (parts, head) => {
+      sending();
+      return duplex.sendEncoded(parts, head);
+    },
     slices: duplex.slices,
     get isFull() {
       return duplex.isFull;
@@ -195,7 +229,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
     pause: () => duplex.pause(),
     resume: () => duplex.resume(),
     end: (failure) => {
-      if (failure !== undefined && isDenial(failure)) report(failure.message, { about });
+      if (failure !== undefined && isDenial(failure)) report(failure.message, { about }, true);
       duplex.end(failure);
     },
   };

@@ -28,7 +28,8 @@ import {
 } from './candidates.js';
 import { etcdFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
-import type { CallContext, RpcFailure } from './service.js';
+import type { CallContext, Reply, RpcFailure } from './service.js';
+import { keyBytes } from './translate.js';
 
 /** Maximum number of attempts to delete the key. An attempt can fail if the leader is lost, for example. */
 const RELEASE_ATTEMPTS_MAX = 30;
@@ -40,6 +41,7 @@ export interface CandidacyOptions {
   readonly lease: LeaseId;
   readonly value: Uint8Array;
   readonly call: CallContext;
+  readonly reply: Pick<Reply<never>, 'queued'>;
   /** The error that the client gets if the key is deleted during the wait. */
   readonly lost: RpcFailure;
 }
@@ -95,7 +97,8 @@ export class Candidacy {
     const createRevision = isNew ? revision : (found[0]?.createRevision ?? revision);
     const isOldest = found.at(-1)?.createRevision === createRevision;
     const ticket: Ticket = { key, lease, createRevision, revision, hasWaited: !isOldest };
-    const { call, name } = this.#options;
+    const { call, name, reply } = this.#options;
+    reply.queued?.({ key: keyBytes(key), lease }, !isOldest);
     if (call.isCancelled) {
       // If the key already existed and is first in the queue, an earlier call of the same session holds the lock: keep the key. Otherwise,
       // this cancelled call gives up the key and leaves the queue.

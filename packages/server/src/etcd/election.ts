@@ -48,7 +48,7 @@ export class ElectionService {
   #campaign(request: CampaignRequest, call: CallContext, reply: Reply<CampaignResponse>): void {
     const name = Uint8Array.from(request.name);
     const value = Uint8Array.from(request.value);
-    const options = { name: keyOf(name), lease: request.lease, value, call, lost: NOT_LEADER };
+    const options = { name: keyOf(name), lease: request.lease, value, call, reply, lost: NOT_LEADER };
     Candidacy.begin(this.#owner, options, (outcome) => {
       if (!outcome.ok) {
         reply.fail(outcome.failure);

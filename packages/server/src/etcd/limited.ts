@@ -5,7 +5,7 @@ import { etcdFailure } from './errors.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
 import { authorizationOf } from './services-by-caller.js';
 
-const TOO_MANY: RpcFailure = { ...etcdFailure('TooManyRequests'), code: GRPC_CODES.RESOURCE_EXHAUSTED };
+export const TOO_MANY: RpcFailure = { ...etcdFailure('TooManyRequests'), code: GRPC_CODES.RESOURCE_EXHAUSTED };
 
 export function limited(served: readonly Served[], limits: RequestLimits): readonly Served[] {
   const refusalOf = (call: CallContext): RpcFailure | undefined => {

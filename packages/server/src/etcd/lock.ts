@@ -27,7 +27,14 @@ export class LockService {
 
   #lock(request: LockRequest, call: CallContext, reply: Reply<LockResponse>): void {
     const { headers } = this.#owner;
-    const options = { name: keyOf(request.name), lease: request.lease, value: NO_VALUE, call, lost: SESSION_EXPIRED };
+    const options = {
+      name: keyOf(request.name),
+      lease: request.lease,
+      value: NO_VALUE,
+      call,
+      reply,
+      lost: SESSION_EXPIRED,
+    };
     Candidacy.begin(this.#owner, options, (outcome) => {
       if (!outcome.ok) {
         reply.fail(outcome.failure);

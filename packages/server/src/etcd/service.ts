@@ -60,6 +60,8 @@ export interface Reply<Response> {
    * usually immediately. The callback never runs if the call ends first.
    */
   whenRoom(then: () => void): void;
+  /** Reports that a Lock or Campaign has written its key, which may be long before the response. */
+  queued?(candidate: { readonly key: Uint8Array; readonly lease: bigint }, mustWait: boolean): void;
 }
 
 /** A unary call for a handler that works on encoded messages. */

@@ -93,13 +93,16 @@ export async function audited(
     if (change !== undefined || isDenied) {
       const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
       const fields = fieldsOf(change ?? (key && ofKey(key)));
-      audit.record({
-        ...who(),
-        address: peer?.address ?? '',
-        call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
-        about: isDenied ? brieflyAbout(fields) : aboutOf(fields),
-        outcome: status < 300 ? 'ok' : `HTTP ${status}`,
-      });
+      audit.record(
+        {
+          ...who(),
+          address: peer?.address ?? '',
+          call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
+          about: isDenied ? brieflyAbout(fields) : aboutOf(fields),
+          outcome: status < 300 ? 'ok' : `HTTP ${status}`,
+        },
+        isDenied,
+      );
     }
   }
 }

@@ -16,7 +16,7 @@ import {
 import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type MemberDoor, openStandalone } from '@quorate/replica';
 import { CONDITION_TIMEOUT_MS } from '@quorate/replica/testing';
-import type { AuditEntry } from '../../src/auth/audit.js';
+import type { Audit, AuditEntry } from '../../src/auth/audit.js';
 import { Callers } from '../../src/auth/callers.js';
 import type { RequestLimits } from '../../src/auth/request-limits.js';
 import { formatAddress } from '../../src/config/address.js';
@@ -37,6 +37,8 @@ export interface RunningEtcd {
 }
 
 export interface EtcdOptions extends Partial<EtcdSettings> {
+  /** The audit log of both APIs, in place of `entries`. */
+  readonly auditLog?: Audit;
   /**
    * Wraps the member's low-level interface. Tests use this to simulate behaviour that a standalone member (one without Raft) never shows.
    */
@@ -59,6 +61,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     waitingBytesMax,
     unreadMs,
     isAudited = false,
+    auditLog,
     limits,
     tls,
     ...settings
@@ -77,12 +80,12 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   const callers = new Callers(() => alone.door.rights());
   const requestLimits = limits?.(callers);
   const entries: AuditEntry[] = [];
-  const audit = { record: (entry: AuditEntry) => entries.push(entry) };
+  const audit = auditLog ?? { record: (entry: AuditEntry) => entries.push(entry) };
   const etcd = new EtcdEndpoint({
     settings: { ...ETCD_DEFAULTS, ...settings },
     connectionsMax: 100,
     callers,
-    audit: isAudited ? audit : undefined,
+    audit: isAudited ? audit : auditLog,
     requestLimits,
     callsMax,
     receiveTimeoutMs,
