@@ -76,6 +76,16 @@ describe('users who share a cluster', () => {
     assert.equal((await anna.txn().do(op.get('app/value')).commit({ once: 'r' })).results.length, 1);
   });
 
+  test("a user cannot block another user's writes by attaching a key to the lease of a marker that both may use", async (t) => {
+    const eve = await connect({ ...opened.reach, ...(await addUser(root, 'eve', ['app/', 'eve/'])) });
+    const payer = await connect({ ...opened.reach, ...(await addUser(root, 'payer', ['app/', 'bonus/'])) });
+    t.after(() => Promise.all([eve.close(), payer.close()]));
+    await payer.kv.put('app/common', '', { once: 'r' });
+    const { lease } = (await eve.kv.get('quorate/once/app/common#r')) ?? assert.fail();
+    await assert.rejects(eve.kv.put('eve/block', '', { lease }), DENIED);
+    assert.equal(await payer.kv.increment('bonus/n', { once: 'r' }), 1);
+  });
+
   test('rate limits and schedules belong to the users of their names', async () => {
     assert.equal((await bob.rateLimit('pay/calls', { count: 1, perMs: 60_000 })).allowed, true);
     assert.equal((await root.rateLimit('pay/calls', { count: 1, perMs: 60_000 })).allowed, false);

@@ -131,7 +131,7 @@ export class Judge {
         return (
           this.#covers(ranges.write, at) &&
           (!reads || this.#covers(ranges.read, at)) &&
-          (lease === 0n || this.#joinsMarkers(at, lease) || this.#coversLease(ranges.write, lease))
+          (lease === 0n || this.#mayAttach(ranges.write, at, lease))
         );
       }
       case 'delete':
@@ -158,11 +158,14 @@ export class Judge {
   }
 
   /**
-   * Whether a put adds a marker of `once` to a lease that has only markers. Such a lease is never renewed, so a foreign marker takes nothing
-   * from its holder, and checking all markers of the lease for each write would take quadratic time.
+   * A lease that has only markers of `once` takes any further marker, and no other key. Such a lease is never renewed, so a foreign marker
+   * takes nothing from its holder, and checking all its markers for each write would take quadratic time. Any other foreign key would keep
+   * the holder from using the lease.
    */
-  #joinsMarkers(key: KeyRange, lease: LeaseId): boolean {
-    return this.#knowsRecipes && hasOnlyMarkers(key) && this.#holdsForLease(lease, hasOnlyMarkers);
+  #mayAttach(write: PermittedRanges, key: KeyRange, lease: LeaseId): boolean {
+    const isForMarkers =
+      this.#knowsRecipes && this.#leases.span(lease) !== undefined && this.#holdsForLease(lease, hasOnlyMarkers);
+    return isForMarkers ? hasOnlyMarkers(key) : this.#coversLease(write, lease);
   }
 
   get #knowsRecipes(): boolean {
