@@ -15,7 +15,7 @@
  * transfer starts before later entries are applied, so that the state being sent matches the snapshot's index.
  */
 import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
-import { configMembers, openRaft, type Raft } from '@quorate/raft/internal';
+import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Channel, DiskError, NetworkInput, PeerAddress } from '../seams/index.js';
 import type { Response } from '../store/index.js';
 import type { SnapshotFile } from '../wal/snapshot-file.js';
@@ -26,11 +26,12 @@ import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, LEARNERS_MAX, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
-import { type ReplicaOptions, raftOptions, resultsMaxOf } from './common/options.js';
+import { type ReplicaOptions, resultsMaxOf } from './common/options.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { Departure } from './members/departure.js';
 import { type PeerView, peerViewOf, provesStart, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
+import { openMemberRaft } from './open-raft.js';
 import { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import { Persistence } from './persistence.js';
@@ -46,12 +47,10 @@ import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { TurnMeter } from './turn-meter.js';
 import { ClusterTime } from './upkeep/cluster-time.js';
 import { EarlyCommands } from './upkeep/early-commands.js';
-import { electionDelays } from './upkeep/election-delay.js';
 import { FirstElection } from './upkeep/first-election.js';
 import { LeaderDuties } from './upkeep/leader-duties.js';
 import { Leaderless } from './upkeep/leaderless.js';
 import { LogWindow } from './upkeep/log-window.js';
-import { Maintenance } from './upkeep/maintenance.js';
 import { Publishing } from './upkeep/publishing.js';
 import { Rest } from './upkeep/rest.js';
 import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './upkeep/standing.js';
@@ -69,7 +68,6 @@ export class Replica implements NetworkInput {
   readonly #snapshots: Snapshots;
   readonly #duties: LeaderDuties;
   readonly #storeDuties: StoreDuties;
-  readonly #maintenance: Maintenance;
   readonly #peers: Peers;
   readonly #router: RequestRouter;
   readonly #publishing: Publishing;
@@ -106,12 +104,7 @@ export class Replica implements NetworkInput {
     this.#reads = new Reads(seams.random.stream('read-contexts').integer(READ_CONTEXT_BOUND), owner);
     const limits = { ...REPLICA_LIMITS, ...options.limits };
     this.#window = new LogWindow(limits.logMemoryStepBytes);
-    const now = (): number => seams.clock.nowMs() / options.tickMs;
-    let raft: Raft | undefined;
-    const hasLeader = (): boolean => raft !== undefined && raft.leader !== NO_MEMBER;
-    const delay = electionDelays(options.memberId, seams.random.stream('elections'), hasLeader, () => this.#state);
-    raft = openRaft({ ...raftOptions(options, limits, delay), now }, recovered.initial);
-    this.#raft = raft;
+    this.#raft = openMemberRaft(options, limits, seams, recovered.initial, () => this.#state);
     this.#window.appendedAll(recovered.initial.entries);
     this.#persistence = new Persistence({
       raft: this.#raft,
@@ -128,7 +121,7 @@ export class Replica implements NetworkInput {
     });
     this.#outbox = new Outbox({
       ...seams,
-      rounds: raft.core.reads,
+      rounds: this.#raft.core.reads,
       turns: this.turns,
       isEncrypted: options.isPeerSecure === true,
       sendSnapshot: (message) => this.#snapshots.send(message),
@@ -162,7 +155,6 @@ export class Replica implements NetworkInput {
       published: () => this.#updatePeers(),
     });
     this.#storeDuties = this.#makeStoreDuties();
-    this.#maintenance = this.#makeMaintenance();
     this.#duties = this.#makeDuties();
     this.#router = this.#makeRouter();
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
@@ -335,7 +327,7 @@ export class Replica implements NetworkInput {
     this.#duties.tick(this.#nowTick);
     this.#storeDuties.tick(this.#nowTick);
     this.#early.tick(this.#nowTick);
-    this.turns.keysSwept = this.#maintenance.tick();
+    this.turns.keysSwept = this.#storeDuties.maintenance.tick();
     this.#compactMemory();
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
     if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
@@ -401,7 +393,7 @@ export class Replica implements NetworkInput {
   #turn(): void {
     this.#reads.issue(this.#raft, this.#nowTick);
     if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
-    this.turns.keysSwept = this.#maintenance.turn();
+    this.turns.keysSwept = this.#storeDuties.maintenance.turn();
     this.turns.snapshotBytes += this.#snapshots.turn();
     // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
     if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
@@ -626,6 +618,7 @@ export class Replica implements NetworkInput {
       raft: this.#raft,
       requests: this.#requests,
       time: this.time,
+      work: this.#work,
       store: () => this.#state.store,
       appliedTerm: () => this.#state.appliedTerm,
       neededRevisions: () => this.watches.neededRevisions,
@@ -633,15 +626,6 @@ export class Replica implements NetworkInput {
       versionOf: (member) => this.#peers.versionOf(member),
       hasStarted: (member) => this.#peers.met.has(member) || provesStart(this.#state.directory.get(member) ?? {}),
       nameOf: (member) => this.#state.directory.get(member)?.name ?? String(member),
-      requestTurn: () => this.#owner.requestTurn(),
-    });
-  }
-
-  #makeMaintenance(): Maintenance {
-    return new Maintenance(this.#options, {
-      work: this.#work,
-      store: () => this.#state.store,
-      quotaBytes: () => this.quotaBytes,
       requestTurn: () => this.#owner.requestTurn(),
     });
   }

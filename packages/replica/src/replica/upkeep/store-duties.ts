@@ -13,11 +13,13 @@ import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
 import type { AdminOperation } from '../requests/admin.js';
 import { type NeededRevisions } from '../requests/admin.js';
 import type { Requests } from '../requests/requests.js';
+import type { WorkMeter } from '../state/work-meter.js';
 import { AuthLimits } from './auth-limits.js';
 import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
 import { HistoryKeeper } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
+import { Maintenance } from './maintenance.js';
 import { NO_SPACE, Quota } from './quota.js';
 import { Reservations } from './reservations.js';
 
@@ -32,6 +34,7 @@ export interface StoreDutiesOwner {
   readonly time: ClusterTime;
   readonly platform: Platform;
   readonly trace: Tracer;
+  readonly work: WorkMeter;
   store(): Store;
   /** Term of the last entry applied here. */
   appliedTerm(): number;
@@ -55,6 +58,8 @@ interface Report extends NeededRevisions {
 const REPORT_INTERVALS = 4;
 
 export class StoreDuties {
+  /** The sweep, which every member runs. */
+  readonly maintenance: Maintenance;
   readonly #options: StoreDutiesOptions;
   readonly #owner: StoreDutiesOwner;
   readonly #history: HistoryKeeper;
@@ -79,6 +84,7 @@ export class StoreDuties {
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(options, owner.store());
     this.#reservations = new Reservations(owner.platform, () => owner.store());
+    this.maintenance = new Maintenance(options, { ...owner, quotaBytes: () => this.quotaBytes });
     this.#authLimits = new AuthLimits(options);
     this.#version = new ClusterVersion(options, owner);
     this.#lessor = new Lessor(options, {
