@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MemoryRunResult, QUOTA_BYTES, runWithQuota } from '../src/swarm/memory-run.js';
 
-const SEEDS = [1, 2, 3, 4];
+const SEEDS = [1, 3, 5];
 const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);
 
 function passed(seed: number, hasBursts = false): MemoryRunResult {

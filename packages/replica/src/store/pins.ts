@@ -8,6 +8,8 @@ export class Pins {
   bytes = 0;
   /** The part of `bytes` that is on the JavaScript heap. */
   heapBytes = 0;
+  /** Bytes of the compacted part of the index of changes, which held histories keep. Not part of `bytes`. */
+  indexBytes = 0;
   /** Two integers for each row of the table of versions: the row's part of `bytes` and of `heapBytes`. Grouped in pages, on demand. */
   #pages: (Int32Array | undefined)[] = [];
 

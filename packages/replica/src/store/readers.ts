@@ -10,6 +10,7 @@ import type { Keyspace } from './keyspace.js';
 /** Heap bytes of a leaf of the tree, and of one key's slot in a leaf. */
 const LEAF_BYTES = 640;
 const SLOT_BYTES = 20;
+const BYTES_MAX_DEFAULT: number = 256 * 1024 * 1024;
 
 /** Limits for the memory that all readers hold together: in total, and on the JavaScript heap. */
 export interface ReaderLimits {
@@ -62,9 +63,9 @@ export class Readers {
   #bounds: { readonly froms: Float64Array; readonly tos: Float64Array } | undefined;
 
   /** `onLeft` is called when a reader stops reading the revision `from`. */
-  constructor(keyspace: Keyspace, limits: ReaderLimits, onLeft: (from: number) => void) {
+  constructor(keyspace: Keyspace, bytesMax: number | undefined, onLeft: (from: number) => void) {
     this.#keyspace = keyspace;
-    this.limits = () => limits;
+    this.limits = () => ({ bytes: bytesMax ?? BYTES_MAX_DEFAULT, heapBytes: Number.POSITIVE_INFINITY });
     this.#onLeft = onLeft;
   }
 
@@ -72,9 +73,9 @@ export class Readers {
     return this.#readers.size;
   }
 
-  /** The first revision of the readers that follow new revisions, and so need the index of changes; Infinity if there are none. */
-  get firstFollowed(): number {
-    let first = Number.POSITIVE_INFINITY;
+  /** The first revision that the index of changes must keep. Only readers that follow new revisions use that index. */
+  firstIndexed(compactRevision: number): number {
+    let first = compactRevision;
     for (const { from, to } of this.#readers.keys()) if (to === Number.POSITIVE_INFINITY) first = Math.min(first, from);
     return first;
   }
@@ -113,8 +114,8 @@ export class Readers {
   canRead(first: number, last: number): boolean {
     if (this.#readers.size === 0) return false;
     this.#bounds ??= {
-      froms: Float64Array.from(this.#readers.keys(), ({ from }) => from).sort(),
-      tos: Float64Array.from(this.#readers.keys(), ({ to }) => to).sort(),
+      froms: Float64Array.from(this.#readers.keys(), ({ from }) => from).toSorted(),
+      tos: Float64Array.from(this.#readers.keys(), ({ to }) => to).toSorted(),
     };
     // Every reader that ends before `first` also begins before `last`, so the difference counts the readers that overlap.
     return countBelow(this.#bounds.froms, last + 1) > countBelow(this.#bounds.tos, first);
@@ -129,21 +130,18 @@ export class Readers {
     return false;
   }
 
-  /**
-   * Aborts readers, the costliest first, until the others are within the limits. Returns true if any reader has ended. `indexBytes` is the
-   * readers' part of the index of changes.
-   */
-  enforceLimits(compactRevision: number, indexBytes: number): boolean {
+  /** Aborts readers, the costliest first, until the others are within the limits. Returns true if any reader has ended. */
+  enforceLimits(compactRevision: number): boolean {
     const { size } = this;
     if (size === 0) return false;
     const { pins } = this.#keyspace;
     const limits = this.limits();
-    const costs = this.#costs(compactRevision, indexBytes);
+    const costs = this.#costs(compactRevision);
     let pinnedBytes = costs.reduce((sum, cost) => sum + cost.pinnedBytes, 0);
     let treeBytes = costs.reduce((sum, cost) => sum + cost.treeBytes, 0);
     // The pins are exact, but fall only with the next sweep. The sum of the costs falls at once, but counts shared versions repeatedly.
     const isOver = (): boolean =>
-      Math.min(pins.bytes + indexBytes, pinnedBytes) + treeBytes > limits.bytes ||
+      Math.min(pins.bytes + pins.indexBytes, pinnedBytes) + treeBytes > limits.bytes ||
       Math.min(pins.heapBytes, pinnedBytes) + treeBytes > limits.heapBytes;
     if (!isOver()) return false;
     costs.sort((left, right) => right.pinnedBytes + right.treeBytes - left.pinnedBytes - left.treeBytes);
@@ -161,8 +159,8 @@ export class Readers {
     for (const reader of this.#readers.keys()) abort(reader);
   }
 
-  #costs(compactRevision: number, indexBytes: number): Cost[] {
-    const { replacedBytes, tree } = this.#keyspace;
+  #costs(compactRevision: number): Cost[] {
+    const { replacedBytes, tree, pins } = this.#keyspace;
     return [...this.#readers].map(([reader, begun], index, all) => {
       const isFollowing = reader.to === Number.POSITIVE_INFINITY;
       const versionBytes = Math.min(begun.bytes, Math.max(0, replacedBytes - begun.replacedBytes));
@@ -170,7 +168,7 @@ export class Readers {
       const leaves = (all[index + 1]?.[1] ?? tree).copiedLeaves - begun.copiedLeaves;
       return {
         reader,
-        pinnedBytes: reader.from < compactRevision ? versionBytes + (isFollowing ? indexBytes : 0) : 0,
+        pinnedBytes: reader.from < compactRevision ? versionBytes + (isFollowing ? pins.indexBytes : 0) : 0,
         treeBytes: Math.min(leaves * LEAF_BYTES, begun.keys * SLOT_BYTES),
       };
     });

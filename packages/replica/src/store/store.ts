@@ -80,7 +80,6 @@ import { NO_EVENTS, refusal, Writer } from './writer.js';
 
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
-const SLOW_READERS_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
 
@@ -93,8 +92,6 @@ export class Store {
   readonly #control: Control;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
-  /** Bytes of the index of changes that only held histories need. */
-  #heldIndexBytes = 0;
   readonly #plainPut: PlainPutReader;
   readonly #earlierCounts: EarlierCounts;
   readonly #markedKeysMin: number;
@@ -126,11 +123,7 @@ export class Store {
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
     const judged = new Rights(platform, leases, () => this.clusterVersion, rights);
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
-    const limits = {
-      bytes: options.slowReadersBytesMax ?? SLOW_READERS_BYTES_MAX,
-      heapBytes: Number.POSITIVE_INFINITY,
-    };
-    this.readers = new Readers(this.keyspace, limits, (from) => {
+    this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.readerLeft(from < this.#compactRevision);
       if (from < this.#compactRevision) this.#trimChanges();
     });
@@ -177,7 +170,7 @@ export class Store {
 
   /** Estimated memory of the compacted history that readers hold, in bytes. It is not part of `bytes`, so readers cannot fill the quota. */
   get pinnedBytes(): number {
-    return this.keyspace.pins.bytes + this.#heldIndexBytes;
+    return this.keyspace.pins.bytes + this.keyspace.pins.indexBytes;
   }
 
   /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and leases with their keys. */
@@ -483,15 +476,10 @@ export class Store {
   }
 
   #trimChanges(): void {
-    const { changes } = this.keyspace;
-    changes.trim(this.#indexedRevision);
-    this.#heldIndexBytes = changes.bytesBelow(this.#compactRevision);
+    const { changes, pins } = this.keyspace;
+    changes.trim(this.readers.firstIndexed(this.#compactRevision));
+    pins.indexBytes = changes.bytesBelow(this.#compactRevision);
     this.#earlierCounts.compacted(this.#compactRevision);
-  }
-
-  /** The first revision in the index of changes. */
-  get #indexedRevision(): number {
-    return Math.min(this.readers.firstFollowed, this.#compactRevision);
   }
 
   /** Reads a range of keys, either at the latest revision or at an older one. */
@@ -613,7 +601,7 @@ export class Store {
   sweep(keysMax: number): boolean {
     this.#deletions.expand(keysMax);
     const isSweeping = this.#sweeper.sweep(keysMax, this.#compactRevision);
-    const hasAborted = this.readers.enforceLimits(this.#compactRevision, this.#heldIndexBytes);
+    const hasAborted = this.readers.enforceLimits(this.#compactRevision);
     const hasMore = isSweeping || hasAborted || this.#deletions.size > 0;
     this.debt.paid(keysMax, hasMore);
     return hasMore;
@@ -651,7 +639,8 @@ export class Store {
 
   /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
   checkInvariants(): void {
-    checkKeyspace(this.keyspace, this.#revision, this.#compactRevision, this.#indexedRevision, this.#sweeper.removed);
+    const indexedRevision = this.readers.firstIndexed(this.#compactRevision);
+    checkKeyspace(this.keyspace, this.#revision, this.#compactRevision, indexedRevision, this.#sweeper.removed);
   }
 }
 

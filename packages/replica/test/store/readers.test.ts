@@ -152,17 +152,18 @@ test('a reader that cannot be aborted learns that it holds too much', () => {
   assert.deepEqual([snapshot.reader.isOverLimit, snapshot.stateHash()], [true, hash]);
 });
 
+function abortedList(): { readonly walk: RangeWalk; readonly versions: WeakRef<object> } {
+  const store = new Store(platform);
+  writeRound(store, 0);
+  const walk = stalledList(store, { ...ALL, sortTarget: 'mod' });
+  walk.step();
+  store.readers.abortAll();
+  return { walk, versions: new WeakRef(store.keyspace.versions) };
+}
+
 test('an aborted list does not keep the store in memory', async () => {
   setFlagsFromString('--expose-gc');
-  const begin = (): { readonly walk: RangeWalk; readonly versions: WeakRef<object> } => {
-    const store = new Store(platform);
-    writeRound(store, 0);
-    const walk = stalledList(store, { ...ALL, sortTarget: 'mod' });
-    walk.step();
-    store.readers.abortAll();
-    return { walk, versions: new WeakRef(store.keyspace.versions) };
-  };
-  const { walk, versions } = begin();
+  const { walk, versions } = abortedList();
   await setImmediate();
   (runInNewContext('gc') as () => void)();
   assert.deepEqual([walk.isGivenUp, versions.deref() === undefined], [true, true]);

@@ -5,10 +5,11 @@ import { GRPC_CODES } from '@quorate/proto';
 import { QuorateError } from '@quorate/replica';
 import { streamSnapshot } from '../../src/etcd/snapshot-stream.js';
 
+function next(): never {
+  throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
+}
+
 test('an aborted backup fails as unavailable, without the checksum that marks a whole backup', (t) => {
-  const next = (): never => {
-    throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
-  };
   const blobs = { isFull: false, send: t.mock.fn(), end: t.mock.fn(), onDrain: () => {} };
   const call = { isCancelled: false, onCancel: () => {} };
   streamSnapshot({ revision: 1, bytesEstimate: 1, next, release: () => {} }, blobs as never, call as never, '3.7.0');
