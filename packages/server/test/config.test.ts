@@ -52,6 +52,19 @@ test('quotes and # in a variable belong to the password of root', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '"pass" #word\n' } }).rootPassword, '"pass" #word');
 });
 
+test('a password of root that looks like a comment, or is empty, never leaves the cluster open', () => {
+  assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '#first-character' } }).rootPassword, '#first-character');
+  for (const given of [
+    { file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=#first-character` },
+    { env: { QUORATE_ROOT_PASSWORD: '' } },
+    { env: { QUORATE_ROOT_PASSWORD_FILE: '' } },
+  ]) {
+    assert.match(refused(given).join('\n'), /^QUORATE_ROOT_PASSWORD(?:_FILE)? is empty: /);
+  }
+  const file = `${SEED_FILE}QUORATE_ROOT_PASSWORD="#first-character"`;
+  assert.equal(accepted({ file, env: { QUORATE_ROOT_PASSWORD: '' } }).rootPassword, '#first-character');
+});
+
 test('a root that could not log in is refused with the cause', () => {
   const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
   for (const [env, files, error] of [

@@ -171,13 +171,16 @@ function findValue(
   errors: string[],
 ): Found | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
-  const given = find(name, sources.flags[key], sources, file);
+  const isPassword = key === 'rootPassword';
+  const given = find(name, sources.flags[key], sources, file, isPassword);
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
-  if (named === undefined) {
-    // Quotes and # in a variable belong to a password.
-    const isVerbatim = key === 'rootPassword' && given?.origin === 'environment';
-    return isVerbatim ? { ...given, readings: [withoutFileMarks(given.readings[0] ?? '')] } : given;
+  if (isPassword && given === undefined && named === undefined) {
+    // An empty password must not count as not set, because the member would serve everybody.
+    const empty = variablesOf(setting).find((one) => sources.env[one] !== undefined || file.values.has(one));
+    const advice = 'remove it to run without a root, or put quotes around a value that begins with #';
+    if (empty !== undefined) errors.push(`${empty} is empty: ${advice}`);
   }
+  if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {
     if (given !== undefined) throw new Error(`${name} is set too (${given.origin}); set only one of the two`);
@@ -196,9 +199,12 @@ function find(
   flag: string | undefined,
   sources: ConfigSources,
   file: ReturnType<typeof readEnvFile>,
+  isPassword: boolean = false,
 ): Found | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${flagName(name)}` };
-  const variable = readingsOfVariable(sources.env[name] ?? '');
+  const text = sources.env[name] ?? '';
+  // Quotes and # in a variable belong to a password.
+  const variable = isPassword ? [withoutFileMarks(text)] : readingsOfVariable(text);
   if (variable.at(-1) !== '') return { readings: variable, origin: 'environment' };
   const value = file.values.get(name);
   return value === undefined || value.readings.at(-1) === ''
