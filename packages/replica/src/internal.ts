@@ -3,6 +3,7 @@
 export { asciiHost } from './adapters/ascii-host.js';
 export { readDirectly } from './adapters/direct-reads.js';
 export { FileDisk } from './adapters/file-disk.js';
+export { holdByKernel, isHeldByKernel } from './adapters/kernel-lock.js';
 export { type ListenAddress, type Listening, listenAtHost, withPort } from './adapters/listen.js';
 export { idsOf, restoredToken, type StaticIds } from './adapters/member-ids.js';
 export { hashPassword, isPassword, PasswordsBusyError } from './adapters/passwords.js';

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { withPort } from '@quorate/replica/internal';
+import { holdByKernel, withPort } from '@quorate/replica/internal';
 import { parseConfig } from '../config/parse.js';
-import { DEV_DIRECTORY_PREFIX, noteDevAddress } from './dev-address.js';
+import { DEV_DIRECTORY_PREFIX, DEV_LOCK, isDefaultVacant, noteDevAddress } from './dev-address.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { runServer, type ServeModules } from './serve.js';
 
@@ -14,14 +14,16 @@ const ETCD_PORT = 2379;
 
 export async function dev(io: CliIo, port: string | undefined, load: () => Promise<ServeModules>): Promise<void> {
   const clientPort = port ?? `${(await isFree(ETCD_PORT)) ? ETCD_PORT : 0}`;
+  const mayStandIn = await isDefaultVacant();
   const dir = mkdtempSync(path.join(tmpdir(), DEV_DIRECTORY_PREFIX));
+  const lock = await holdByKernel(dir, DEV_LOCK);
   try {
     const result = parseConfig({
       flags: {
         serverAddress: `localhost:${clientPort}`,
         raftNodeId: 'dev',
         raftAddress: await withPort('localhost:0'),
-        raftStoreDir: dir,
+        raftStoreDir: path.join(dir, 'data'),
         raftLeader: 'true',
         logLevel: 'warn',
         logFormat: 'text',
@@ -31,11 +33,12 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
     });
     if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
     const onServing = (address: string): void => {
-      noteDevAddress(dir, address);
+      if (mayStandIn) noteDevAddress(dir, address);
       io.out(linesFor(address));
     };
     await runServer(result.config, load, { onServing });
   } finally {
+    lock?.release();
     rmSync(dir, { recursive: true, force: true });
   }
 }

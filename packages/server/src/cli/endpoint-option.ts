@@ -1,6 +1,6 @@
 /** The `--endpoint` option: after the subcommand, or before it, where etcdctl users tend to put it. */
 import { type Command, Option } from 'commander';
-import { devInPlaceOf } from './dev-address.js';
+import { devAddress } from './dev-address.js';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 
@@ -28,7 +28,9 @@ export function takeEndpointsInFront(program: Command): void {
 export function fallBackToDev(program: Command, io: CliIo): void {
   program.hook('preAction', async (_program, command) => {
     if (endpointsOf(command)?.length !== 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '') return;
-    const address = await devInPlaceOf(DEFAULT_ENDPOINT);
+    // A backup of dev would pass for the member's, and could replace it.
+    if (command.parent?.name() === 'snapshot') return;
+    const address = await devAddress();
     if (address === undefined) return;
     io.err(`quorate: using \`quorate dev\` at ${address}\n`);
     command.setOptionValue('endpoint', [address]);
