@@ -122,7 +122,9 @@ function partsOf(value: unknown, place: string): readonly (readonly [Fields, str
   const list = isAnswer ? (whole['kvs'] ?? []) : value;
   if (!Array.isArray(list)) return [[whole, place]];
   const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${place}`] as const);
-  if (isAnswer && whole['more'] === true) throw wrong(place, 'has only some of the keys: export without --limit');
+  if (isAnswer && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
+    throw wrong(place, 'lacks keys: export without --limit and --count-only');
+  }
   if (isAnswer && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
     throw wrong(place, 'has no values: export without --keys-only');
   }
@@ -138,17 +140,25 @@ function partsOf(value: unknown, place: string): readonly (readonly [Fields, str
 function entryOf(fields: Fields, place: string, omissions: Omissions): Entry | undefined {
   const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
     bytesOf(fields[name] ?? absent, name, isBase64, place);
+  // Both systems write base64 in one way only. Any other text was decoded by a script, or belongs to an entry with similar fields.
+  const foreign = (name: string, absent?: string): Buffer => {
+    const text = read(name, false, absent).toString();
+    const bytes = Buffer.from(text, 'base64');
+    if (bytes.toString('base64') === text.replace(/[\r\n]/g, '')) return bytes;
+    const advice = `if the entries are text, drop their other fields (jq -c '{key, value}')`;
+    throw wrong(place, `needs base64 as "${name}", because it has the fields of etcd or Consul: ${advice}`);
+  };
   const own = (name: string): Buffer =>
     typeof fields[name] !== 'string' && `${name}Base64` in fields ? read(`${name}Base64`, true) : read(name, false);
   let entry: Entry;
   let holder: unknown;
   if (isOfEtcd(fields)) {
-    entry = { key: read('key', true), value: read('value', true, '') };
+    entry = { key: foreign('key'), value: foreign('value', '') };
     holder = Number(fields['lease'] ?? 0) || undefined;
   } else if (isOfConsul(fields)) {
     const [key, value, flags] =
       'Flags' in fields ? (['Key', 'Value', 'Flags'] as const) : (['key', 'value', 'flags'] as const);
-    entry = { key: read(key, false), value: read(value, true, '') };
+    entry = { key: read(key, false), value: foreign(value, '') };
     holder = fields['Session'] || undefined;
     if (holder === undefined && Number(fields[flags]) !== 0) omissions.flagged += 1;
   } else {
