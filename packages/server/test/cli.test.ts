@@ -97,6 +97,22 @@ testModes('status names the member to keep when the majority is missing', async 
   assert.doesNotMatch((await mode.quorate(['status', ...endpoint])).out, /keep node/);
 });
 
+testModes('status names no member to keep while another one may be running', async (t, mode) => {
+  const member = new FakeMember();
+  const other = new FakeMember();
+  const [{ address }, { address: refusing }] = [await run(t, mode, member), await run(t, mode, other)];
+  t.mock.method(other.cluster, 'status', () => ({ message: 'no leader' }));
+  const remarksWith = async (leaderId: number, second: string): Promise<string> => {
+    const members = [address, second, '', '', ''].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
+    const view = { ...member.cluster.status(), id: 1, name: 'node1', members, role: 'follower', leaderId } as const;
+    t.mock.method(member.cluster, 'status', () => view);
+    return (await mode.quorate(['status', '-e', address])).out;
+  };
+  assert.match(await remarksWith(0, await nobodyAt()), /keep node1/);
+  assert.doesNotMatch(await remarksWith(3, await nobodyAt()), /keep/, 'the leader is only out of reach from here');
+  assert.match(await remarksWith(0, refusing), /cannot be named, because node2 runs but does not report its log/);
+});
+
 testModes('status without an endpoint asks the members that this one would join', async (t, mode) => {
   const member = new FakeMember('node2');
   const { address } = await run(t, mode, member);

@@ -58,7 +58,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
 
 async function warnOfLog(io: CliIo, http: Endpoints, address: string, summary: SnapshotSummary): Promise<void> {
   const view = await askStatus(http, address);
-  const warning = backupWarning(summary, typeof view !== 'string' && view.id === summary.memberId ? view : undefined);
+  const warning = backupWarning(summary, 'id' in view && view.id === summary.memberId ? view : undefined);
   if (warning !== undefined) io.err(`quorate: warning: ${printable(warning)}\n`);
 }
 

@@ -22,13 +22,21 @@ export interface MemberRow {
   /** Undefined if the member did not respond, in which case `problem` gives the reason. */
   readonly status: MemberStatus | undefined;
   readonly problem: string | undefined;
+  /** Whether the member responded with an error, which shows that it is not lost. */
+  readonly isRefusing?: boolean;
+}
+
+/** The reason why an address gave no status. */
+interface NoStatus {
+  readonly problem: string;
+  readonly isRefusing: boolean;
 }
 
 /** The status table's rows, and the problem descriptions to print below the table. */
 interface Report {
   readonly rows: readonly MemberRow[];
   readonly remarks: readonly string[];
-  /** Whether a leader or a majority has answered. */
+  /** Whether a member has a leader, or a majority has answered. */
   readonly isAlive: boolean;
   /** Whether any endpoint has answered. */
   readonly isAnswered: boolean;
@@ -36,7 +44,7 @@ interface Report {
   readonly survivor?: string | undefined;
 }
 
-type Ask = (address: string) => Promise<MemberStatus | string>;
+type Ask = (address: string) => Promise<MemberStatus | NoStatus>;
 
 /** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
 export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
@@ -67,14 +75,21 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
     ...problemsOf(rows),
   ];
   const answering = rows.flatMap(({ status: view }) => view ?? []);
-  // A follower still names a dead leader until its election timeout, so only a leader's own word counts.
-  const isLed = answering.some(({ role }) => role === 'leader');
+  // A follower's word counts, because the leader may only be out of this command's reach, as behind a forwarded port.
+  const isLed = answering.some(({ leaderId }) => leaderId !== 0);
   const voters = newest.members.filter(({ voter }) => voter);
   const hasMajority = 2 * voters.filter(({ id }) => answering.some((view) => view.id === id)).length > voters.length;
   const isAlive = isLed || hasMajority;
   if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
-  const best = bestSurvivor(answering);
-  return { rows, remarks: [...remarks, survivorRemark(best)], isAlive, isAnswered: true, survivor: best?.name };
+  const refusing = rows.find(({ isRefusing }) => isRefusing === true);
+  const best = refusing === undefined ? bestSurvivor(answering) : undefined;
+  return {
+    rows,
+    remarks: [...remarks, survivorRemark(best, refusing?.name)],
+    isAlive,
+    isAnswered: true,
+    survivor: best?.name,
+  };
 }
 
 async function askAll(
@@ -83,8 +98,8 @@ async function askAll(
 ): Promise<{ readonly views: readonly MemberStatus[]; readonly problems: readonly string[] }> {
   const answers = await Promise.all(addresses.map(ask));
   return {
-    views: answers.filter((answer) => typeof answer !== 'string'),
-    problems: answers.filter((answer) => typeof answer === 'string'),
+    views: answers.flatMap((answer) => ('problem' in answer ? [] : [answer])),
+    problems: answers.flatMap((answer) => ('problem' in answer ? [answer.problem] : [])),
   };
 }
 
@@ -109,7 +124,7 @@ async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[])
   if (known !== undefined) return { id, name, address, status: known, problem: undefined };
   if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
   const answer = await ask(address);
-  if (typeof answer === 'string') return { id, name, address, status: undefined, problem: answer };
+  if ('problem' in answer) return { id, name, address, status: undefined, ...answer };
   if (answer.id !== id)
     return { id, name, address, status: undefined, problem: `${address}: member ${memberIdText(answer.id)} is there` };
   return { id, name, address, status: answer, problem: undefined };
@@ -120,15 +135,15 @@ export async function askStatus(
   endpoints: Endpoints,
   address: string,
   timeoutMs: number = PATIENT_TIMEOUT_MS,
-): Promise<MemberStatus | string> {
+): Promise<MemberStatus | NoStatus> {
   try {
     const answer = await endpoints.ask(address, '/cluster/status', timeoutMs);
     const value = JSON.parse(answer.body) as MemberStatus & { readonly message?: string };
     if (answer.status === 200 && Array.isArray(value.members)) return value;
-    return `${address}: ${value.message ?? `HTTP ${answer.status}`}`;
+    return { problem: `${address}: ${value.message ?? `HTTP ${answer.status}`}`, isRefusing: true };
   } catch (error) {
-    if (error instanceof RequestFailure) return error.message;
-    if (error instanceof SyntaxError) return `${address}: this is not a Quorate member`;
+    if (error instanceof RequestFailure) return { problem: error.message, isRefusing: false };
+    if (error instanceof SyntaxError) return { problem: `${address}: this is not a Quorate member`, isRefusing: false };
     throw error;
   }
 }

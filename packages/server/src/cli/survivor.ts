@@ -17,7 +17,11 @@ export function bestSurvivor<View extends LogEnd>(views: readonly View[]): View 
   )[0];
 }
 
-export function survivorRemark(best: LogEnd | undefined): string {
+/** `refusing` names a member that responded with an error. */
+export function survivorRemark(best: LogEnd | undefined, refusing: string | undefined): string {
+  if (refusing !== undefined) {
+    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/lost-majority.md)`;
+  }
   if (best === undefined) {
     return 'the member to keep cannot be named, because a release before 0.4.0 does not report the last term of its log';
   }
