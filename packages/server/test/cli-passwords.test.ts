@@ -70,13 +70,18 @@ test('the password of a login may be in a file, or in a variable with a line end
   for (const env of [
     { QUORATE_PASSWORD_FILE: file },
     { QUORATE_PASSWORD: `${PASSWORD}\n` },
-    { QUORATE_PASSWORD: `"${PASSWORD}"` },
     { QUORATE_USER: 'reader\r', QUORATE_PASSWORD: `${PASSWORD}\r` },
     { QUORATE_USER: `reader:${PASSWORD}\r\n` },
   ]) {
     assert.deepEqual(await get(env), { code: 0, out: '0\n', err: '' }, JSON.stringify(env));
   }
-  assert.match((await get({ QUORATE_PASSWORD: 'wrong\n' })).err, /authentication failed/);
+  const quoted = await get({ QUORATE_PASSWORD: `"${PASSWORD}"` });
+  assert.equal(quoted.out, '0\n');
+  assert.match(quoted.err, /warning: the password was refused at first, .* without its quotes/);
+  for (let time = 0; time < 2; time += 1) {
+    assert.match((await get({ QUORATE_PASSWORD: 'wrong\n' })).err, /authentication failed/);
+  }
+  assert.equal((await get({ QUORATE_PASSWORD: PASSWORD })).out, '0\n', 'four failed logins are not throttled');
   assert.match((await get({ QUORATE_PASSWORD_FILE: dir })).err, /\(QUORATE_PASSWORD_FILE\) cannot be read: EISDIR/);
   assert.match((await get({ QUORATE_PASSWORD_FILE: file, QUORATE_PASSWORD: 'other' })).err, /are both set/);
 });

@@ -17,12 +17,19 @@ export function chooseLoginFirst(program: Command, io: CliIo): void {
     if (!command.options.some(({ long }) => long === '--user')) return;
     const options = command.opts<ClientOptions>();
     const possible = possibleCredentials(options, io);
-    const chosen = possible.length > 1 ? await firstAccepted(io, options, possible) : undefined;
-    command.setOptionValue('login', chosen ?? possible[0]);
+    const chosen = possible.length > 1 ? await firstAccepted(io, options, possible) : possible[0];
+    if (chosen !== possible[0]) {
+      const other = 'trying it with its line end, or without its quotes and spaces';
+      io.err(`quorate: warning: the password was refused at first, which counts as a failed login; ${other}\n`);
+    }
+    command.setOptionValue('login', chosen);
   });
 }
 
-/** Resolves with undefined if the cluster accepts none or does not answer. The command then reports the failure itself. */
+/**
+ * Resolves with the first credentials that the cluster does not refuse. The last ones are left to the command itself, because every
+ * refusal counts towards the throttle of failed logins.
+ */
 async function firstAccepted(
   io: CliIo,
   options: ClientOptions,
@@ -36,17 +43,17 @@ async function firstAccepted(
   const callTimeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
   const client = new Client({ ...clientOptions(addresses, tls), callTimeoutMs });
   try {
-    for (const credentials of possible) {
+    for (const credentials of possible.slice(0, -1)) {
       const { user: name, password } = credentials;
       try {
         await client.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name, password });
         return credentials;
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
-        if (error.etcdName !== 'AuthFailed') break;
+        if (error.etcdName !== 'AuthFailed') return credentials;
       }
     }
-    return undefined;
+    return possible.at(-1);
   } finally {
     await client.close();
   }
