@@ -2,6 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { parseDurationMs } from '../config/duration.js';
+import { decodeTextFile } from '../config/text-file.js';
 import type { CallerOptions } from './callers.js';
 import { Jwt, type JwtOptions } from './jwt.js';
 
@@ -32,15 +33,19 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
   );
   const unknown = [...given.keys()].find((name) => !KNOWN.includes(name));
   if (unknown !== undefined) throw new Error(`${unknown} is unknown; allowed are ${KNOWN.join(', ')}`);
+  const method = given.get('sign-method') ?? '';
   const keyOf = async (name: string): Promise<Uint8Array | undefined> => {
     const file = given.get(name);
-    return file === undefined ? undefined : await readFile(file);
+    if (file === undefined) return undefined;
+    const bytes = await readFile(file);
+    // A shared secret is the file's exact bytes, as in etcd.
+    return /^(?:[RPE]S|EdDSA)/.test(method) ? pemOf(bytes, file) : bytes;
   };
   const ttl = given.get('ttl');
   const ttlMs = ttl === undefined ? JWT_TTL_MS : parseDurationMs(ttl);
   if (ttlMs === undefined || ttlMs <= 0) throw new Error(`ttl=${ttl} is no duration such as 10m`);
   const options = {
-    method: given.get('sign-method') ?? '',
+    method,
     publicKey: await keyOf('pub-key'),
     privateKey: await keyOf('priv-key'),
     ttlMs,
@@ -49,4 +54,12 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
   // Validate the keys now, so that an error is reported with the setting's name.
   void new Jwt(options);
   return options;
+}
+
+function pemOf(bytes: Buffer, file: string): Buffer {
+  const text = decodeTextFile(bytes);
+  if (!text.includes('-----BEGIN ')) throw new Error(`${file} is not in PEM format: it has no line -----BEGIN`);
+  if (/BEGIN ENCRYPTED|4,ENCRYPTED/.test(text))
+    throw new Error(`${file} has a passphrase: remove it with openssl pkey`);
+  return Buffer.from(text);
 }
