@@ -15,6 +15,8 @@ test('a body that is not UTF-8 is refused with the cause, and a replacement char
     assert.deepEqual([await send('POST', '/key', body), await send('PUT', '/key/city', body)], [refusal, refusal]);
   }
   assert.equal(await member.kv.get('city'), undefined);
+  const added = await send('POST', '/cluster/members', Buffer.from('{"name":"Zürich","peerAddress":"p:1"}', 'latin1'));
+  assert.match(String(added), /^400,.*not a JSON object in UTF-8/);
   await send('POST', '/key', Buffer.from('{"key":"city","value":"Zürich \ufffd"}'));
   assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
 });

@@ -5,6 +5,7 @@
  * route responds in plain text, like the HTTP API at /key. The status is then 400 for a body that cannot be decoded, and 500 for other
  * rejections.
  */
+import { isUtf8 } from 'node:buffer';
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
 import { findMember, memberIdText } from '../common/member-id.js';
@@ -81,7 +82,7 @@ export class ClusterCalls {
 
   async add(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = decodeObject(body);
-    if (fields === undefined) return badRequest('the body is not a JSON object');
+    if (fields === undefined) return badRequest('the body is not a JSON object in UTF-8');
     const { name, peerAddress, clientAddress, promoteWhenCaughtUp } = fields;
     if (fields['peerUrls'] !== undefined) return this.#addByUrls(fields['peerUrls'], fields['isLearner']);
     if (typeof name !== 'string' || name === '') return badRequest('name must be a text that is not empty');
@@ -137,7 +138,7 @@ export class ClusterCalls {
 
   async transferLeadership(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = body === undefined || body.length === 0 ? {} : decodeObject(body);
-    if (fields === undefined) return badRequest('the body is not a JSON object');
+    if (fields === undefined) return badRequest('the body is not a JSON object in UTF-8');
     const { target } = fields;
     const transfer = async (id?: number): Promise<HttpResponse> => {
       await this.#cluster.transferLeadership(id);
@@ -212,7 +213,7 @@ function badRequest(message: string): HttpResponse {
 }
 
 function decodeObject(body: Uint8Array | undefined): Readonly<Record<string, unknown>> | undefined {
-  if (body === undefined) return undefined;
+  if (body === undefined || !isUtf8(body)) return undefined;
   const text = Buffer.from(body).toString();
   if (isNestedTooDeep(text)) return undefined;
   try {
