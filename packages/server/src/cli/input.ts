@@ -1,6 +1,6 @@
 /** Reads the files and the standard input of commands. Every failure names the source. */
 import { createReadStream, openSync, readFileSync, statSync } from 'node:fs';
-import { decodeSecret, TextFileError } from '../config/text-file.js';
+import { decodeLines, decodeSecret, TextFileError } from '../config/text-file.js';
 import { CliFailure, EXIT } from './io.js';
 
 /** Stops a command whose input never ends. */
@@ -14,6 +14,13 @@ export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
   } catch (cause) {
     throw unreadable(file, cause);
   }
+}
+
+/** Resolves with the file's lines, each ended by a line feed. The caller adds the file's name to an error. */
+export async function textOfFile(file: string): Promise<string> {
+  let text = '';
+  for await (const line of decodeLines(createReadStream(file))) text += `${line}\n`;
+  return text;
 }
 
 function unreadable(source: string, cause: unknown): CliFailure {

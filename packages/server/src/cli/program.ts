@@ -9,6 +9,7 @@ import { type ClientOptions, clientCommand, contextOf, examples } from './client
 import * as commands from './commands.js';
 import { fallBackToDev, takeEndpointsInFront } from './endpoint-option.js';
 import { neighbours } from './endpoints.js';
+import { textOfFile } from './input.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { chooseLoginFirst } from './login.js';
 import type { ServeModules } from './serve.js';
@@ -128,7 +129,8 @@ function addSimulate(program: Command, io: CliIo, exit: (code: number) => void):
     .argument('[options...]')
     .action(async (args: readonly string[]) => {
       const { main } = await import('@quorate/simulator/cli');
-      exit(await main(args, { command: 'quorate simulate', out: (text) => io.out(text), err: (text) => io.err(text) }));
+      const streams = { out: (text: string) => io.out(text), err: (text: string) => io.err(text) };
+      exit(await main(args, { command: 'quorate simulate', ...streams, readText: textOfFile }));
     });
 }
 

@@ -20,6 +20,8 @@ export interface SimulateIo {
   readonly command: string;
   out(text: string): void;
   err(text: string): void;
+  /** Reads a text file that a person has made. Default: as UTF-8. */
+  readonly readText?: (file: string) => Promise<string>;
 }
 
 const usage = (command: string): string => `Usage: ${command} [options]
@@ -86,7 +88,7 @@ export async function main(args: readonly string[], io: SimulateIo): Promise<num
   }
   return values.checkHistory === undefined
     ? await simulate(values, io)
-    : checkHistory(values.checkHistory, values.json, io);
+    : await checkHistory(values.checkHistory, values.json, io);
 }
 
 async function simulate(values: Values, io: SimulateIo): Promise<number> {
@@ -131,10 +133,10 @@ function runOne(recipe: RecipeName | undefined, options: RunOptions): RunResult 
 }
 
 /** Checks a recorded history for linearizability. */
-function checkHistory(file: string, asJson: boolean, io: SimulateIo): number {
+async function checkHistory(file: string, asJson: boolean, io: SimulateIo): Promise<number> {
   let judged: JudgedHistory;
   try {
-    judged = judgeHistory(readHistory(readFileSync(file, 'utf8')));
+    judged = judgeHistory(readHistory((await io.readText?.(file)) ?? readFileSync(file, 'utf8')));
   } catch (error) {
     io.err(`${file}: ${error instanceof Error ? error.message : String(error)}\n`);
     return 2;
