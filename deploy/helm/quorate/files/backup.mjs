@@ -20,7 +20,7 @@ function files(pattern) {
 function removeOldest() {
   const [oldest, ...newer] = files(BACKUP);
   if (newer.length === 0) return false;
-  console.error(`removing ${oldest} to make room: the volume is too small for ${keep} backups`);
+  process.stderr.write(`removing ${oldest} to make room: the volume is too small for ${keep} backups\n`);
   rmSync(oldest);
   return true;
 }

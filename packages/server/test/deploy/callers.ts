@@ -13,14 +13,16 @@ export type Caller = (call: HttpCall) => Promise<HttpResult>;
 export interface Credentials {
   readonly tls?: Pick<SecureContextOptions, 'ca' | 'cert' | 'key'> | undefined;
   readonly rootPassword?: string | undefined;
+  readonly token?: string | undefined;
 }
 
 const POLL_EVERY_MS = 150;
 
 /** With TLS, the server's certificate must be valid for `localhost`, as for a forwarded port. */
-export function callerWith({ tls, rootPassword }: Credentials): Caller {
+export function callerWith({ tls, rootPassword, token }: Credentials): Caller {
   const basic = `Basic ${Buffer.from(`root:${rootPassword}`).toString('base64')}`;
-  const headers = rootPassword === undefined ? {} : { authorization: basic };
+  const authorization = rootPassword === undefined ? token : basic;
+  const headers = authorization === undefined ? {} : { authorization };
   if (tls === undefined) return (call) => httpCall({ ...call, headers });
   const secureContext = createSecureContext(tls);
   const agent = Object.assign(new Agent({ keepAlive: true }), {

@@ -1,52 +1,21 @@
-/** Runs the chart's pods and jobs as local processes while clients write, once plain and once with TLS and users. */
+/** Runs the chart's pods and jobs through monitoring, backups and restores, once plain and once with TLS and users. */
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { test } from 'node:test';
 import { shortLived } from '@quorate/replica/testing';
-import { expectStatus, underLoad, writesGoOn } from '../processes/support.js';
-import { callerWith, keepsOut, MODES } from './callers.js';
+import { expectStatus } from '../processes/support.js';
+import { callerWith, MODES } from './callers.js';
+import { type Installed, withRelease } from './installed.js';
 import { ON_LINUX } from './places.js';
-import { Pods } from './pods.js';
-import { Release, VALUES } from './release.js';
-import { CHART, DEPLOY, Tool, toolFor } from './tools.js';
+import type { Pods } from './pods.js';
+import { VALUES } from './release.js';
+import { CHART, DEPLOY, Tool } from './tools.js';
 
 /** Makes the cluster remove absent members after five seconds. The chart's default, ten minutes, is too long for a test. */
 const SOONER = ['--set', 'scaleDown.removeAbsentAfter=5s'];
 const BACKUPS = ['--set', 'backup.enabled=true,backup.keep=2'];
 const RESTORE = readFileSync(path.join(DEPLOY, 'restore.yaml'), 'utf8');
-
-interface Installed {
-  readonly release: Release;
-  readonly pods: Pods;
-  /** Like `helm upgrade --reuse-values` with further arguments. */
-  readonly upgrade: (...more: readonly string[]) => Promise<void>;
-}
-
-/** Installs a release, and runs a scenario on it. With users, callers without a user must get nothing from the first start on. */
-async function withRelease(
-  t: TestContext,
-  values: readonly string[],
-  scenario: (installed: Installed) => Promise<void>,
-): Promise<void> {
-  const helm = toolFor(t, 'helm');
-  if (helm === undefined) return;
-  const release = await Release.open(helm);
-  t.after(() => release.close());
-  await release.install(...values);
-  const pods = await Pods.start(release);
-  t.after(() => pods.stop());
-  const upgrade = async (...more: readonly string[]): Promise<void> => {
-    await release.install(...values, ...more);
-    await pods.follow();
-    await pods.settle();
-  };
-  const { tls } = pods.credentials;
-  await keepsOut(pods.cluster, tls === undefined ? [] : [callerWith({}), callerWith({ tls })], async () => {
-    await pods.settle();
-    await scenario({ release, pods, upgrade });
-  });
-}
 
 async function put(pods: Pods, pod: string, key: string): Promise<void> {
   expectStatus(await pods.cluster.member(pod).call({ method: 'PUT', path: `/key/${key}`, body: { value: 'x' } }), 201);
@@ -54,36 +23,6 @@ async function put(pods: Pods, pod: string, key: string): Promise<void> {
 
 async function expectKey(pods: Pods, pod: string, key: string): Promise<void> {
   expectStatus(await pods.cluster.member(pod).call({ method: 'GET', path: `/key/${key}` }), 200);
-}
-
-async function survivesScalingAndLosses({ pods, upgrade }: Installed): Promise<void> {
-  const clusterId = await pods.clusterId();
-  const options = { call: pods.caller };
-  await underLoad(
-    pods.cluster,
-    async (workload) => {
-      await upgrade('--set', 'replicaCount=5');
-      // Two of the first pods are removed, and then all three return empty. Only the Service leads them to the cluster.
-      for (const name of ['quorate-0', 'quorate-1']) {
-        pods.kill(name, { losesVolume: true, staysAway: true });
-        await writesGoOn(pods.cluster, workload);
-        await pods.exec('quorate-4', 'quorate', 'member', 'remove', name);
-      }
-      pods.kill('quorate-2', { losesVolume: true, staysAway: true });
-      await writesGoOn(pods.cluster, workload);
-      pods.bringBack();
-      await pods.settle();
-      await upgrade('--set', 'replicaCount=1');
-      await writesGoOn(pods.cluster, workload);
-      // The pods return with the volumes of members that have left.
-      await upgrade('--set', 'replicaCount=3');
-      for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
-      await Promise.all(pods.cluster.members.map(({ exited }) => exited));
-      await pods.settle();
-    },
-    options,
-  );
-  assert.equal(await pods.clusterId(), clusterId);
 }
 
 async function removesAbsentPod({ pods }: Installed): Promise<void> {
@@ -167,12 +106,6 @@ async function revokesCertificate({ pods, release, upgrade }: Installed): Promis
 }
 
 for (const mode of MODES) {
-  test(
-    `${mode}: pods are scaled from 3 to 5 to 1 to 3, lose volumes and are killed, and no write is lost`,
-    ON_LINUX,
-    (t) => withRelease(t, VALUES[mode], survivesScalingAndLosses),
-  );
-
   test(`${mode}: a release is monitored, backed up and restored`, ON_LINUX, (t) =>
     withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER], async (installed) => {
       await t.test('no pod needs a restart or warns of its settings', () => {

@@ -79,6 +79,10 @@ for (const [mode, shell] of Object.entries(SHELLS)) {
   });
 }
 
+function systemdFile(name: string): string {
+  return readFileSync(path.join(DEPLOY, 'systemd', name), 'utf8');
+}
+
 /** Returns the unit's user. It is the test's own user if the test is not root, or if nobody else may read this checkout. */
 function serviceUser(): number {
   const [node = '', ...words] = shortLived('quorate');
@@ -104,8 +108,7 @@ for (const mode of MODES) {
     const python = toolFor(t, 'python3');
     if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
     const { cluster, network } = await threeHosts(t);
-    const read = (file: string): string => readFileSync(path.join(DEPLOY, 'systemd', file), 'utf8');
-    const unit = read('quorate.service') + (mode === 'plain' ? '' : read('secure.conf'));
+    const unit = systemdFile('quorate.service') + (mode === 'plain' ? '' : systemdFile('secure.conf'));
     const values = (setting: string): string[] =>
       [...unit.matchAll(new RegExp(`^${setting}=(.*)$`, 'gm'))].map(([, value = '']) => value);
     const user = serviceUser();
@@ -117,7 +120,7 @@ for (const mode of MODES) {
     const [first, ...others] = NAMES.map((name) => {
       const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
       const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate/certificates': certificates };
-      const place = new Place(network, name, mounts, { ...own, ...parseEnv(read('quorate.env')) } as Env);
+      const place = new Place(network, name, mounts, { ...own, ...parseEnv(systemdFile('quorate.env')) } as Env);
       cluster.members.push(place.member(command, STATE, caller));
       return place;
     }) as [Place, ...Place[]];

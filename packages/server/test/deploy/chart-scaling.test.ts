@@ -1,0 +1,56 @@
+/** Scales and kills the chart's pods while clients write, once plain and once with TLS and users. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { underLoad, writesGoOn } from '../processes/support.js';
+import { type Caller, callerWith, MODES } from './callers.js';
+import { type Installed, withRelease } from './installed.js';
+import { ON_LINUX } from './places.js';
+import type { Pods } from './pods.js';
+import { VALUES } from './release.js';
+
+/** Returns a caller with a token, so that a member does not hash the password for each client after each start. */
+async function loggedIn({ credentials: { tls, rootPassword: password }, caller, cluster }: Pods): Promise<Caller> {
+  if (password === undefined) return caller;
+  const body = { name: 'root', password };
+  const answer = await cluster.member('quorate-0').call({ method: 'POST', path: '/v3/auth/authenticate', body });
+  assert.ok(answer.kind === 'answer' && answer.status === 200, JSON.stringify(answer));
+  return callerWith({ tls, token: (JSON.parse(answer.body) as { readonly token: string }).token });
+}
+
+async function survivesScalingAndLosses({ pods, upgrade }: Installed): Promise<void> {
+  const clusterId = await pods.clusterId();
+  const options = { call: await loggedIn(pods) };
+  await underLoad(
+    pods.cluster,
+    async (workload) => {
+      await upgrade('--set', 'replicaCount=5');
+      // Two of the first pods are removed, and then all three return empty. Only the Service leads them to the cluster.
+      for (const name of ['quorate-0', 'quorate-1']) {
+        pods.kill(name, { losesVolume: true, staysAway: true });
+        await writesGoOn(pods.cluster, workload);
+        await pods.exec('quorate-4', 'quorate', 'member', 'remove', name);
+      }
+      pods.kill('quorate-2', { losesVolume: true, staysAway: true });
+      await writesGoOn(pods.cluster, workload);
+      pods.bringBack();
+      await pods.settle();
+      await upgrade('--set', 'replicaCount=1');
+      await writesGoOn(pods.cluster, workload);
+      // The pods return with the volumes of members that have left.
+      await upgrade('--set', 'replicaCount=3');
+      for (const name of pods.names) pods.kill(name, { losesVolume: name === 'quorate-1' });
+      await Promise.all(pods.cluster.members.map(({ exited }) => exited));
+      await pods.settle();
+    },
+    options,
+  );
+  assert.equal(await pods.clusterId(), clusterId);
+}
+
+for (const mode of MODES) {
+  test(
+    `${mode}: pods are scaled from 3 to 5 to 1 to 3, lose volumes and are killed, and no write is lost`,
+    ON_LINUX,
+    (t) => withRelease(t, VALUES[mode], survivesScalingAndLosses),
+  );
+}
