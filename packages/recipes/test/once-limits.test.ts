@@ -3,15 +3,17 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, when } from '@quorate/recipes';
 import { testStore } from '@quorate/replica/test-store';
+import { QUORATE_ETCD } from '@quorate/replica/testing';
 import { StoreError } from '../src/common/errors.js';
 import { Markers } from '../src/store/markers.js';
-import { STORES } from './stores.js';
+import { MODES, openClients } from './stores.js';
 
 // Only servers limit the size of a request so tightly.
-for (const { name, skip, open } of STORES.filter((kind) => /^a client of Quorate/.test(kind.name))) {
-  test(`${name} applies a write once that has no room for two markers`, { skip }, async (t) => {
-    const { store, other, close } = await open();
-    t.after(close);
+for (const mode of MODES) {
+  test(`a write that has no room for two markers is applied once (${mode})`, async (t) => {
+    const opened = await openClients(QUORATE_ETCD, mode);
+    t.after(() => opened.close());
+    const { store, other } = opened;
     const puts = Array.from({ length: 126 }, (_, index) => op.put(`app/${index}`, ''));
     const revisions = new Set<number>();
     for (const caller of [store, other]) {

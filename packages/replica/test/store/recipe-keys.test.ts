@@ -81,3 +81,14 @@ test('a marker joins a lease of markers without a look at each, and no other lea
   assert.equal(judgeAt(4, ['pay/lock/7', ...markers])(put), false);
   assert.equal(judgeAt(4, markers)(putOf('app/z', VALUE, { lease: 7n })), false);
 });
+
+test('a lease whose keys were all deleted takes any key, even while its span still includes them', () => {
+  for (const key of ['app/old', 'quorate/once/app/old#r']) {
+    const leases = { keysOf: () => [], span: () => ({ key, rangeEnd: `${key}\0` }), ids: () => [7n] };
+    const put = putOf('app/new', VALUE, { lease: 7n });
+    assert.equal(
+      new Judge(STATE, leases, () => 4).refusalOf({ user: 'anna', revision: STATE.revision }, put),
+      undefined,
+    );
+  }
+});

@@ -9,7 +9,7 @@
 import { unreachable } from '../bytes.js';
 import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from '../types.js';
 import { PermittedRanges } from './permitted-ranges.js';
-import { hasOnlyMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
+import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from './types.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -163,9 +163,21 @@ export class Judge {
    * the holder from using the lease.
    */
   #mayAttach(write: PermittedRanges, key: KeyRange, lease: LeaseId): boolean {
-    const isForMarkers =
-      this.#knowsRecipes && this.#leases.span(lease) !== undefined && this.#holdsForLease(lease, hasOnlyMarkers);
-    return isForMarkers ? hasOnlyMarkers(key) : this.#coversLease(write, lease);
+    if (!this.#knowsRecipes) return this.#coversLease(write, lease);
+    if (hasOnlyMarkers(key)) return this.#holdsForLease(lease, hasOnlyMarkers) || this.#coversLease(write, lease);
+    return !this.#isForMarkers(lease) && this.#coversLease(write, lease);
+  }
+
+  /** Whether a lease has markers and no other key. The span cannot confirm that: it includes deleted keys, and differs between members. */
+  #isForMarkers(lease: LeaseId): boolean {
+    const span = this.#leases.span(lease);
+    if (span === undefined || !mayHaveMarkers(span)) return false;
+    let hasKeys = false;
+    for (const key of this.#leases.keysOf(lease)) {
+      if (!hasOnlyMarkers({ key, rangeEnd: undefined })) return false;
+      hasKeys = true;
+    }
+    return hasKeys;
   }
 
   get #knowsRecipes(): boolean {

@@ -29,6 +29,11 @@ export function hasOnlyMarkers(range: KeyRange): boolean {
   return isBelow(MARKERS, range);
 }
 
+/** Whether a range with an end includes a key that could be a marker. */
+export function mayHaveMarkers({ key, rangeEnd = key }: KeyRange): boolean {
+  return key.startsWith(MARKERS) || (key < MARKERS && rangeEnd > MARKERS);
+}
+
 function isBelow(prefix: string, { key, rangeEnd }: KeyRange): boolean {
   return key.startsWith(prefix) && (rangeEnd === undefined || rangeEnd.startsWith(prefix));
 }
