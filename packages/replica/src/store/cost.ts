@@ -29,6 +29,8 @@ const MERGE_WORK_BYTES = 8;
 export const DELETE_WORK_BYTES = 64;
 /** Work for each key that the comparison of a range visits. */
 export const COMPARE_WORK_BYTES = 4;
+/** Work for each key of a lease that is checked for a permission. */
+export const PERMISSION_WORK_BYTES = 16;
 
 /** Upper bounds on the cost of one command, or of several together. */
 export class Cost {
@@ -38,8 +40,6 @@ export class Cost {
   heapBytes = 0;
   /** Bytes of work beyond reading the command. */
   workBytes = 0;
-  /** Number of leases that users ask for. */
-  userLeases = 0;
   /** The user who asks for a lease in a single command. A sum of costs has none. */
   leaseUser: string | undefined = undefined;
   /** Length of the longest value that is stored as it was sent. */
@@ -52,7 +52,6 @@ export class Cost {
     this.bytes += other.bytes;
     this.heapBytes += other.heapBytes;
     this.workBytes += other.workBytes;
-    this.userLeases += other.userLeases;
     this.#addValues(other);
   }
 
@@ -90,10 +89,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   if (operation?.kind === 'put' || operation?.kind === 'txn') addOperation(cost, operation, presentBytes);
   if (operation?.kind !== 'lease-grant') return cost;
   addLease(cost);
-  if (author !== undefined && author !== SYSTEM) {
-    cost.userLeases = 1;
-    cost.leaseUser = author.user;
-  }
+  if (author !== undefined && author !== SYSTEM) cost.leaseUser = author.user;
   return cost;
 }
 

@@ -3,7 +3,8 @@
  * for validation and for assigning revisions.
  */
 import type { Platform } from '../seams/platform.js';
-import { DELETE_WORK_BYTES } from './cost.js';
+import type { LeaseKeys } from './auth/judge.js';
+import { DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from './cost.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { Leases } from './leases.js';
 import { Pins } from './pins.js';
@@ -56,6 +57,15 @@ export class Keyspace {
   workBytes = 0;
   /** Estimated bytes of all puts so far. This count only grows. */
   writtenBytes = 0;
+  /** The leases as permission checks see them. A check that visits a lease's keys counts as work. */
+  readonly judgedLeases: LeaseKeys = {
+    ids: () => this.leases.ids(),
+    span: (lease) => this.leases.span(lease),
+    keysOf: (lease) => {
+      this.workBytes += PERMISSION_WORK_BYTES * this.leases.keysNow(lease).size;
+      return this.leases.keysOf(lease);
+    },
+  };
   /** Bytes of all history that the sweep has freed. */
   #freedBytes = 0;
 

@@ -119,9 +119,9 @@ export class Store {
     this.#deletions = new PendingDeletions(this.keyspace);
     this.#revision = loaded?.revision ?? FIRST_REVISION;
     this.#compactRevision = loaded?.compactRevision ?? 0;
-    const { leases } = this.keyspace;
+    const { leases, judgedLeases } = this.keyspace;
     const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
-    const judged = new Rights(platform, leases, () => this.clusterVersion, rights);
+    const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, rights);
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.readerLeft(from < this.#compactRevision);

@@ -42,6 +42,23 @@ describe('the leases of keys with a TTL', () => {
     });
   }
 
+  it('end while other leases keep expiring', () => {
+    const cluster = new VirtualCluster(3);
+    const leader = cluster.theLeader;
+    cluster.network.setLatency(5, 5);
+    const brief = timed(3_000).map((put, n) => ({
+      ...put,
+      key: `brief${n}`,
+      lease: put.lease + 1_000n,
+      update: { computation: undefined, ttlMs: 1 + n },
+    }));
+    leader.ask(txn([], [...timed(10), ...brief]));
+    cluster.run(1_000);
+    leader.ask(del('k', 'l'));
+    cluster.run(100);
+    assert.equal(leader.store.leaseCount, leader.store.keyCount);
+  });
+
   it('no longer keep an emptied store full', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 100_000 });
     const member = cluster.theLeader;
@@ -109,6 +126,38 @@ describe('the leases of a user', () => {
     assert.deepEqual(as(cluster, 'anna', grants(20, 1)), [REFUSED]);
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }]), ['lease-end']);
     assert.deepEqual(as(cluster, 'anna', grants(20, 2)), ['lease', REFUSED]);
+  });
+
+  it('hold up no other write while a user near the limit keeps asking', () => {
+    const cluster = guarded();
+    as(cluster, 'ben', grants(1, 4));
+    const { replica, store } = cluster.theLeader;
+    const outcomes: unknown[] = [];
+    const submit = (user: string, operation: Command['operation']): void => {
+      const author = { user, revision: store.auth.revision };
+      replica?.execute(encodeCommand(nodePlatform, { operation, limits: undefined, author }), (result) => {
+        if (user !== 'ben') outcomes.push(result.ok ? result.value.kind : result.code);
+      });
+    };
+    // The lease exists, so these grants never take the user to the limit.
+    for (let n = 0; n < 2_000; n++) submit('ben', grant(1n));
+    submit('root', putOf('k', Buffer.alloc(1)));
+    for (const operation of grants(10, 5)) submit('anna', operation);
+    cluster.run(100);
+    assert.deepEqual(outcomes, ['put', ...Array(5).fill('lease')]);
+  });
+
+  it('count as work when each key of a lease is checked for a permission', () => {
+    const cluster = guarded();
+    const change = { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write' } as const;
+    as(cluster, 'root', [{ ...change, key: 'x', rangeEnd: 'y' }]);
+    const keys = [...timed(999).map(({ key }) => key), 'x'];
+    const puts = keys.map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
+    as(cluster, 'anna', [grant(1n), txn([], puts)]);
+    const { state } = cluster.theLeader.replica ?? assert.fail();
+    const { workBytes } = state;
+    assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
+    assert.equal(state.workBytes - workBytes, 16_000);
   });
 
   it('limit neither other users, nor root, nor keys with a TTL', () => {

@@ -40,12 +40,13 @@ export class AuthLimits {
     return failure('configuration-refused', 'rejected', message);
   }
 
-  /** Checks on the leader whether `user` may have another lease. Returns `wait` if the verdict depends on the `pending` grants of all users. */
-  checkLease(store: Store, user: string, pending: number): Failure | 'wait' | undefined {
-    const leases = store.leaseCountOf(user);
-    if (leases + pending < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true)
-      return undefined;
-    if (leases < this.#leasesMax) return 'wait';
+  /**
+   * Checks on the leader whether `user` may have another lease. The user's `pending` grants count as leases. Waiting for their outcome
+   * would hold up all later writes, so that any user could stall the cluster with grants that fail.
+   */
+  checkLease(store: Store, user: string, pending: number): Failure | undefined {
+    const leases = store.leaseCountOf(user) + pending;
+    if (leases < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
     const message = `this user has ${leases} leases, and may have ${this.#leasesMax}: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)`;
     return failure('configuration-refused', 'rejected', message);
   }

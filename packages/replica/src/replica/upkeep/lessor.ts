@@ -6,8 +6,8 @@
  * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
  * - The leader is new. Clients need time to find it.
  *
- * The lease of a key with a TTL is abandoned when a range deletion removes the key. The leader expires abandoned leases whenever no other
- * lease is due. The deletion itself thus need not visit each key.
+ * The lease of a key with a TTL is abandoned when a range deletion removes the key. The leader expires abandoned leases together with those
+ * that are due. The deletion itself thus need not visit each key.
  *
  * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
  *
@@ -79,11 +79,10 @@ export class Lessor {
     if (this.#term === undefined || this.#isUnderWay || clockMs < this.#graceUntilMs) return;
     const { time } = this.#owner;
     const store = this.#owner.store();
-    const deadlineMs = store.nextLeaseDeadline();
-    if (deadlineMs === undefined) return;
+    if (store.nextLeaseDeadline() === undefined) return;
     const nowMs = time.nowMs;
-    const due =
-      deadlineMs <= nowMs ? store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX) : store.abandonedLeases(EXPIRED_AT_ONCE_MAX);
+    const due = store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX);
+    due.push(...store.abandonedLeases(EXPIRED_AT_ONCE_MAX - due.length));
     if (due.length === 0 && nowMs - store.timeMs < TIME_MARK_MS) return;
     this.#isUnderWay = this.#owner.propose(due, () => this.#over(due));
   }

@@ -23,6 +23,8 @@ export class Reservations {
   #newer = new Cost();
   /** Index of the last entry in the older batch. */
   #olderIndex = 0;
+  /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
+  readonly #grants = new Map<string, number[]>();
 
   constructor(platform: Platform, store: () => Store) {
     this.#platform = platform;
@@ -41,22 +43,29 @@ export class Reservations {
     return this.#older.workBytes + this.#newer.workBytes;
   }
 
-  get userLeases(): number {
-    return this.#older.userLeases + this.#newer.userLeases;
+  /** Returns the number of pending entries in which `user` asks for a lease. */
+  grantsOf(user: string, { applied, lastIndex }: PendingLog): number {
+    const indexes = this.#grants.get(user) ?? [];
+    while ((indexes[0] ?? Number.POSITIVE_INFINITY) <= applied) indexes.shift();
+    // An index beyond the log belongs to a grant that was reserved, but then not proposed.
+    while ((indexes.at(-1) ?? 0) > lastIndex) indexes.pop();
+    return indexes.length;
   }
 
   /** Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have left. */
   follow(log: PendingLog, term: number): void {
     const isNew = term !== this.#term;
     if (!isNew && log.applied < this.#olderIndex) return;
-    this.#older = isNew || log.applied === log.lastIndex ? new Cost() : this.#newer;
+    const isReleased = isNew || log.applied === log.lastIndex;
+    if (isReleased && this.#grants.size > 0) this.#grants.clear();
+    this.#older = isReleased ? new Cost() : this.#newer;
     this.#newer = new Cost();
     this.#olderIndex = log.lastIndex;
     this.#term = term;
     if (!isNew) return;
     for (let index = log.applied + 1; index <= log.lastIndex; index++) {
       const { type, data } = log.entry(index);
-      if (type === 'normal' && containsCommand(data)) this.#older.add(this.costOf(data));
+      if (type === 'normal' && containsCommand(data)) this.#add(this.#older, this.costOf(data), index);
     }
   }
 
@@ -65,9 +74,17 @@ export class Reservations {
     return costOf(this.#platform, data, this.#presentBytes);
   }
 
-  /** Reserves the cost of the command that the leader proposes next. */
-  reserve(cost: Cost): void {
-    this.#newer.add(cost);
+  /** Reserves the cost of the command that the leader proposes next, at `index`. */
+  reserve(cost: Cost, index: number): void {
+    this.#add(this.#newer, cost, index);
+  }
+
+  #add(batch: Cost, cost: Cost, index: number): void {
+    batch.add(cost);
+    if (cost.leaseUser === undefined) return;
+    const indexes = this.#grants.get(cost.leaseUser) ?? [];
+    indexes.push(index);
+    this.#grants.set(cost.leaseUser, indexes);
   }
 
   /** Any pending put may have replaced the value, and every pending append or merge of the key may have lengthened it. */

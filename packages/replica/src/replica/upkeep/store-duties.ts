@@ -159,14 +159,15 @@ export class StoreDuties {
     reservations.follow(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
     if (cost.leaseUser !== undefined) {
-      const refusal = this.#authLimits.checkLease(store, cost.leaseUser, reservations.userLeases);
+      const pending = reservations.grantsOf(cost.leaseUser, raft.core.log);
+      const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
     const verdict = this.#quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;
     if (verdict === 'refused') return success(NO_SPACE);
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
-    reservations.reserve(cost);
+    reservations.reserve(cost, raft.lastIndex + 1);
     return undefined;
   }
 
