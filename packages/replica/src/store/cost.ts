@@ -23,6 +23,11 @@ const PUT_OVERHEAD_BYTES = 256;
 const PUT_HEAP_BYTES = 72;
 /** Length of the longest result of an increment. */
 const NUMBER_BYTES_MAX = 17;
+/**
+ * Longest value that is counted without its key. Such a value raises the cost of every computed put behind it, so a large value would make
+ * small merges of other keys wait.
+ */
+const SMALL_VALUE_BYTES_MAX = 4096;
 /** Work for each byte that a merge parses. */
 const MERGE_WORK_BYTES = 8;
 /** Work for each key that a deletion removes one by one. */
@@ -42,9 +47,9 @@ export class Cost {
   workBytes = 0;
   /** The user who asks for a lease in a single command. A sum of costs has none. */
   leaseUser: string | undefined = undefined;
-  /** Length of the longest value that is stored as it was sent. */
+  /** Length of the longest small value that is stored as it was sent. */
   sentValueBytes = 0;
-  /** Bytes by which computed puts lengthen the value of each key; undefined without such puts. */
+  /** Bytes by which computed puts and large values may lengthen the value of each key; undefined without such puts. */
   growth: Map<Key, number> | undefined = undefined;
 
   /** Adds the cost of a write that runs as well. */
@@ -79,7 +84,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   const cost = new Cost();
   // The most common command is not decoded. Its length stands in for the lengths of its key and value.
   const keyBytes = plainPutKeyBytes(data);
-  if (keyBytes >= 0) {
+  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX) {
     cost.bytes = PUT_OVERHEAD_BYTES + data.length;
     cost.heapBytes = PUT_HEAP_BYTES + keyBytes;
     cost.sentValueBytes = data.length;
@@ -112,7 +117,7 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   cost.heapBytes += PUT_HEAP_BYTES + key.length;
   cost.workBytes += workOfPut(operation, keptBytes);
   if (update !== undefined && lease !== NO_LEASE) addLease(cost);
-  if (computation === undefined || computation === 'increment') {
+  if (computation !== 'append' && computation !== 'merge' && newBytes <= SMALL_VALUE_BYTES_MAX) {
     cost.sentValueBytes = Math.max(cost.sentValueBytes, newBytes);
   } else {
     // No branch puts a key twice, and a merge adds no more than its patch.

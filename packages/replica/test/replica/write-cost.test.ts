@@ -105,6 +105,32 @@ describe('concurrent writes under a quota', () => {
     assert.deepEqual([leader.store.alarms(), leader.store.keyCount], [[], 0]);
   });
 
+  it('do not wait for a large value that is pending under another key', () => {
+    for (const large of [putOf('other', Buffer.alloc(MiB)), txn([putOf('other', Buffer.alloc(MiB))])]) {
+      const member = new VirtualCluster(1, { quotaBytes: 16 * MiB }).theLeader;
+      const { raft } = member.replica ?? assert.fail();
+      const { lastIndex } = raft;
+      for (const write of [large, ...times(200, computed('merge', '{"n":1}'))]) member.execute(write);
+      assert.equal(raft.lastIndex - lastIndex, 201);
+    }
+  });
+
+  it('are refused as busy once those that wait are as large as an uncommitted log may be', () => {
+    const cluster = new VirtualCluster(1, { quotaBytes: QUOTA_BYTES, limits: { uncommittedBytesMax: 2_000_000 } });
+    const outcomes = burst(cluster, cluster.theLeader, times(100, txn([putOf('key', DOCUMENT)], [], 1)));
+    assert.deepEqual(outcomes, [...Array(19 + 40).fill('txn'), ...Array(41).fill('busy')]);
+  });
+
+  it('go on while a transaction that copies more than the free space is refused', () => {
+    const cluster = new VirtualCluster(1, { quotaBytes: 16 * MiB });
+    const member = cluster.theLeader;
+    const keys = Array.from({ length: 9 }, (_, n) => `k${n}`);
+    for (const key of keys) member.ask(putOf(key, Buffer.alloc(MiB)));
+    const copies = txn(keys.map((key) => ({ ...KEEP, key })));
+    assert.deepEqual(burst(cluster, member, [copies, putOf('key', DOCUMENT)]), ['no-space', 'put']);
+    assert.deepEqual(member.store.alarms(), []);
+  });
+
   it('do not hold up the renewal of a lease', () => {
     const cluster = new VirtualCluster(3, { quotaBytes: QUOTA_BYTES });
     const leader = cluster.theLeader;

@@ -114,8 +114,8 @@ export class RequestRouter {
   /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
   readonly #followers = new Map<MemberId, Proposed>();
   #isAsking = false;
-  /** True while a command waits for pending writes. Later commands then wait too, so that they keep their order. */
-  #isHolding = false;
+  /** Bytes of the commands that wait for pending writes. While there are any, later commands wait too, so that they keep their order. */
+  #heldBytes = 0;
   #isReleaseDue = false;
 
   constructor(owner: RequestRouterOwner) {
@@ -152,7 +152,7 @@ export class RequestRouter {
   }
 
   submitWaiting(): void {
-    this.#isHolding = false;
+    this.#heldBytes = 0;
     for (const request of this.#owner.requests.takeWaiting()) this.submit(request);
   }
 
@@ -389,7 +389,7 @@ export class RequestRouter {
       return;
     }
     // A renewal never waits, because the leader's own proposal to expire the lease would overtake it.
-    const refusal = this.#isHolding && !isRenewal(request.data) ? 'wait' : this.#owner.checkQuota(request.data);
+    const refusal = this.#heldBytes > 0 && !isRenewal(request.data) ? 'wait' : this.#owner.checkQuota(request.data);
     if (refusal === 'wait') {
       this.#hold(request);
       return;
@@ -421,11 +421,11 @@ export class RequestRouter {
   /** Submits the command again when the entries that are now in the log have been applied. */
   #hold(request: CommandRequest): void {
     const { raft, requests } = this.#owner;
-    if (request.deadlineTick <= this.#owner.nowTick()) {
+    if (request.deadlineTick <= this.#owner.nowTick() || this.#heldBytes > raft.core.options.uncommittedBytesMax) {
       requests.end(request, tooMuchPending);
       return;
     }
-    this.#isHolding = true;
+    this.#heldBytes += request.data.length;
     requests.wait(request);
     if (this.#isReleaseDue) return;
     this.#isReleaseDue = true;

@@ -12,6 +12,9 @@
  * cannot take the store beyond the quota. A write that does not fit beside the reservations waits for them to end, because they are only
  * upper bounds. Concurrent writes thus raise the alarm no sooner than the same writes would in sequence.
  *
+ * A transaction that copies many values can cost far more than any request. While the largest request would still fit, such a transaction is
+ * refused without an alarm, because the store has room for all other writes.
+ *
  * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
  * first.
  *
@@ -22,7 +25,7 @@
  * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had room, the alarm stays active.
  */
 import { type Alarm, type Cost, type ErrorResponse, type Store } from '../../store/index.js';
-import { PENDING_WORK_BYTES_MAX, QUOTA_CLEAR, QUOTA_GROWTH } from '../common/limits.js';
+import { COMMAND_BYTES_MAX, PENDING_WORK_BYTES_MAX, QUOTA_CLEAR, QUOTA_GROWTH } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 
 /**
@@ -67,14 +70,14 @@ export class Quota {
     if (this.#bytesMax >= 0 && noSpaceAlarms(store).length > 0) return 'refused';
     if (cost.workBytes > 0 && reserved.workBytes > PENDING_WORK_BYTES_MAX) return 'wait';
     if (this.#bytesMax < 0) return 'fits';
-    const isFull =
-      store.bytes + reserved.bytes + cost.bytes > this.#bytesMax ||
-      store.heapBytes + reserved.heapBytes + cost.heapBytes > this.#heapBytesMax;
-    if (!isFull) return 'fits';
+    const freeBytes = this.#bytesMax - store.bytes - reserved.bytes;
+    const fitsHeap = store.heapBytes + reserved.heapBytes + cost.heapBytes <= this.#heapBytesMax;
+    if (fitsHeap && cost.bytes <= freeBytes) return 'fits';
     if (reserved.bytes > 0) return 'wait';
-    // Remember the write's size, capped at half the quota. The no-space alarm is cleared only once that many bytes are free. Without the
-    // cap, a huge write could keep the alarm active forever.
-    this.#lackedBytes = Math.min(cost.bytes, this.#bytesMax / 2);
+    if (fitsHeap && freeBytes >= COMMAND_BYTES_MAX) return 'refused';
+    // Remember the write's size, capped at the largest request and at half the quota. The no-space alarm is cleared only once that many
+    // bytes are free. Without the cap, a huge write could keep the alarm active forever.
+    this.#lackedBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
     return 'full';
   }
 

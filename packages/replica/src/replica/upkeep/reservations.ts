@@ -87,7 +87,7 @@ export class Reservations {
     this.#grants.set(cost.leaseUser, indexes);
   }
 
-  /** Any pending put may have replaced the value, and every pending append or merge of the key may have lengthened it. */
+  /** Any pending put of a small value may have replaced the value, and every other pending put of the key may have lengthened it. */
   readonly #presentBytes = (key: Key): number => {
     const [older, newer] = [this.#older, this.#newer];
     const storedBytes = this.#store().get(key)?.value.length ?? 0;
