@@ -17,7 +17,7 @@ class Leader {
   readonly #lessor: Lessor;
 
   constructor() {
-    const store = { nextLeaseDeadline: () => 0, timeMs: 0, leasesDue };
+    const store = { nextLeaseDeadline: () => 0, timeMs: 0, leasesDue, abandonedLeases: () => [] };
     this.#lessor = new Lessor(OPTIONS, {
       clock: { nowMs: () => this.nowMs },
       time: { nowMs: 0 } as ClusterTime,
