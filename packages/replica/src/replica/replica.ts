@@ -134,6 +134,7 @@ export class Replica implements NetworkInput {
     this.#rest = new Rest(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
       isEarly: (data) => this.#storeDuties.isEarly(data),
+      knowsAllVersions: () => this.#storeDuties.knowsAllVersions,
       release: (data, waiter) => this.#submitNow(data, waiter),
     });
     const hasMet = (id: MemberId): boolean => this.#peers.met.has(id);

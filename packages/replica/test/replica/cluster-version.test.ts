@@ -151,6 +151,21 @@ describe('a store command', () => {
     assert.deepEqual(results, ['stopped', 'auth']);
   });
 
+  it('that waits for the version keeps its place among later commands, unless a member is down', () => {
+    for (const isOneDown of [false, true]) {
+      const cluster = new VirtualCluster(3, { versions: OLD });
+      const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
+      three.kill();
+      for (const member of isOneDown ? [one, two] : cluster.members) restart(member, VERSIONS);
+      cluster.until(() => cluster.leader !== undefined);
+      const early = one.execute({ kind: 'raise-revision', revision: 100 });
+      assert.equal(one.store.clusterVersion, 1);
+      const response = one.put('a', 'b');
+      assert.equal(response.kind === 'put' && response.revision > 100, !isOneDown);
+      assert.equal(early.result?.ok, isOneDown ? undefined : true);
+    }
+  });
+
   it('that raises the version is the first one of that version', () => {
     const state = new StateMachine(nodePlatform);
     assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeRaise(2) }), undefined);

@@ -64,6 +64,11 @@ export class ClusterVersion {
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 
+  /** True if every member whose release counts is connected. */
+  get knowsAllVersions(): boolean {
+    return this.#others().every((member) => this.#owner.versionOf(member) !== undefined);
+  }
+
   /** Describes which members prevent upgrading the cluster to version `needed`, and how to fix that. */
   #remedyFor(needed: number): string {
     const owner = this.#owner;

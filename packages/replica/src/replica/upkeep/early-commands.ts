@@ -3,6 +3,9 @@
  *
  * Every cluster begins at version 1, and its first leader raises the version a moment after the members report ready. A member that is
  * catching up also learns the version late. A refusal in that moment would fail every script that adds users to a new cluster.
+ *
+ * Later commands wait behind a held one, so that they keep their order. They pass it only while a member does not answer, because the
+ * version may then never come.
  */
 import type { Failure } from '../common/failure.js';
 import type { CommandWaiter } from '../requests/requests.js';
@@ -10,6 +13,8 @@ import type { CommandWaiter } from '../requests/requests.js';
 export interface EarlyCommandsOwner {
   /** True if the command needs a later cluster version, and no member is known to lack that version. */
   isEarly(data: Uint8Array): boolean;
+  /** True if every member whose release counts is connected. */
+  knowsAllVersions(): boolean;
   /** Proposes or refuses the command, without holding it again. */
   release(data: Uint8Array, waiter: CommandWaiter): void;
 }
@@ -35,9 +40,9 @@ export class EarlyCommands {
     return this.#held.length;
   }
 
-  /** Holds the command if it is early. Returns false otherwise. */
+  /** Holds the command if it is early, or follows an early one. Returns false otherwise. */
   hold(data: Uint8Array, waiter: CommandWaiter, nowTick: number): boolean {
-    if (!this.#owner.isEarly(data)) return false;
+    if (!this.#mustWait(data)) return false;
     this.#held.push({ data, waiter, untilTick: nowTick + this.#waitTicks });
     return true;
   }
@@ -45,9 +50,13 @@ export class EarlyCommands {
   tick(nowTick: number): void {
     if (this.#held.length === 0) return;
     for (const held of this.#held.splice(0)) {
-      if (nowTick < held.untilTick && this.#owner.isEarly(held.data)) this.#held.push(held);
+      if (nowTick < held.untilTick && this.#mustWait(held.data)) this.#held.push(held);
       else this.#owner.release(held.data, held.waiter);
     }
+  }
+
+  #mustWait(data: Uint8Array): boolean {
+    return this.#owner.isEarly(data) || (this.#held.length > 0 && this.#owner.knowsAllVersions());
   }
 
   failAll(failure: Failure): void {

@@ -130,6 +130,11 @@ export class StoreDuties {
     return this.#version.isEarly(data);
   }
 
+  /** True if every member whose release counts is connected. */
+  get knowsAllVersions(): boolean {
+    return this.#version.knowsAllVersions;
+  }
+
   /** Returns a reason to stop if this release does not support the cluster's version. */
   get reasonToStop(): Failure | undefined {
     return this.#version.reasonToStop;
