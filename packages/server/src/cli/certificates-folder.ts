@@ -3,7 +3,7 @@ import { readFile, rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { certificatesIn, privateKeyIn } from '@quorate/recipes/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
-import { FOLDER_FILES } from '../tls/plan.js';
+import { FOLDER_FILES, USERS_CA } from '../tls/plan.js';
 
 /** One of the folder's two CAs: its common name and its files. */
 export interface AuthorityFiles {
@@ -14,7 +14,7 @@ export interface AuthorityFiles {
 }
 
 export const CLIENT_CA: AuthorityFiles = {
-  commonName: 'Quorate CA',
+  commonName: USERS_CA,
   certFile: FOLDER_FILES.ca,
   keyFile: FOLDER_FILES.caKey,
   listFile: FOLDER_FILES.revoked,

@@ -11,6 +11,8 @@ import type { Recorded } from './certificates-record.js';
 const DAY_MS = 86_400_000;
 /** The extended key usage of a TLS server. */
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+/** The names of the clients' CA in this release and in 0.3.0. */
+const OWN_ISSUERS: ReadonlySet<string> = new Set([`CN=${CLIENT_CA.commonName}`, 'CN=Quorate CA']);
 
 export interface Issued {
   readonly kind: 'member' | 'client' | 'authority' | 'other';
@@ -55,7 +57,7 @@ export async function issuedIn(
     // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key usage, so that a
     // member's server certificate is not mistaken for a client certificate.
     const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
-    const isRenewable = issuer === `CN=${CLIENT_CA.commonName}` && (isMember || kind === 'client');
+    const isRenewable = OWN_ISSUERS.has(issuer) && (isMember || kind === 'client');
     const [serial, id] = [serialOf(raw), revocationIdOf(raw)];
     // The record has the requested validity, which the CA's own expiry may have cut short.
     const days =

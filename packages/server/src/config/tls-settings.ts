@@ -41,7 +41,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   tlsClientCertAuth: setting(
     'QUORATE_TLS_CLIENT_CERT_AUTH',
     boolean,
-    "clients need a certificate, and its common name is the user's name where no token is sent; default: true with the CA of QUORATE_TLS_DIR, else false",
+    "clients need a certificate, and its common name is the user's name where no token is sent; default: true if the CA of QUORATE_TLS_DIR was made by release 0.4.0 or later, else false",
   ),
   tlsCrlFile: setting('QUORATE_TLS_CRL_FILE', file, 'revoked certificates of clients, in PEM or DER'),
   tlsAllowedHosts: setting(

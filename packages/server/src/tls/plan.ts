@@ -4,8 +4,8 @@ import type { TlsOptions } from '@quorate/replica';
 import type { Config } from '../config/settings.js';
 
 export interface ClientPort extends Omit<TlsOptions, 'plain'> {
-  /** Whether a client certificate's common name is used as the user name. */
-  readonly namesUsers: boolean;
+  /** Whether a client certificate's common name is used as the user name. With `by-ca`, only if all CAs are named USERS_CA. */
+  readonly namesUsers: boolean | 'by-ca';
   /** Access level for clients without TLS: no access, access to health probes and metrics only, or full access. */
   readonly plain: 'refused' | 'probes' | 'allowed';
 }
@@ -47,6 +47,12 @@ export const FOLDER_FILES = {
   memberCertificate: (name: string) => `${name}.member.crt`,
   memberKey: (name: string) => `${name}.member.key`,
 } as const;
+
+/**
+ * Common name of the CA that `quorate certificates` creates for clients. The name declares that the CA's certificates stand for users.
+ * Those of other CAs may not: release 0.3.0 made a client.crt named root that programs could share, because each also needed a password.
+ */
+export const USERS_CA = 'Quorate users CA';
 
 const DAYS = 365;
 
@@ -92,9 +98,8 @@ export function tlsPlan(config: Config): TlsPlan {
   };
 }
 
-/** Whether a client certificate names the user. The CA of `quorate certificates` issues certificates for users, so there it does by default. */
-function namesUsers(config: Pick<Config, 'tlsClientCertAuth' | 'tlsDir' | 'tlsCaFile'>): boolean {
-  return config.tlsClientCertAuth ?? (config.tlsDir !== undefined && config.tlsCaFile === undefined);
+function namesUsers(config: Pick<Config, 'tlsClientCertAuth' | 'tlsDir' | 'tlsCaFile'>): ClientPort['namesUsers'] {
+  return config.tlsClientCertAuth ?? (config.tlsDir !== undefined && config.tlsCaFile === undefined ? 'by-ca' : false);
 }
 
 type Files = Pick<TlsOptions, 'certFile' | 'keyFile' | 'caFile' | 'crlFile' | 'optionalCrlFile'>;

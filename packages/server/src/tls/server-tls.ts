@@ -14,7 +14,7 @@ import {
 } from '@quorate/replica/tls';
 import type { HttpTlsOptions, Interface } from '../listen/server.js';
 import { type CallSecurity, secureCalls } from './call-security.js';
-import type { ClientPort, TlsPlan } from './plan.js';
+import { type ClientPort, type TlsPlan, USERS_CA } from './plan.js';
 import { selfSigned } from './self-signed.js';
 
 export interface ServerTlsOptions {
@@ -81,7 +81,14 @@ export class ServerTls {
     if (port === undefined || credentials === undefined) return undefined;
     const { onRefused } = this.#options;
     const common = { credentials, members, handshakesMax: HANDSHAKES_MAX, onRefused };
-    return { namesUsers: port.namesUsers, accept: (options) => new TlsAcceptor({ ...common, ...options }) };
+    return {
+      // A getter, because the CA file may be replaced while the member runs.
+      get namesUsers(): boolean {
+        if (port.namesUsers !== 'by-ca') return port.namesUsers;
+        return credentials.authorities.every(({ subject }) => subject === `CN=${USERS_CA}`);
+      },
+      accept: (options) => new TlsAcceptor({ ...common, ...options }),
+    };
   }
 
   /** Returns the paths and protocols to serve on a client address. The optional `serves` predicate selects the paths. */

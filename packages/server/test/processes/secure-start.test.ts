@@ -1,11 +1,12 @@
 /** Tests the settings that enable authentication at the first start, and the warning about an open port. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
+import { makeCertificate } from '@quorate/replica/tls';
 import { secureStart } from '../../src/run/secure-start.js';
 import { quorate } from '../command-line.js';
 import { expectStatus, shortLivedCommand } from './support.js';
@@ -78,3 +79,24 @@ it('warns only of a port that other machines can reach without credentials', asy
   assert.deepEqual(await warned(':2379', { isEnabled: true }), []);
   assert.deepEqual(await warned(':2379', { requireCertificates: true }), []);
 });
+
+for (const [whose, commonName, outcome] of [
+  ['a new CA is root', undefined, /^root\n$/],
+  ['a CA of release 0.3.0 is nobody, since programs may share that file', 'Quorate CA', /user name is empty/],
+] as const) {
+  it(`without a password, the holder of client.crt from ${whose}`, async (t) => {
+    const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
+    t.after(() => rmSync(dir, { recursive: true }));
+    if (commonName !== undefined) {
+      const { cert, key } = makeCertificate({ commonName, use: 'ca', days: 1000 });
+      writeFileSync(path.join(dir, 'ca.crt'), cert);
+      writeFileSync(path.join(dir, 'ca.key'), key);
+    }
+    await quorate(['certificates', 'node1', '--dir', dir]);
+    assert.match((await quorate(['certificates', '--dir', dir])).out, /^made certificates for node1 and a client/);
+    const member = await lone(t, { ...FIRST, QUORATE_TLS_DIR: dir });
+    await member.waitLog(/ ready/);
+    const { out, err } = await quorate(['user', 'list'], { QUORATE_TLS_DIR: dir, QUORATE_ENDPOINTS: member.address });
+    assert.match(out + err, outcome);
+  });
+}
