@@ -28,7 +28,7 @@ import type { RandomStream } from '../seams/random.js';
 import type { Tracer } from '../seams/trace.js';
 import { describeMismatch, nextOffer, type Versions } from '../wire/versions.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
-import type { JoinToken } from './join-token.js';
+import { type JoinToken, PROOF_VERSION } from './join-token.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './tcp-framing.js';
 import { type Answer, decodeAnswer, type RefusalReason } from './tcp-handshake.js';
 import type { PeerCounters, TcpLimits } from './tcp-limits.js';
@@ -213,7 +213,8 @@ export class TcpLink {
       if (complete === undefined) return;
       const answer = decodeAnswer(complete.body);
       const offer = answer.refusal === 'version' ? nextOffer(this.#offer, answer.speaks) : undefined;
-      if (answer.refusal === undefined && answer.from === this.#options.peer.id) this.#opened(complete.isExcused);
+      if (answer.refusal === undefined && answer.from === this.#options.peer.id)
+        this.#opened(answer, complete.isExcused);
       else if (offer === undefined) this.#refused(socket, answer);
       else this.#dialAgain(socket, offer);
     } catch (error) {
@@ -221,14 +222,14 @@ export class TcpLink {
     }
   }
 
-  #opened(isExcused: boolean): void {
+  #opened({ speaks }: Answer, isExcused: boolean): void {
     forget(this.#timer);
     this.#state = 'open';
     this.#isExcused = isExcused;
     this.#sweepsSilent = 1;
     this.#sweepsIdle = 0;
     const { trace, peer, channel, token } = this.#options;
-    token?.notePeer(peer.id, isExcused);
+    token?.notePeer(peer.id, speaks.highest < PROOF_VERSION);
     trace.event('network.connected', { peer: peer.id, channel, address: peer.address });
     this.flush();
   }

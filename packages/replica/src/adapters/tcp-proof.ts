@@ -15,7 +15,7 @@ import type { Socket } from 'node:net';
 import type { Platform } from '../seams/platform.js';
 import { WireError } from '../wire/error.js';
 import type { Versions } from '../wire/versions.js';
-import { type JoinToken, PROOF_VERSION } from './join-token.js';
+import { type JoinToken, PROOF_BYTES, PROOF_VERSION } from './join-token.js';
 import { encodeAnswer, envelope, type HandshakeMessage, HandshakeReader, offerOf } from './tcp-handshake.js';
 
 const NONCE_BYTES = 16;
@@ -136,8 +136,11 @@ export class AcceptingHandshake {
     const { platform, socket } = this.#end;
     const transcript = [...before, body.subarray(0, NONCE_BYTES)];
     const proof = body.subarray(NONCE_BYTES);
-    const isRefused = token.demandsProof(socket) && !token.isProof(proof, 'dialler', transcript);
-    socket.write(envelope(platform, 'confirmation', isRefused ? NOTHING : token.proof('acceptor', transcript)));
+    const isProven = token.isProof(proof, 'dialler', transcript);
+    const isRefused = !isProven && token.demandsProof(socket);
+    // Where the proof is optional, a dialler without it gets random bytes: a real proof would let it test guesses of the token.
+    const own = isProven ? token.proof('acceptor', transcript) : randomBytes(PROOF_BYTES);
+    socket.write(envelope(platform, 'confirmation', isRefused ? NOTHING : own));
     if (isRefused) throw refusal(this.#end, proof.length === 0 ? NO_TOKEN : OTHER_TOKEN);
   }
 

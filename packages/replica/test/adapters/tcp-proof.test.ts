@@ -4,7 +4,13 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { JoinToken } from '../../src/adapters/join-token.js';
-import { decodeAnswer, encodeAnswer, envelope, HandshakeReader } from '../../src/adapters/tcp-handshake.js';
+import {
+  decodeAnswer,
+  encodeAnswer,
+  encodeQuery,
+  envelope,
+  HandshakeReader,
+} from '../../src/adapters/tcp-handshake.js';
 import type { TcpNetworkOptions } from '../../src/adapters/tcp-network.js';
 import { askPeer, QueryListener } from '../../src/adapters/tcp-query.js';
 import { plainTransport, type Transport } from '../../src/adapters/tcp-sockets.js';
@@ -190,4 +196,28 @@ test('verified certificates replace the token, and unverified ones do not', asyn
   };
   await reaches(...(await pair({ caFile: ca.caFile })));
   assert.equal(await dialFailure((await pair({ verifyServers: false }))[0]), 'it has another join token');
+});
+
+test('an old release is served where only the dialling side verifies a certificate', async (t) => {
+  const ca = new TestCa(t);
+  const { certFile, keyFile } = ca.issue('member', 'server');
+  const credentials = await TlsCredentials.load({ certFile, keyFile, caFile: ca.caFile, requireCertificate: false });
+  t.after(() => credentials.close());
+  const events = { refused: () => {}, failed: () => {} };
+  const transport = new TlsTransport(credentials, events, having(TOKEN).token);
+  const upgraded = await start(t, 1, { transport, clusterVersion: () => 3 });
+  const old = await start(t, 2, { transport: new TlsTransport(credentials, events), versions: OLD });
+  acquaint(upgraded, old);
+  await Promise.all([reaches(upgraded, old), reaches(old, upgraded)]);
+});
+
+test('while the proof is optional, a stranger still gets nothing from which to guess the token', async (t) => {
+  const transport = having(TOKEN, true);
+  const a = await start(t, 1, { transport });
+  const [query, nonce] = [encodeQuery(platform, 0), new Uint8Array(16)];
+  const received = await refusalOf(a, Buffer.concat([query, envelope(platform, 'proof', nonce)]));
+  const challenge = new HandshakeReader(platform, 'challenge').push(received) ?? assert.fail('no challenge');
+  const { body } = new HandshakeReader(platform, 'confirmation').push(challenge.rest) ?? assert.fail('no confirmation');
+  assert.equal(body.length, 32);
+  assert.equal(transport.token?.isProof(body, 'acceptor', [query, challenge.body, nonce]), false);
 });
