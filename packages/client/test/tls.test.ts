@@ -96,3 +96,22 @@ test('an intermediate alone is a CA for its own servers, and not for those of a 
   }
   await assert.rejects(dial(endpoint, { caFile: sister.caFile }), /of an unknown CA/);
 });
+
+test('revocation lists are checked up to the root when the CAs include an intermediate', async (t) => {
+  const root = new TestCa(t, 'root');
+  const issuing = new TestCa(t, 'issuing', root);
+  const own = issuing.issue('server', 'server');
+  const server = createSecureServer(own);
+  server.on('stream', (stream) => succeed(stream));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => server.close());
+  const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const revoking = (revoked: typeof own): { ca: string; crl: string[] } => ({
+    ca: root.pair.cert + issuing.pair.cert,
+    crl: [root.revoke(root.issue('other', 'server')), issuing.revoke(revoked)],
+  });
+  const client = new Client({ endpoints: [endpoint], tls: revoking(issuing.issue('other', 'server')) });
+  t.after(() => client.close());
+  await assert.rejects(dial(endpoint, revoking(own)), /revoked/);
+  assert.equal(await client.kv.get('a'), undefined);
+});

@@ -140,11 +140,9 @@ class FreshContext {
     const material: SecureContextOptions = { ...this.#material, ...fromFiles };
     const [ca, cert, key] = (['ca', 'cert', 'key'] as const).map((option) => this.#named(option, material[option]));
     const leaf = cert && (key ? checkPair(cert, key, material.passphrase) : certificatesIn(cert))[0];
-    const context = createSecureContext({
-      ...material,
-      ...(ca && { ca: anchorsIn(ca) }),
-      allowPartialTrustChain: true,
-    });
+    const anchors = { ...(ca && { ca: anchorsIn(ca) }), allowPartialTrustChain: true };
+    // OpenSSL can check revocation lists only along a chain that ends at a root.
+    const context = createSecureContext({ ...material, ...(material.crl === undefined && anchors) });
     this.unfitness = cert && leaf && unfitness(cert.name, leaf, 'clientAuth');
     return context;
   }

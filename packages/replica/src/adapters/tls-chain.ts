@@ -40,7 +40,7 @@ export function presentedBy(socket: TLSSocket, authorities: readonly X509Certifi
 /** Returns the chain from the leaf to one of `anchors`, or undefined if there is none whose signatures and dates are all valid. */
 export function chainTo(
   anchors: readonly X509Certificate[],
-  { leaf, issuers }: Presented,
+  { leaf, issuers }: Pick<Presented, 'leaf' | 'issuers'>,
 ): readonly X509Certificate[] | undefined {
   const unused = new Set([...anchors, ...issuers.filter(({ ca }) => ca)]);
   const from = (certificate: X509Certificate): readonly X509Certificate[] | undefined => {

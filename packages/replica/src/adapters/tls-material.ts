@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { anchorOf, certificatesIn, checkPair, type Purpose, type TlsFile, unfitness } from '@quorate/recipes/tls-files';
 import { mergeRevocations, type Revocations, readRevocations } from './revocations.js';
+import { chainTo } from './tls-chain.js';
 import { opensslCiphers } from './tls-ciphers.js';
 import type { TlsOptions } from './tls-options.js';
 
@@ -56,7 +57,8 @@ export function materialOf(options: TlsOptions, contents: Contents): Material {
     ...(maxVersion && { maxVersion }),
     ...(cipherSuites && cipherSuites.length > 0 && { ciphers: opensslCiphers(cipherSuites), honorCipherOrder: true }),
   };
-  const server = { ...common, cert: contents.get(certFile), key: contents.get(keyFile) };
+  const cert = completed(serverChain, authorities) ?? contents.get(certFile);
+  const server = { ...common, cert, key: contents.get(keyFile) };
   const client = { ...common, cert: contents.get(clientCertFile), key: contents.get(clientKeyFile) };
   named(`${certFile} with ${keyFile}`, () => createSecureContext(server));
   const lists = [...contents].filter(([name]) => name === options.crlFile || name === options.optionalCrlFile);
@@ -78,6 +80,19 @@ export function materialOf(options: TlsOptions, contents: Contents): Material {
       clientAuth: unfitness(clientCertFile, clientChain[0], 'clientAuth'),
     },
   };
+}
+
+/**
+ * Returns a lone certificate in PEM with its intermediates from the CA file, for clients that know only the root. OpenSSL would add just
+ * the first one, because each is an anchor.
+ */
+function completed(
+  [leaf, ...sent]: ReturnType<typeof checkPair>,
+  issuers: readonly X509Certificate[],
+): string | undefined {
+  if (sent.length > 0) return undefined;
+  const roots = issuers.filter(({ subject, issuer }) => subject === issuer);
+  return chainTo(roots, { leaf, issuers })?.join('');
 }
 
 /** Leaves out the CAs that have expired and signed none of the port's own certificates: bundles often keep some. */

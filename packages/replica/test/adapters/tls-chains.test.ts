@@ -229,3 +229,19 @@ test('a wildcard certificate may come from the first name of a line in the hosts
     mayComeFrom(new X509Certificate(ca.issue('peer', 'server', [host]).cert), '127.0.0.1');
   assert.deepEqual([await from('*.kv.test'), await from('*.other.test')], [true, false]);
 });
+
+test('a certificate file without intermediates is completed from the CA file', async (t) => {
+  const root = new TestCa(t, 'root');
+  const upper = new TestCa(t, 'upper', root);
+  const issuing = new TestCa(t, 'issuing', upper);
+  const { certFile, keyFile } = issuing.issue('server', 'server');
+  const caFile = root.write('all', [root, upper, issuing].map(({ pair }) => pair.cert).join(''));
+  const { server } = await load(t, { certFile, keyFile, caFile });
+  const socket = connect({
+    host: '127.0.0.1',
+    port: await listening(t, createSecureServer(server)),
+    ca: root.pair.cert,
+  });
+  t.after(() => socket.destroy());
+  await once(socket, 'secureConnect');
+});
