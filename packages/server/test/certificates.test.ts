@@ -209,6 +209,15 @@ test('a revocation covers every certificate that a name has had, and OpenSSL acc
   assert.throws(() => verify('alice.crt'), /certificate revoked/);
 });
 
+test('revocations at the same time all reach the list', async (t) => {
+  const dir = folder(t);
+  const names = ['alice', 'bob', 'carol', 'dave'];
+  await quorate(['certificates', '--client', names.join(), '--dir', dir]);
+  const results = await Promise.all(names.map((name) => quorate(['certificates', '--revoke', name, '--dir', dir])));
+  assert.equal(results.map(({ err }) => err).join(''), '');
+  assert.equal(readRevocations(readFileSync(path.join(dir, 'ca.crl'))).revoked.size, names.length);
+});
+
 test('a revoked certificate is not renewed, but its name can get a new one', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);

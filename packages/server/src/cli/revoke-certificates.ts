@@ -2,13 +2,19 @@
  * `quorate certificates --revoke`: adds every certificate that a member or a user has had to the folder's revocation lists. Members with
  * QUORATE_TLS_DIR reload those lists, refuse the certificates and end their connections.
  */
+import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { makeRevocationList } from '@quorate/replica/tls';
 import { FOLDER_FILES } from '../tls/plan.js';
 import { authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace, revokedIn } from './certificates-folder.js';
 import { recordIn } from './certificates-record.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { issuedIn, subjectOf, unrecorded } from './issued-certificates.js';
+
+const LOCK_FILE = 'revoke.lock';
+const LOCK_WAIT_MS = 10_000;
+const LOCK_RETRY_MS = 25;
 
 export interface RevokeOptions {
   readonly dir: string;
@@ -19,13 +25,35 @@ export interface RevokeOptions {
 
 export async function revoke(io: CliIo, { dir, names, json }: RevokeOptions): Promise<void> {
   try {
-    const written = await writeLists(dir, names);
+    const written = await exclusively(dir, () => writeLists(dir, names));
     const lists = written.map((name) => path.join(dir, name));
     const isMember = written.includes(MEMBER_CA.listFile);
     io.out(json ? `${JSON.stringify({ dir, revoked: names, lists })}\n` : adviceFor(names, lists, isMember));
   } catch (error) {
     if (error instanceof CliFailure) throw error;
     throw new CliFailure(EXIT.failed, (error as Error).message, { cause: error });
+  }
+}
+
+/** Lets revocations take turns. Each rewrites a whole list, so two at once would drop an entry. */
+async function exclusively<T>(dir: string, work: () => Promise<T>): Promise<T> {
+  const lock = path.join(dir, LOCK_FILE);
+  for (let waitedMs = 0; ; waitedMs += LOCK_RETRY_MS) {
+    try {
+      await writeFile(lock, '', { flag: 'wx' });
+      break;
+    } catch (cause) {
+      const { code, message } = cause as NodeJS.ErrnoException;
+      if (code === 'ENOENT') throw new Error(`there is no folder ${dir}: name the CA's folder with --dir`, { cause });
+      if (code !== 'EEXIST') throw new Error(`${dir} cannot be written: ${message}`, { cause });
+    }
+    if (waitedMs >= LOCK_WAIT_MS) throw new Error(`another revocation is running; if it was killed, delete ${lock}`);
+    await delay(LOCK_RETRY_MS);
+  }
+  try {
+    return await work();
+  } finally {
+    await rm(lock, { force: true });
   }
 }
 
