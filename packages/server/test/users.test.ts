@@ -292,8 +292,8 @@ describe('the audit log', () => {
   });
 });
 
-test('auth enable tells how a root without a password gets in', async (t) => {
+test('auth enable tells how a root without a password gets in, and how members join', async (t) => {
   const { address } = await runEtcd(t);
   await quorate(['user', 'add', 'root', '--no-password', '-e', address]);
-  assert.match((await quorate(['auth', 'enable', '-e', address])).out, /QUORATE_TLS_CLIENT_CERT_AUTH/u);
+  assert.match((await quorate(['auth', 'enable', '-e', address])).out, /_CLIENT_CERT_AUTH.*\n.*QUORATE_JOIN_TOKEN/u);
 });

@@ -63,7 +63,8 @@ export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
   // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a password.
   const text =
     'authentication is enabled: add --user root:PASSWORD to commands\n' +
-    'if root has no password, use a client certificate named root, at members with QUORATE_TLS_CLIENT_CERT_AUTH=true\n';
+    'if root has no password, use a client certificate named root, at members with QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +
+    'members now need certificates or a common QUORATE_JOIN_TOKEN to join, also after a lost disk\n';
   print(io, options, { enabled: true }, text);
 }
 
