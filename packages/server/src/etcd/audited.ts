@@ -69,32 +69,38 @@ function isDenial({ code, message }: RpcFailure): boolean {
   return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
 }
 
+function begin(
+  name: string,
+  call: CallContext,
+  callers: Callers,
+  audit: Audit,
+): { readonly record: Recorder; readonly isAdmitted: () => boolean } {
+  const who = whoOf(callers, { authorization: authorizationOf(call), certificateName: call.certificateName });
+  return {
+    record: (outcome, { about, ...result } = {}, isRefusal = false) =>
+      audit.record(
+        {
+          ...who(),
+          address: call.address ?? '',
+          call: name,
+          about,
+          outcome: outcome.slice(0, TEXT_MAX),
+          ...result,
+        },
+        isRefusal,
+      ),
+    isAdmitted: () => !callers.isNeeded || who().user !== undefined,
+  };
+}
+
 export function audited(served: readonly Served[], callers: Callers, audit: Audit): readonly Served[] {
   return served.map((one) => {
     const { name } = one.method;
-    const begin = (call: CallContext): { readonly record: Recorder; readonly isAdmitted: () => boolean } => {
-      const who = whoOf(callers, { authorization: authorizationOf(call), certificateName: call.certificateName });
-      return {
-        record: (outcome, { about, ...result } = {}, isRefusal = false) =>
-          audit.record(
-            {
-              ...who(),
-              address: call.address ?? '',
-              call: name,
-              about,
-              outcome: outcome.slice(0, TEXT_MAX),
-              ...result,
-            },
-            isRefusal,
-          ),
-        isAdmitted: () => !callers.isNeeded || who().user !== undefined,
-      };
-    };
     if (one.kind === 'stream') {
       return {
         ...one,
         handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-          one.handler(watched(duplex, name, begin(call).record), call),
+          one.handler(watched(duplex, name, begin(name, call, callers, audit).record), call),
       };
     }
     return {
@@ -107,7 +113,7 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
         let fields = fieldsOf(request);
         // The fields of a transaction are its writes.
         const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
-        const { record, isAdmitted } = begin(call);
+        const { record, isAdmitted } = begin(name, call, callers, audit);
         // A caller without a user gets no room, because such a caller could otherwise keep the long writes of all users out.
         const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
         const release = about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about);
