@@ -102,14 +102,16 @@ testModes('status names no member to keep while another one may be running', asy
   const other = new FakeMember();
   const [{ address }, { address: refusing }] = [await run(t, mode, member), await run(t, mode, other)];
   t.mock.method(other.cluster, 'status', () => ({ message: 'no leader' }));
-  const remarksWith = async (leaderId: number, second: string): Promise<string> => {
-    const members = [address, second, '', '', ''].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
+  const remarksWith = async (leaderId: number, second: string, voter: boolean = true): Promise<string> => {
+    const others = [second, '', '', ''].map((at, index) => info(index + 2, `node${index + 2}`, 'p:1', at));
+    const members = [{ ...info(1, 'node1', 'p:1', address), voter }, ...others];
     const view = { ...member.cluster.status(), id: 1, name: 'node1', members, role: 'follower', leaderId } as const;
     t.mock.method(member.cluster, 'status', () => view);
     return (await mode.quorate(['status', '-e', address])).out;
   };
   assert.match(await remarksWith(0, await nobodyAt()), /keep node1/);
   assert.doesNotMatch(await remarksWith(3, await nobodyAt()), /keep/, 'the leader is only out of reach from here');
+  assert.match(await remarksWith(3, await nobodyAt(), false), /keep node1/, 'a learner never forgets its leader');
   assert.match(await remarksWith(0, refusing), /cannot be named, because node2 runs but does not report its log/);
 });
 

@@ -75,9 +75,12 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
     ...problemsOf(rows),
   ];
   const answering = rows.flatMap(({ status: view }) => view ?? []);
-  // A follower's word counts, because the leader may only be out of this command's reach, as behind a forwarded port.
-  const isLed = answering.some(({ leaderId }) => leaderId !== 0);
   const voters = newest.members.filter(({ voter }) => voter);
+  // A follower's word counts, because the leader may only be out of this command's reach, as behind a forwarded port. A learner's does
+  // not: it never starts an election, so it goes on naming a dead leader.
+  const isLed = answering.some(
+    ({ id, role, leaderId }) => role === 'leader' || (leaderId !== 0 && voters.some((voter) => voter.id === id)),
+  );
   const hasMajority = 2 * voters.filter(({ id }) => answering.some((view) => view.id === id)).length > voters.length;
   const isAlive = isLed || hasMajority;
   if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
