@@ -8,6 +8,7 @@ import { nodePlatform } from '../../src/adapters/platform.js';
 import { encodeRaise, outgrown, raisedTo } from '../../src/replica/state/command-version.js';
 import { StateMachine } from '../../src/replica/state/state-machine.js';
 import { encodeCommand, putOf, Store, StoreVersionError } from '../../src/store/index.js';
+import { SNAPSHOT_FORMAT } from '../../src/store/snapshot.js';
 import { VERSIONS, type Versions } from '../../src/wire/versions.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
@@ -195,7 +196,7 @@ describe('a snapshot', () => {
 
   it('a later format needs a newer release', () => {
     const later = streamOf(new Store(nodePlatform)).slice();
-    later[4] = 5;
+    later[4] = SNAPSHOT_FORMAT + 1;
     assert.throws(() => Store.loader(nodePlatform).push(later), StoreVersionError);
   });
 });
