@@ -188,10 +188,10 @@ export class CatchUp {
     history.reader.onAbort = () => this.#release(cohort);
   }
 
-  /** Lets the store free the held revisions that the cohort has passed. */
+  /** Lets the store free the held revisions that the cohort has passed. A hold without an end lasts until the last watcher has left. */
   #advanceHold(cohort: Cohort): void {
     const { position } = cohort.set;
-    if (position > Math.min(cohort.heldThrough, this.#owner.frontier())) this.#release(cohort);
+    if (position > cohort.heldThrough) this.#release(cohort);
     else cohort.held?.advance(position);
   }
 
@@ -262,7 +262,7 @@ export class CatchUp {
       }
       this.#advanceHold(cohort);
       if (cohort.held === undefined) steps += this.#dropCompacted(cohort);
-      const other = cohort.held === undefined ? this.#destinationOf(cohort) : undefined;
+      const other = this.#destinationOf(cohort);
       if (other !== undefined) steps += this.#move(set, other, stepsMax - steps);
       else if (!cohort.isAtLarge) steps += this.#read(cohort);
       else if (this.#large === undefined) this.#beginLarge(cohort);
@@ -274,7 +274,8 @@ export class CatchUp {
   /** The set that the cohort's watchers can move to: the synced set, or that of a cohort nearby. */
   #destinationOf(cohort: Cohort): WatcherSet | undefined {
     const { position } = cohort.set;
-    return position > this.#owner.frontier() ? this.#owner.synced() : this.#joinable(position, cohort)?.set;
+    if (position > this.#owner.frontier()) return this.#owner.synced();
+    return cohort.held === undefined ? this.#joinable(position, cohort)?.set : undefined;
   }
 
   #beginLarge(cohort: Cohort): void {

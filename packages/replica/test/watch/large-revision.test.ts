@@ -195,6 +195,22 @@ test('delayed watchers whose hold on the history is aborted end as compacted', (
   assert.deepEqual([sink.lines, sink.compactedAt], [[], bench.store.revision]);
 });
 
+test('a compaction right after the delivery of a large deletion ends no watcher', () => {
+  const bench = filled();
+  const { sink, watcher } = bench.watch(watchOf('k', 'l'));
+  bench.apply(del('k', 'l'));
+  while (sink.arrays.length === 0) bench.hub.poll(1);
+  for (let poll = 0; poll < 3; poll++) {
+    bench.hub.poll(1);
+    bench.apply(put('k1', ''));
+    bench.apply(put('k2', ''));
+    bench.compact(bench.store.revision);
+  }
+  bench.poll();
+  assert.deepEqual([sink.compactedAt, sink.lines.length, watcher.isSynced], [undefined, KEYS + 6, true]);
+  assert.equal(bench.store.viewCount, 0);
+});
+
 test('delayed watchers learn that the revision was raised', () => {
   const bench = filled();
   const { sink } = bench.watch(watchOf('k', 'l'));
