@@ -139,6 +139,22 @@ describe('a snapshot that is being sent', () => {
     assert.deepEqual([pair.outcomes, pair.sender.active, pair.state.store.viewCount], [[`${RECEIVER} failed`], 0, 0]);
   });
 
+  it('is not aborted twice in a row, because the follower would never catch up', () => {
+    const pair = new Pair();
+    const activeAfterAbort = (...receivers: readonly number[]): number => {
+      for (const to of receivers) pair.sender.start(to, 3, pair.state.freeze());
+      pair.state.store.readers.abortAll();
+      return pair.sender.active;
+    };
+    assert.equal(activeAfterAbort(RECEIVER, RECEIVER + 1), 0);
+    // Only one transfer at a time is spared, which bounds the memory.
+    assert.equal(activeAfterAbort(RECEIVER, RECEIVER + 1), 1);
+    assert.deepEqual(pair.outcomes.slice(2), [`${RECEIVER + 1} failed`]);
+    pair.sender.stop();
+    assert.equal(activeAfterAbort(RECEIVER + 1, RECEIVER), 1);
+    assert.deepEqual(pair.outcomes.slice(3), [`${RECEIVER} failed`]);
+  });
+
   it('contains the state at its beginning, whatever is applied later', () => {
     const pair = new Pair(CHUNK_BYTES);
     const hash = pair.state.store.hash();

@@ -36,6 +36,8 @@ interface Chunk {
 interface Transfer {
   readonly id: number;
   readonly term: number;
+  /** True if the store may not abort this transfer. */
+  readonly isSpared: boolean;
   readonly state: FrozenState;
   readonly source: StateChunks;
   /** The next chunk, read ahead to detect the end of the stream. Empty if the source has no data ready yet. */
@@ -55,6 +57,8 @@ interface Transfer {
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   readonly #transfers = new Map<MemberId, Transfer>();
+  /** Followers whose transfer the store has aborted, and that have not installed a snapshot since. */
+  readonly #aborted = new Set<MemberId>();
   #nextId: number;
   #budgetBytes: number;
   #nowTick = 0;
@@ -87,11 +91,15 @@ export class SnapshotSender {
   /** Starts a transfer, cancelling any earlier transfer to the same member. The frozen `state` is released when the new transfer ends. */
   start(to: MemberId, term: number, state: FrozenState): void {
     this.#drop(to);
-    state.allowAbort(() => this.#end(to, 'failed'));
+    // The writes that aborted a transfer would abort every later one too, and the follower would never catch up. Sparing one transfer at a
+    // time costs at most one copy of the store.
+    const isSpared = this.#aborted.has(to) && ![...this.#transfers.values()].some((other) => other.isSpared);
+    if (!isSpared) state.allowAbort(() => this.#abort(to));
     const source = state.chunks();
     this.#transfers.set(to, {
       id: this.#nextId++,
       term,
+      isSpared,
       state,
       source,
       ahead: source.next(this.#options.chunkBytes),
@@ -199,7 +207,13 @@ export class SnapshotSender {
     return chunk;
   }
 
+  #abort(to: MemberId): void {
+    this.#aborted.add(to);
+    this.#end(to, 'failed');
+  }
+
   #end(to: MemberId, outcome: 'finished' | 'failed'): void {
+    if (outcome === 'finished') this.#aborted.delete(to);
     this.#options.trace.event('snapshot-sent', { to, outcome });
     this.#drop(to);
     this.#options.finished(to, outcome);
