@@ -84,6 +84,8 @@ export class Readers {
   open(from: number, to: number): Reader {
     const { bytes, historyBytes, replacedBytes, pins, keys, tree } = this.#keyspace;
     const release = (): void => {
+      // A stalled consumer may keep the reader for long, and this closure would keep the whole store in memory.
+      reader.release = doNothing;
       if (this.#readers.delete(reader)) this.#left(reader.from);
     };
     const reader: Reader = { from, to, onAbort: undefined, isOverLimit: false, release };
@@ -174,6 +176,8 @@ export class Readers {
     });
   }
 }
+
+function doNothing(): void {}
 
 function abort(reader: Reader): void {
   reader.isOverLimit = true;

@@ -455,7 +455,7 @@ export function hashSnapshot(platform: Platform, state: SnapshotState): number {
   return checksum;
 }
 
-/** A point-in-time view of the store, unaffected by later writes. Its versions cannot be freed until release() is called. */
+/** A point-in-time view of the store, unaffected by later writes. The versions that it can read stay until release() is called. */
 export class FrozenStore {
   readonly revision: number;
   readonly compactRevision: number;

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Cursor } from '../../src/store/cursor.js';
-import { historyScan, nextSlice, putOf, type RangeWalk, Store } from '../../src/store/index.js';
+import { type FrozenStore, historyScan, nextSlice, putOf, type RangeWalk, Store } from '../../src/store/index.js';
 import { ALL, apply, del, load, platform, put, range, serialise, sweepAll, text } from './support.js';
 
 const KEYS = 200;
@@ -152,21 +152,27 @@ test('a reader that cannot be aborted learns that it holds too much', () => {
   assert.deepEqual([snapshot.reader.isOverLimit, snapshot.stateHash()], [true, hash]);
 });
 
-function abortedList(): { readonly walk: RangeWalk; readonly versions: WeakRef<object> } {
+function abortedReaders(): {
+  readonly walk: RangeWalk;
+  readonly backup: FrozenStore;
+  readonly versions: WeakRef<object>;
+} {
   const store = new Store(platform);
   writeRound(store, 0);
   const walk = stalledList(store, { ...ALL, sortTarget: 'mod' });
   walk.step();
+  const backup = store.freeze();
+  backup.reader.onAbort = () => backup.release();
   store.readers.abortAll();
-  return { walk, versions: new WeakRef(store.keyspace.versions) };
+  return { walk, backup, versions: new WeakRef(store.keyspace.versions) };
 }
 
-test('an aborted list does not keep the store in memory', async () => {
+test('an aborted list or backup does not keep the store in memory', async () => {
   setFlagsFromString('--expose-gc');
-  const { walk, versions } = abortedList();
+  const { walk, backup, versions } = abortedReaders();
   await setImmediate();
   (runInNewContext('gc') as () => void)();
-  assert.deepEqual([walk.isGivenUp, versions.deref() === undefined], [true, true]);
+  assert.deepEqual([walk.isGivenUp, backup.keyCount, versions.deref() === undefined], [true, KEYS, true]);
 });
 
 test('a large deletion is read and completed without visiting the keys that were deleted before', (t) => {
