@@ -188,8 +188,6 @@ export class Tree {
   readonly #versions: Versions;
   #edition = 0;
   #top: Node;
-  /** Change counter. Any change invalidates existing Cursors. */
-  changes = 0;
   /** Number of leaves that writes have copied because a frozen view may share them. */
   copiedLeaves = 0;
   // The path that the last locate() took: each inner node with the chosen child's index, then the leaf with the key's index.
@@ -225,7 +223,6 @@ export class Tree {
    * nodes of that generation, but must copy older nodes.
    */
   edit(change: (root: Node, edition: number) => Node): void {
-    this.changes++;
     this.#top = change(opened(this.#top), this.#edition);
   }
 
@@ -295,7 +292,6 @@ export class Tree {
    * its ancestors.
    */
   #own(): void {
-    this.changes++;
     const edition = this.#edition;
     if (this.#leaf.edition === edition) return;
     for (let depth = 0; depth < this.#depth; depth++) {
