@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { QuorateError } from '../../src/api/api.js';
 import { streamState } from '../../src/member/door.js';
 import { putOf, type RangeWalk } from '../../src/store/index.js';
-import { ALL, del, txn } from '../store/support.js';
+import { ALL, del, put, txn } from '../store/support.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const KiB = 1024;
@@ -95,4 +95,57 @@ test('a full store is swept without waiting for ticks', () => {
   leader.ask(putOf('last', new Uint8Array(0)));
   leader.ask({ kind: 'compact', revision: leader.store.revision });
   assert.ok(cluster.until(() => leader.store.bytes <= 1536 * KiB) < 20);
+});
+
+/** Puts new keys with empty values until the store is full. */
+function fillWithKeys(leader: VirtualMember, keyBytes: number): void {
+  for (let batch = 0; ; batch++) {
+    const puts = Array.from({ length: 10 }, (_, n) => put(`key${batch}/${n}`.padEnd(keyBytes, '.'), ''));
+    if (leader.ask(txn([], puts)).kind === 'error') return;
+  }
+}
+
+/** Watches all keys from `key` on. With `isRead` false, the sink takes one batch and no more. */
+function watchFrom({ replica }: VirtualMember, key: string, isRead: boolean): { events: number; isCompacted: boolean } {
+  const seen = { events: 0, isCompacted: false };
+  const options = { key, rangeEnd: '\0', startRevision: 0, previous: false, noPut: false, noDelete: false };
+  replica?.watches.watch(options, {
+    events: ({ length }) => {
+      seen.events += length;
+      return isRead;
+    },
+    compacted: () => {
+      seen.isCompacted = true;
+    },
+  });
+  return seen;
+}
+
+for (const [limit, keyBytes, options] of [
+  ['quota', 400, QUOTA],
+  ['heap quota', 10, { ...QUOTA, heapQuotaBytes: 30 * KiB }],
+] as const) {
+  test(`deleting all keys at once ends the alarm of a store whose keys fill the ${limit}`, () => {
+    const cluster = new VirtualCluster(3, options);
+    const leader = cluster.theLeader;
+    fillWithKeys(leader, keyBytes);
+    const { revision } = leader.store;
+    const seen = watchFrom(leader, 'key9/', true);
+    leader.ask(del('key', 'kez'));
+    cluster.until(() => leader.store.alarms().length === 0);
+    assert.deepEqual(leader.ask(put('next', '')), { kind: 'put', revision: revision + 3, previous: undefined });
+    cluster.until(() => cluster.members.every(({ store }) => store.bytes < KiB));
+    assert.deepEqual(seen, { events: 11, isCompacted: false });
+  });
+}
+
+test('a store that is full of live keys keeps its revision', () => {
+  const cluster = new VirtualCluster(1, QUOTA);
+  const leader = cluster.theLeader;
+  fillWithKeys(leader, 400);
+  leader.ask(del('key0/', 'key00'));
+  const { revision } = leader.store;
+  leader.ask({ kind: 'compact', revision });
+  cluster.run(3_000);
+  assert.deepEqual([leader.store.revision, leader.store.alarms().length], [revision, 1]);
 });

@@ -100,14 +100,25 @@ export class Quota {
       this.#mine.clear();
       return undefined;
     }
-    const isRoomy =
-      this.#bytesMax < 0 ||
-      (store.bytes < Math.min(this.#bytesMax * QUOTA_CLEAR, this.#bytesMax - this.#lackedBytes) &&
-        store.heapBytes < this.#heapBytesMax * QUOTA_CLEAR);
+    const isRoomy = this.#isRoomy(store, 0);
     if (isNew || !isRoomy) for (const { member } of standing) this.#mine.add(member);
     const ended = isRoomy ? standing.find(({ member }) => this.#mine.has(member)) : undefined;
     if (ended !== undefined) this.#lackedBytes = 0;
     return ended;
+  }
+
+  /** Whether a no-space alarm stays active only because of the store's history. */
+  isFullOfHistory(store: Store): boolean {
+    return noSpaceAlarms(store).length > 0 && !this.#isRoomy(store, 0) && this.#isRoomy(store, store.historyBytes);
+  }
+
+  /** Whether the store has room enough to clear the alarm, once `freedBytes` are freed. They may all be on the heap. */
+  #isRoomy({ bytes, heapBytes }: Store, freedBytes: number): boolean {
+    return (
+      this.#bytesMax < 0 ||
+      (bytes - freedBytes < Math.min(this.#bytesMax * QUOTA_CLEAR, this.#bytesMax - this.#lackedBytes) &&
+        heapBytes - freedBytes < this.#heapBytesMax * QUOTA_CLEAR)
+    );
   }
 
   #makeWay(store: Store): void {

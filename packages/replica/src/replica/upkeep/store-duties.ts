@@ -223,14 +223,19 @@ export class StoreDuties {
 
   #compact(store: Store): void {
     if (this.#isCompacting) return;
-    const revision = this.#history.due(store, this.#owner.clock.nowMs(), () => this.#needed(), this.quotaBytes);
+    // A compaction keeps the keys that its own revision deleted [B76]. If these keys fill the store, no put can create the later revision
+    // that a compaction needs to free them, so the leader skips a revision.
+    const mustSkip = store.compactRevision === store.revision && store.isSwept && this.#quota.isFullOfHistory(store);
+    const revision = mustSkip
+      ? store.revision
+      : this.#history.due(store, this.#owner.clock.nowMs(), () => this.#needed(), this.quotaBytes);
     if (revision === undefined) return;
     const over = (): void => {
       this.#isCompacting = false;
     };
-    this.#isCompacting = this.#propose({ kind: 'compact', revision }, over);
+    this.#isCompacting = this.#propose({ kind: mustSkip ? 'raise-revision' : 'compact', revision }, over);
     if (!this.#isCompacting) return;
-    this.#owner.trace.event('history-compacted', { revision });
+    this.#owner.trace.event('history-compacted', { revision: mustSkip ? revision + 1 : revision });
   }
 
   #reviewAlarms(store: Store, isNew: boolean): void {
