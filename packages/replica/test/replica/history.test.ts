@@ -20,7 +20,7 @@ function keeper(options: Partial<HistoryOptions>): HistoryKeeper {
 }
 
 function viewOf(revision: number, compactRevision: number, historyBytes: number): HistoryView {
-  return { revision, compactRevision, historyBytes, bytes: historyBytes, isSwept: false };
+  return { revision, compactRevision, historyBytes, heapBytes: 0, bytes: historyBytes, isSwept: false };
 }
 
 function weighing(historyBytes: number): HistoryView {

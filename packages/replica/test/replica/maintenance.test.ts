@@ -149,3 +149,33 @@ test('a store that is full of live keys keeps its revision', () => {
   cluster.run(3_000);
   assert.deepEqual([leader.store.revision, leader.store.alarms().length], [revision, 1]);
 });
+
+test('an unread watch of keys that come and go does not fill the heap quota', () => {
+  const cluster = new VirtualCluster(1, {
+    quotaBytes: 1024 * KiB,
+    historyBytesMax: 40 * KiB,
+    heapQuotaBytes: 80 * KiB,
+  });
+  const leader = cluster.theLeader;
+  const seen = watchFrom(leader, 'job', false);
+  for (let job = 0; job < 300; job++) {
+    const key = `job${job}`.padEnd(400, '.');
+    assert.equal(leader.ask(put(key, '')).kind, 'put');
+    leader.ask(del(key));
+    cluster.run(20);
+  }
+  const { compactRevision } = leader.store;
+  assert.ok(compactRevision > 2 && seen.events === 1, `compacted at ${compactRevision}`);
+});
+
+test('without a quota, readers may hold a bounded amount, which is enough for the whole store', () => {
+  const cluster = new VirtualCluster(1, { quotaBytes: -1, heapQuotaBytes: 100 * KiB });
+  const leader = cluster.theLeader;
+  overwrite(cluster);
+  leader.ask(del('key', 'kez'));
+  leader.ask({ kind: 'compact', revision: leader.store.revision });
+  cluster.until(() => leader.store.bytes < 10 * KiB);
+  const { bytes, heapBytes } = leader.store.readers.limits();
+  assert.equal(Math.round((bytes - 256 * KiB * KiB) / (100 * KiB)), 1);
+  assert.ok(heapBytes <= 150 * KiB, `${heapBytes} bytes of heap`);
+});

@@ -6,12 +6,14 @@
  *
  * A memory budget also limits the history in every mode, even in `off`. The history may grow to four times that budget (WATCH_BUDGETS) to
  * keep revisions that a watch needs. Without this allowance, a burst of writes could cancel the watch of a client that pauses for a moment.
- * The allowance ends at half of the quota that live data leaves free, so that a watch never stops writes.
+ * The allowance ends at half of the quota that live data leaves free, and when the heap quota is nearly used up, so that a
+ * watch never stops writes.
  *
  * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given time or history size.
  * Every member takes samples, in case it becomes the leader.
  */
-import type { HistoryOptions } from '../common/options.js';
+import { QUOTA_NEARLY_FULL } from '../common/limits.js';
+import type { HistoryOptions, QuotaOptions } from '../common/options.js';
 import type { NeededRevisions } from '../requests/admin.js';
 
 export interface HistoryView {
@@ -20,6 +22,8 @@ export interface HistoryView {
   readonly historyBytes: number;
   /** Memory of live data and history together, in bytes. */
   readonly bytes: number;
+  /** The part of `bytes` that is on the JavaScript heap. */
+  readonly heapBytes: number;
   /** Whether the sweep has finished with the last compaction. */
   readonly isSwept: boolean;
 }
@@ -43,8 +47,10 @@ const TIME_SAMPLES = 10;
 const WEIGHT_SAMPLES = 8;
 const WATCH_BUDGETS = 4;
 
+type KeeperOptions = HistoryOptions & Pick<QuotaOptions, 'heapQuotaBytes'>;
+
 export class HistoryKeeper {
-  readonly #options: HistoryOptions;
+  readonly #options: KeeperOptions;
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
   /**
@@ -54,7 +60,7 @@ export class HistoryKeeper {
   /** Whether the last compaction found the history beyond the allowance for watches. */
   #wasBeyondAllowance = false;
 
-  constructor(options: HistoryOptions) {
+  constructor(options: KeeperOptions) {
     this.#options = options;
   }
 
@@ -78,8 +84,7 @@ export class HistoryKeeper {
 
   /** Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota. */
   due(view: HistoryView, nowMs: number, needs: () => NeededRevisions, quotaBytes = -1): number | undefined {
-    const freeBytes = quotaBytes < 0 ? Number.POSITIVE_INFINITY : quotaBytes - (view.bytes - view.historyBytes);
-    const isBeyond = view.historyBytes > Math.min(WATCH_BUDGETS * this.#options.historyBytesMax, freeBytes / 2);
+    const isBeyond = view.historyBytes > this.#allowanceBytes(view, quotaBytes);
     const forced = this.#overBudget(view, isBeyond);
     const target = forced ?? this.#outOfRetention(view, nowMs);
     if (target <= view.compactRevision) return undefined;
@@ -92,6 +97,15 @@ export class HistoryKeeper {
     this.#wasBeyondAllowance = isBeyond;
     if (forced !== undefined) this.#forcedAtBytes = view.historyBytes;
     return revision;
+  }
+
+  /** The size up to which the history may grow for a watch. */
+  #allowanceBytes(view: HistoryView, quotaBytes: number): number {
+    const { historyBytesMax, heapQuotaBytes = Number.POSITIVE_INFINITY } = this.#options;
+    if (quotaBytes < 0) return WATCH_BUDGETS * historyBytesMax;
+    const budgets = view.heapBytes > heapQuotaBytes * QUOTA_NEARLY_FULL ? 1 : WATCH_BUDGETS;
+    const freeBytes = quotaBytes - (view.bytes - view.historyBytes);
+    return Math.min(budgets * historyBytesMax, freeBytes / 2);
   }
 
   #outOfRetention(view: HistoryView, nowMs: number): number {

@@ -7,7 +7,7 @@
 
 import type { Store } from '../../store/index.js';
 import type { ReaderLimits } from '../../store/readers.js';
-import { SWEEP_KEYS_PER_TICK } from '../common/limits.js';
+import { QUOTA_NEARLY_FULL, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 import type { WorkMeter } from '../state/work-meter.js';
 
@@ -15,8 +15,6 @@ import type { WorkMeter } from '../state/work-meter.js';
 const READERS_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Heap that readers may hold beyond the heap quota, as a fraction of that quota. */
 const READERS_HEAP_SHARE = 0.5;
-/** A store is nearly full above this fraction of a quota. */
-const NEARLY_FULL = 0.75;
 
 export interface MaintenanceOwner {
   readonly work: WorkMeter;
@@ -29,6 +27,8 @@ export interface MaintenanceOwner {
 export class Maintenance {
   readonly #heapQuotaBytes: number;
   readonly #owner: MaintenanceOwner;
+  /** The largest size that the store has had. */
+  #peakBytes = 0;
 
   constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY }: QuotaOptions, owner: MaintenanceOwner) {
     this.#heapQuotaBytes = heapQuotaBytes;
@@ -46,6 +46,7 @@ export class Maintenance {
     const store = this.#owner.store();
     const keys = Math.max(store.debt.dueKeys, this.#isUrgent(store) ? SWEEP_KEYS_PER_TICK : 0);
     if (keys === 0) return 0;
+    this.#peakBytes = Math.max(this.#peakBytes, store.bytes);
     store.readers.limits = this.#readerLimits;
     this.#owner.work.sweep(() => store.sweep(keys));
     if (store.debt.dueKeys > 0 || this.#isUrgent(store)) this.#owner.requestTurn();
@@ -55,16 +56,20 @@ export class Maintenance {
   #isUrgent(store: Store): boolean {
     if (store.isSwept) return false;
     const quotaBytes = this.#owner.quotaBytes();
-    return quotaBytes >= 0 && Math.max(store.bytes / quotaBytes, store.heapBytes / this.#heapQuotaBytes) > NEARLY_FULL;
+    return (
+      quotaBytes >= 0 && Math.max(store.bytes / quotaBytes, store.heapBytes / this.#heapQuotaBytes) > QUOTA_NEARLY_FULL
+    );
   }
 
-  /** Readers may hold what the quota leaves free, and an allowance beyond it. */
+  /** Readers may hold what the quota leaves free, and an allowance beyond it. Without a quota, they may hold one copy of the store. */
   readonly #readerLimits = (): ReaderLimits => {
     const { bytes, heapBytes } = this.#owner.store();
     const quotaBytes = this.#owner.quotaBytes();
-    if (quotaBytes < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
     return {
-      bytes: Math.max(0, quotaBytes - bytes) + Math.min(quotaBytes, READERS_BYTES_MAX),
+      bytes:
+        quotaBytes < 0
+          ? this.#peakBytes + READERS_BYTES_MAX
+          : Math.max(0, quotaBytes - bytes) + Math.min(quotaBytes, READERS_BYTES_MAX),
       heapBytes: Math.max(0, this.#heapQuotaBytes - heapBytes) + this.#heapQuotaBytes * READERS_HEAP_SHARE,
     };
   };
