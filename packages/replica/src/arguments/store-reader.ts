@@ -1,6 +1,7 @@
 /** Read access to the store for applications. Validates arguments and returns copies of the results. */
-import type { StoreReader } from '../api/api.js';
+import { QuorateError, type StoreReader } from '../api/api.js';
 import {
+  AbortedRead,
   type Alarm,
   type ErrorResponse,
   type Key,
@@ -108,7 +109,11 @@ export class CheckedStoreReader implements StoreReader {
     return slicesThrough(slices, {
       next: () => {
         if (isReleased && !slices.isDone) throw invalidArgument('this range was released before its end');
-        return slices.next().map(copyOfKeyValue);
+        try {
+          return slices.next().map(copyOfKeyValue);
+        } catch (error) {
+          throw error instanceof AbortedRead ? new QuorateError('busy', 'rejected', error.message) : error;
+        }
       },
       release: () => {
         isReleased = true;

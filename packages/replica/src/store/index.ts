@@ -24,7 +24,7 @@ export { isUnread, type LongAnswer, unreadRange } from './long-answer.js';
 export type { StoreOptions } from './options.js';
 export { PLAIN_PUT_HEAD, PlainPutReader } from './plain-put.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './range.js';
-export type { RangeWalk } from './range-walk.js';
+export { AbortedRead, type RangeWalk } from './range-walk.js';
 export { decodeResponse, encodeResponse } from './response-codec.js';
 export type { FrozenStore, HashInSlices, SnapshotChunks, StateHeader, StoreHash } from './snapshot.js';
 export { StateCopy, StateSummary } from './state-copy.js';

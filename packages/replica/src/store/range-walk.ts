@@ -24,6 +24,9 @@ const VERSIONS_PER_STEP = 16;
 /** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
 const DROPPED = undefined as never;
 
+/** Thrown by a walk that the store has aborted. */
+export class AbortedRead extends Error {}
+
 export class RangeWalk {
   readonly operation: RangeOperation;
   /** Length of the current result's key. */
@@ -161,7 +164,9 @@ export class RangeWalk {
   /** Does a small amount of work. Returns true if it found the next result. */
   step(): boolean {
     if (this.#isCutShort)
-      throw new Error(this.isGivenUp ? 'a slow range read was aborted' : 'a released view of the store was read');
+      throw this.isGivenUp
+        ? new AbortedRead('a slow range read was aborted')
+        : new Error('a released view of the store was read');
     if (this.#isOver) return false;
     this.work++;
     if (this.#selection === undefined) return this.#visitNext();

@@ -66,7 +66,7 @@ export function nextSlice(walk: RangeWalk, stepsMax: number = SLICE_STEPS): read
 
 /** A range read that returns its results in batches, from a frozen view of the store. */
 export interface RangeInSlices {
-  /** Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. */
+  /** Returns the next batch of key-values, which may be empty. Call repeatedly until `isDone`. Throws if the read was aborted. */
   next(): readonly KeyValue[];
   readonly isDone: boolean;
   /** True if the range has more keys than `limit`. Valid once `isDone` is true. */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QuorateError } from '../../src/api/api.js';
+import { CheckedStoreReader } from '../../src/arguments/store-reader.js';
 import { streamState } from '../../src/member/door.js';
 import { putOf, type RangeWalk } from '../../src/store/index.js';
 import { ALL, del, put, txn } from '../store/support.js';
@@ -178,4 +179,13 @@ test('without a quota, readers may hold a bounded amount, which is enough for th
   const { bytes, heapBytes } = leader.store.readers.limits();
   assert.equal(Math.round((bytes - 256 * KiB * KiB) / (100 * KiB)), 1);
   assert.ok(heapBytes <= 150 * KiB, `${heapBytes} bytes of heap`);
+});
+
+test('an application learns from a `busy` error that its range in slices was aborted', () => {
+  const { store } = new VirtualCluster(1).theLeader;
+  const slices = new CheckedStoreReader(() => store).rangeInSlices(ALL);
+  assert.ok(!('kind' in slices));
+  store.readers.abortAll();
+  assert.throws(() => slices.next(), { name: 'QuorateError', code: 'busy' });
+  assert.equal(slices.isDone, false);
 });
