@@ -1,5 +1,6 @@
 /** Tests the data directories in which no cluster may begin: those of etcd, and those of a removed member that has set its data aside. */
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -87,3 +88,22 @@ test('a start completes a move that a crash has interrupted', async (t) => {
   completeSettingAside(dir, log);
   await expectSetAside(dir, id);
 });
+
+for (const parent of ['rw', 'ro']) {
+  test(`data is set aside inside a mount point whose parent is mounted ${parent}`, async (t) => {
+    const dir = newDirectory(t);
+    const id = await fill(dir);
+    const root = `${dir}-root`;
+    mkdirSync(root);
+    const mounts = `mount -t tmpfs none "$1" && mkdir "$1/data" && mount --bind "$0" "$1/data" && mount -o remount,bind,${parent} "$1"`;
+    const mounted = (...command: string[]): ReturnType<typeof spawnSync> =>
+      spawnSync('unshare', ['-rm', 'sh', '-c', `${mounts} && shift && "$@"`, dir, root, ...command]);
+    if (mounted('true').status !== 0) return t.skip('needs a mount namespace');
+    const module = JSON.stringify(new URL('../src/run/rejoin.js', import.meta.url));
+    const script = `import(${module}).then(({ setAside }) => setAside(process.argv[1], { warn() {} }))`;
+    const { status, stderr } = mounted(process.execPath, '-e', script, path.join(root, 'data'));
+    assert.equal(status, 0, String(stderr));
+    renameSync(path.join(dir, 'former-data'), `${dir}.removed`);
+    await expectSetAside(dir, id);
+  });
+}

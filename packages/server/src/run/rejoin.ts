@@ -75,7 +75,8 @@ function placesFor(dir: string): readonly [string, string] {
 }
 
 function moveData(dir: string, kept: string): void {
-  mkdirSync(kept, { recursive: true, mode: 0o700 });
+  // A recursive mkdir would report a read-only file system as ENOENT.
+  if (!existsSync(kept)) mkdirSync(kept, { mode: 0o700 });
   for (const name of [...MEMBER_DATA, FOUNDERS_FILE]) {
     if (existsSync(path.join(dir, name))) renameSync(path.join(dir, name), path.join(kept, name));
   }
