@@ -52,7 +52,9 @@ export function secondCluster(
 }
 
 function forked(own: ClusterReport, { name, leaderId }: ClusterReport): SecondCluster | undefined {
-  if (own.leaderId === 0 || leaderId === 0 || own.members.some(({ id }) => id === leaderId)) return undefined;
+  if (own.leaderId === 0 || leaderId === 0) return undefined;
+  // A member that is catching up may follow a leader that it does not list yet.
+  if (leaderId === own.leaderId || own.members.some(({ id }) => id === leaderId)) return undefined;
   const reason = `cluster ${own.clusterId} has two leaders: ${name} follows member ${leaderId}, which ${own.name} no longer lists`;
   return { reason, mustYield: true };
 }
