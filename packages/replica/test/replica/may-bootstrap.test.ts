@@ -23,7 +23,7 @@ const empty = (founder: Cofounder): Finding => ({ kind: 'empty', founder });
 
 /** Returns the founders with which `self` bootstraps a cluster of three after these rounds, if it does. */
 function founders(self: Cofounder, ...rounds: readonly (readonly Finding[])[]): readonly Cofounder[] | undefined {
-  const findings = rounds.reduce(remembered, []);
+  const findings = rounds.reduce((earlier, round) => remembered(earlier, round, true), []);
   const verdict = mayBootstrap({ kind: 'together', size: 3, self, findings }, false);
   return verdict.kind === 'go' ? verdict.value.founders : undefined;
 }

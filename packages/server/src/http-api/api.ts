@@ -156,7 +156,7 @@ export class HttpApi implements RequestHandler {
     const waitMs = limits.refuseFor(credentials, peer?.address ?? '');
     if (waitMs === undefined) return undefined;
     const refusal = answers.tooMany(waitMs);
-    // A joining member needs an error in JSON. It takes any other response for an address without a cluster, and might bootstrap one.
+    // A joining member reads the reason from an error in JSON.
     return isJoin && acceptsJson(request)
       ? { ...refusal, ...answers.jsonError(429, 'busy', 'too many requests') }
       : refusal;

@@ -35,10 +35,13 @@ export type FailureKind =
 
 export class RequestFailure extends Error {
   readonly kind: FailureKind;
-  constructor(kind: FailureKind, message: string, options?: ErrorOptions) {
+  /** True if a server is there, but one side does not accept the other's certificate, or only one side speaks TLS. */
+  readonly isTlsMismatch: boolean;
+  constructor(kind: FailureKind, message: string, options?: ErrorOptions & { readonly isTlsMismatch?: boolean }) {
     super(message, options);
     this.name = 'RequestFailure';
     this.kind = kind;
+    this.isTlsMismatch = options?.isTlsMismatch ?? false;
   }
 }
 
@@ -106,7 +109,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         incoming.once('end', () => {
           const answer = { status: incoming.statusCode ?? 0, body: Buffer.concat(chunks).toString() };
           if (answer.status === 400 && answer.body.trim() === HTTPS_ONLY_TEXT) {
-            reject(new RequestFailure('unreachable', `${address}: ${NEEDS_TLS}`));
+            reject(new RequestFailure('unreachable', `${address}: ${NEEDS_TLS}`, { isTlsMismatch: true }));
           } else resolve(answer);
         });
       },
@@ -145,5 +148,10 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
   const isLate = error.name === 'AbortError' || error.name === 'TimeoutError';
   const isCutOff = connected && isSecure && code === 'ECONNRESET';
   const reason = isLate ? 'no answer in time' : isCutOff ? CUT_OFF : (TLS_REASONS.get(code) ?? error.message);
-  return new RequestFailure(connected ? 'lost' : 'unreachable', `${address}: ${reason}`, { cause: error });
+  // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of certificates have underscores.
+  const isTlsMismatch = isSecure && !isLate && (code === 'EPROTO' || (code.includes('_') && !('syscall' in error)));
+  return new RequestFailure(connected ? 'lost' : 'unreachable', `${address}: ${reason}`, {
+    cause: error,
+    isTlsMismatch,
+  });
 }

@@ -8,7 +8,7 @@
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
 import { type BootstrapPlan, type Cofounder, type Finding, mayBootstrap, remembered } from '@quorate/replica/internal';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
-import { RequestFailure, send } from '../http-api/client.js';
+import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { statusAt } from '../http-api/member-status.js';
 import type { CallSecurity } from '../tls/call-security.js';
 import { readFounder, readFounders, together } from './founders.js';
@@ -116,22 +116,26 @@ function plannerOf(
 ): (round: readonly Finding[], waitedMs: number) => BootstrapPlan {
   const { expect, found, timeoutMs, waitForOthersMs = expect === 1 ? 0 : WAIT_FOR_OTHERS_MS } = options;
   const size = expectedOf(options);
-  if (size !== undefined) {
-    let findings: readonly Finding[] = [];
-    return (round) => {
-      findings = remembered(findings, round);
-      return { kind: 'together', size, self: { name, peerAddress, instance }, findings };
-    };
-  }
   if (!found && expect === undefined) return () => ({ kind: 'join-only' });
   const lastCallMs = Math.min(waitForOthersMs, timeoutMs / 2);
-  return (findings, waitedMs) => ({ kind: 'alone', findings, isLastCall: waitedMs >= lastCallMs });
+  let findings: readonly Finding[] = [];
+  return (round, waitedMs) => {
+    findings = remembered(findings, round, size !== undefined);
+    if (size === undefined) return { kind: 'alone', findings, isLastCall: waitedMs >= lastCallMs };
+    return { kind: 'together', size, self: { name, peerAddress, instance }, findings };
+  };
 }
 
 async function ask(address: string, request: JoinRequest, options: JoinOptions, timeoutMs: number): Promise<Attempt> {
   const { name, peerAddress, clientAddress, instance, formerId } = request;
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
+  const size = expectedOf(options);
+  // Founders do not wait for a silent address after their own, so they make sure that no slow member is there.
+  const unclear = async (reason: string): Promise<Attempt> => ({
+    kind: size !== undefined && (await isAlive(common)) ? 'member' : 'silent',
+    reason,
+  });
   try {
     const answer = await send({
       ...common,
@@ -147,15 +151,28 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
       },
     });
     const attempt = judgeAnswer(address, answer.status, answer.body, instance);
-    const size = expectedOf(options);
+    if (attempt.kind === 'silent') return await unclear(attempt.reason);
     if (attempt.kind !== 'member' || size === undefined) return attempt;
     const status = await statusAt({ ...common, token });
     return { ...attempt, founders: readFounders(status?.founders) };
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;
-    return { kind: error.kind === 'refused' ? 'absent' : 'silent', reason: error.message };
+    const { kind, isTlsMismatch, message: reason } = error;
+    if (isTlsMismatch) return { kind: 'member', reason };
+    if (kind === 'lost') return await unclear(reason);
+    return { kind: kind === 'refused' ? 'absent' : 'silent', reason };
   }
 }
+
+function isAlive(at: Omit<ClientRequest, 'method' | 'path'>): Promise<boolean> {
+  return send({ ...at, method: 'GET', path: '/livez' }).then(
+    ({ status }) => status === 200,
+    () => false,
+  );
+}
+
+/** HTTP statuses with which a member or a proxy turns a caller away. They say nothing about the cluster behind the address. */
+const TURNED_AWAY: ReadonlySet<number> = new Set([401, 403, 429]);
 
 /**
  * Error codes after which the join is not retried.
@@ -180,7 +197,9 @@ function judgeAnswer(address: string, status: number, body: string, instance: st
     if (isSelf) return { kind: 'self', reason };
     return { kind: 'empty', reason, founder: readFounder(answer) };
   }
-  if (typeof code !== 'string' || typeof message !== 'string') return { kind: 'silent', reason };
+  if (typeof code !== 'string' || typeof message !== 'string') {
+    return { kind: TURNED_AWAY.has(status) ? 'member' : 'silent', reason };
+  }
   return { kind: FINAL_CODES.has(code) ? 'refused' : 'member', reason };
 }
 

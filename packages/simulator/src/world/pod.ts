@@ -202,12 +202,9 @@ export class Pod {
     const deployment = this.#deployment;
     const reached = deployment.reachedBy(this);
     const round = reached.map((pod) => (pod === undefined ? ({ kind: 'absent' } as const) : pod.#findingFor(this)));
-    const findings = remembered(earlier, round);
-    const plan = deployment.planOf(this, request, findings, rounds);
-    const verdict = mayBootstrap(
-      plan.kind === 'alone' ? { ...plan, findings: round } : plan,
-      request.formerId !== undefined,
-    );
+    const isTogether = deployment.planOf(this, request, round, rounds).kind === 'together';
+    const findings = remembered(earlier, round, isTogether);
+    const verdict = mayBootstrap(deployment.planOf(this, request, findings, rounds), request.formerId !== undefined);
     if (verdict.kind === 'go') {
       const { founders } = verdict.value;
       this.#founders = founders;

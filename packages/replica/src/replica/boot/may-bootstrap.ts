@@ -4,7 +4,7 @@
  *
  * Two rules hold for every plan:
  * 1. A member that has belonged to a cluster never bootstraps another.
- * 2. No member bootstraps while a member that it asks belongs to a cluster.
+ * 2. No member bootstraps while a member that it asks belongs to a cluster, or did so at its last response.
  *
  * An empty data directory may be new or wiped, and a member that does not answer may belong to a cluster. The plans differ in how many
  * other members must be known to be empty:
@@ -30,11 +30,14 @@ export type Finding =
   | { readonly kind: 'self' }
   /** The member at the address has never belonged to a cluster. */
   | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined }
-  /** The member belongs or belonged to a cluster, or is still reading its data. A founder without a leader reports its `founders`. */
+  /**
+   * The member belongs or belonged to a cluster, or may do so: it is still reading its data, or it refuses to be asked. A founder without a
+   * leader reports its `founders`.
+   */
   | { readonly kind: 'member'; readonly founders?: readonly Cofounder[] | undefined }
   /** The address refused the connection. */
   | { readonly kind: 'absent' }
-  /** No member answered: the address timed out or does not resolve, or a proxy answered. */
+  /** No member answered: the address timed out or does not resolve, or a proxy has nobody behind it. */
   | { readonly kind: 'silent' };
 
 /** The member's configuration, with what the member has learned. `findings` are in the order of the join addresses. */
@@ -99,13 +102,17 @@ function together(size: number, self: Cofounder, findings: readonly Finding[]): 
 }
 
 /**
- * Merges a round of findings into the earlier ones, for the plan `together`. A founder that stops answering is remembered, because it may
- * only be busy starting.
+ * Merges a round of findings into the earlier ones. A member that stops answering is remembered, because its cluster outlives a restart.
+ * With `isTogether`, so is a founder, which may only be busy starting.
  */
-export function remembered(earlier: readonly Finding[], round: readonly Finding[]): readonly Finding[] {
+export function remembered(
+  earlier: readonly Finding[],
+  round: readonly Finding[],
+  isTogether: boolean,
+): readonly Finding[] {
   return round.map((finding, position) => {
     const before = earlier[position];
-    const isKept = before?.kind === 'self' || before?.kind === 'empty';
+    const isKept = before?.kind === 'member' || (isTogether && (before?.kind === 'self' || before?.kind === 'empty'));
     return isKept && (finding.kind === 'absent' || finding.kind === 'silent') ? before : finding;
   });
 }
