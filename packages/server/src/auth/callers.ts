@@ -62,6 +62,8 @@ export function basicOf(authorization: string): { readonly name: string; readonl
 }
 
 export class Callers {
+  /** Returns true while the member gives way to a second cluster. The gates then admit no call for data. */
+  isYielding: () => boolean = () => false;
   readonly #rights: () => StoreRights;
   readonly #options: CallerOptions;
   readonly #tokens: SignedTokens;
@@ -85,7 +87,7 @@ export class Callers {
 
   /** Returns the gate that callers pass before they are judged. Every protocol uses it. */
   gateOf(door: ServedDoor): ClientGate {
-    return new ClientGate(door, this.#options);
+    return new ClientGate(door, { ...this.#options, isYielding: () => this.isYielding() });
   }
 
   hasUser(name: string): boolean {

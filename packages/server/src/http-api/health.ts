@@ -89,8 +89,8 @@ export class Health {
   #successes = 0;
   #failures = 0;
   /**
-   * A reason to report this member as unhealthy even though it serves requests; normally undefined. Example: split brain, in which the
-   * member runs alone while its former cluster still lists it.
+   * The reason why this member gives way to a second cluster (split brain), for example because it runs alone while its former cluster
+   * still lists it. Normally undefined.
    */
   misplaced: string | undefined;
   /** Whether the member refuses clients because it has yet to enable authentication. */

@@ -142,6 +142,7 @@ async function startWith(
   metrics.addUsers(users);
   const api = new HttpApi(undefined, { limits: config, version: VERSION_BODY, metrics, admission, ...users, onFault });
   metrics.addHealth(api.health);
+  users.callers.isYielding = () => api.health.misplaced !== undefined;
   const settings = { ...ETCD_DEFAULTS, ...etcdOptions?.settings, electionMs: config.electionTimeoutMs };
   const observe: HttpServerOptions['observe'] = (method, path, status, seconds) =>
     metrics.requests.observe(method, path, status, seconds);

@@ -50,8 +50,12 @@ it('a founder without join addresses is not ready while its old cluster dials it
     for (const other of others) other.start();
     await founder.waitLog(/node1 is a cluster of its own, .* dials its peer address/);
     expectStatus(await founder.call({ method: 'GET', path: '/readyz' }), 503);
+    const put = { method: 'PUT', path: '/key/a', body: { value: 'x' } } as const;
+    expectStatus(await founder.call(put), 503);
+    expectStatus(await founder.call({ method: 'GET', path: '/key/a' }), 503);
     await Promise.all(others.map((member) => member.kill('SIGKILL')));
     await founder.waitReady();
+    expectStatus(await founder.call(put), 201);
   } finally {
     await cluster.stop();
   }

@@ -19,18 +19,18 @@ describe('three members with TLS and users', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-two-clusters-'));
   const tls = { QUORATE_TLS_DIR: path.join(root, 'certificates') };
   const backup = path.join(root, 'backup.db');
+  const login = { ...tls, QUORATE_USER: 'root', QUORATE_PASSWORD: 'the password of root' };
   let cluster: ProcessCluster;
   let first: ProcessMember;
   let others: readonly ProcessMember[];
 
   before(async () => {
     await quorate(['certificates', '--dir', tls.QUORATE_TLS_DIR]);
-    const env = { ...tls, QUORATE_TLS_PLAIN: 'probes', QUORATE_ROOT_PASSWORD: 'the password of root' };
+    const env = { ...tls, QUORATE_TLS_PLAIN: 'probes', QUORATE_ROOT_PASSWORD: login.QUORATE_PASSWORD };
     cluster = await ProcessCluster.create({ size: 3, command: shortLivedCommand, env, folder: root });
     [first, ...others] = cluster.members as [ProcessMember, ...ProcessMember[]];
     for (const member of cluster.members) member.start();
     for (const member of cluster.members) await member.waitReady();
-    const login = { ...tls, QUORATE_USER: 'root', QUORATE_PASSWORD: env.QUORATE_ROOT_PASSWORD };
     const hasVoters = async (): Promise<boolean> => {
       const lists = await Promise.all(
         others.map(({ address }) => quorate(['member', 'list', '--json', '-e', address], login)),
@@ -46,7 +46,7 @@ describe('three members with TLS and users', () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  it('[M9] a member that is forced beside a working majority is not ready', async (t) => {
+  it('[M9] a member that is forced beside a working majority is not ready, and serves only its status and a backup', async (t) => {
     await first.kill('SIGTERM');
     const command = [...shortLivedCommand(), '--env-file', `${first.dataFolder}.env`, '--force-new-cluster'];
     const { name, address, peerAddress, dataFolder } = first;
@@ -54,6 +54,12 @@ describe('three members with TLS and users', () => {
     t.after(() => forced.kill());
     forced.start();
     await expectYielding(forced, /has two leaders/);
+    const put = await quorate(['put', 'a', 'lost', '-e', address, '--timeout', '1s'], login);
+    assert.match(put.err, /no leader/);
+    const saved = await quorate(['snapshot', 'save', path.join(root, 'forced.db'), '--stale', '-e', address], login);
+    assert.equal(saved.code, 0, saved.err);
+    const listed = await quorate(['member', 'list', '-e', address], login);
+    assert.equal(listed.code, 0, listed.err);
     for (const other of others) await other.waitReady();
   });
 

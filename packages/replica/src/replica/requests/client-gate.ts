@@ -5,7 +5,8 @@
  * until the member has caught up once, and a call that arrives earlier waits for that.
  *
  * Without a majority, a member can never catch up. The operator then needs its status and a backup, which the member grants on the
- * permissions that it knows. Probes, metrics and calls with a member's credentials do not pass this gate.
+ * permissions that it knows. A member that gives way to a second cluster grants no more than that, because its data is about to be
+ * discarded. Probes, metrics and calls with a member's credentials do not pass this gate.
  */
 import type { MemberId } from '@quorate/raft';
 import type { Store } from '../../store/index.js';
@@ -39,24 +40,33 @@ export type Purpose = 'data' | 'status' | 'backup';
 export interface ClientGateOptions {
   /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
   readonly isAuthRequired?: boolean | undefined;
+  /** Returns true while the member gives way to a second cluster (second-cluster.ts). */
+  readonly isYielding?: (() => boolean) | undefined;
 }
 
 const PASSED = success(undefined);
-// Both refusals have the code `no-leader`, because clients answer that code by trying another member.
+// All refusals have the code `no-leader`, because clients answer that code by trying another member.
 const BEHIND = failure('no-leader', 'rejected', 'this member has not caught up with its cluster since it started');
 const UNPROTECTED = failure('no-leader', 'rejected', 'this member serves no client until authentication is enabled');
+const YIELDING = failure('no-leader', 'rejected', 'this member gives way to a second cluster: /readyz says why');
 
 export class ClientGate {
   readonly #door: GatedDoor;
   readonly #isAuthRequired: boolean;
+  readonly #isYielding: () => boolean;
 
   /** `door` is the member's own door, not that of a user. */
-  constructor(door: GatedDoor, { isAuthRequired = false }: ClientGateOptions = {}) {
+  constructor(door: GatedDoor, { isAuthRequired = false, isYielding = (): boolean => false }: ClientGateOptions = {}) {
     this.#door = door;
     this.#isAuthRequired = isAuthRequired;
+    this.#isYielding = isYielding;
   }
 
   get isOpen(): boolean {
+    return this.#canJudge && !this.#isYielding();
+  }
+
+  get #canJudge(): boolean {
     return this.#door.behind === undefined && !this.awaitsAuth;
   }
 
@@ -68,9 +78,13 @@ export class ClientGate {
   /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be judged afterwards. */
   pass(purpose: Purpose, done: (result: Result<undefined>) => void): void {
     const door = this.#door;
+    if (purpose === 'data' && this.#isYielding()) {
+      done(YIELDING);
+      return;
+    }
     // A backup contains the key for tokens, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
     // waits for no leader, because an operator asks several members with a short timeout.
-    const isImmediate = this.isOpen
+    const isImmediate = this.#canJudge
       ? purpose !== 'backup'
       : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
     if (isImmediate) {
@@ -79,7 +93,7 @@ export class ClientGate {
     }
     door.read('linearizable', (result) => {
       if (!result.ok && result.code === 'stopped') done(result);
-      else if (this.isOpen || this.#helpsRecovery(purpose)) done(PASSED);
+      else if (this.#canJudge || this.#helpsRecovery(purpose)) done(PASSED);
       else done(result.ok ? UNPROTECTED : BEHIND);
     });
   }
