@@ -37,6 +37,11 @@ function memberThatStops(): Server {
   return server;
 }
 
+function serverOf(issuer: TestCa): (listener: RequestListener) => Server {
+  const { certFile, keyFile } = issuer.issue('node', 'server');
+  return (listener) => createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, listener);
+}
+
 /** Starts a member whose join addresses lead to an empty member and to `last`. */
 async function outcome(
   t: TestContext,
@@ -94,12 +99,6 @@ test('a load balancer without members does not hold up a bootstrap', async (t) =
 
 test('[M9] a server with which TLS fails may hide a cluster, unless it only closes the connection', async (t) => {
   const ca = new TestCa(t);
-  const serverOf =
-    (issuer: TestCa) =>
-    (listener: RequestListener): Server => {
-      const { certFile, keyFile } = issuer.issue('node', 'server');
-      return createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, listener);
-    };
   const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
   const beside = (last: Server): Promise<string> => outcome(t, last, { expect: 2, security }, serverOf(ca));
   assert.equal(await beside(createTcpServer((socket) => socket.destroy())), 'bootstraps');
