@@ -26,7 +26,8 @@ the client port has no TLS at which to show it.
 {{- $auth := .Values.auth | default dict -}}
 {{- $isPeerTlsAlone := and (include "quorate.peerSecret" .) (not (include "quorate.clientSecret" .)) -}}
 {{- $isWanted := or $auth.enabled $auth.joinToken $auth.existingSecret $isPeerTlsAlone -}}
-{{- if and $isWanted (not (contains "JOIN_TOKEN" (include "quorate.extraSettings" .))) }}true{{ end -}}
+{{- $isGiven := regexMatch `QUORATE_JOIN_TOKEN(_FILE)?["=]` (include "quorate.extraSettings" .) -}}
+{{- if and $isWanted (not $isGiven) }}true{{ end -}}
 {{- end -}}
 
 {{/* The name of the Secret with root's password and the join token, or nothing if neither is used. */}}

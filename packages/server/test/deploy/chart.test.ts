@@ -105,6 +105,19 @@ helmTest(
   },
 );
 
+helmTest('only a token of their own keeps the join token from members with users', async (release) => {
+  const files = {
+    'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
+    'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
+    'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
+    'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
+  };
+  for (const [values, file] of Object.entries(files)) {
+    await release.install('--set', `auth.enabled=true,${values}`);
+    assert.equal(variableOf(release, 'QUORATE_JOIN_TOKEN_FILE'), file, values);
+  }
+});
+
 helmTest('values that would have no effect, or stop every pod, are refused', async (release) => {
   const refused = {
     'auth.rootPassword=a good password': /no effect without auth\.enabled/,
