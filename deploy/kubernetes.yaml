@@ -370,7 +370,7 @@ spec:
             - name: QUORATE_EXPECT
               value: "3"
             - name: SERVICE_RAFT_JOIN_ADDR
-              value: quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-1.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-2.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate:2379
+              value: quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-1.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-2.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-3.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-4.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate:2379
             # A pod that was scaled away and comes back finds its old volume.
             - name: QUORATE_REJOIN
               value: "true"

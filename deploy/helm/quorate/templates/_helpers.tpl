@@ -51,7 +51,7 @@ the chart, because the limit could be below that release's request or data.
 {{- end -}}
 
 {{/*
-Members that bootstrap the cluster together: three, or all where there are fewer. More pods join them, so that scaling changes no setting.
+Members that bootstrap the cluster together: three, or all where there are fewer. More pods join them.
 A release without replicas counts as three, because it may be scaled up with kubectl.
 */}}
 {{- define "quorate.founders" -}}
@@ -59,17 +59,19 @@ A release without replicas counts as three, because it may be scaled up with kub
 {{- end -}}
 
 {{/*
-The first pods, and then the client Service: it leads to the cluster when only later pods belong to it. A single replica has no later pods,
-and would wait for ever in a network that does not refuse connections to an empty Service.
+The pods, and then the client Service. Empty first pods must find the later ones, or they bootstrap a second cluster, and the Service leads
+only to pods that are ready. The list has at least five pods, so that scaling up to five changes no setting and restarts no pod.
+A single replica has no later pods, and would wait for ever in a network that does not refuse connections to an empty Service.
 The pods have their long names, because Node.js matches no certificate's wildcard against a name of two labels.
 */}}
 {{- define "quorate.joinAddresses" -}}
 {{- $name := include "quorate.fullname" . -}}
+{{- $isSingle := eq (int .Values.replicaCount) 1 -}}
 {{- $addresses := list -}}
-{{- range $ordinal := until (int (include "quorate.founders" .)) -}}
+{{- range $ordinal := until (ternary 1 (max 5 .Values.replicaCount) $isSingle | int) -}}
 {{- $addresses = append $addresses (printf "%s-%d.%s-headless.$(POD_NAMESPACE).svc:2379" $name $ordinal $name) -}}
 {{- end -}}
-{{- if gt (len $addresses) 1 -}}
+{{- if not $isSingle -}}
 {{- $addresses = append $addresses (printf "%s:%d" $name (int .Values.service.port)) -}}
 {{- end -}}
 {{- join "," $addresses -}}

@@ -47,6 +47,24 @@ async function survivesScalingAndLosses({ pods, upgrade }: Installed): Promise<v
   assert.equal(await pods.clusterId(), clusterId);
 }
 
+async function waitsForLaterPods({ pods }: Installed): Promise<void> {
+  const first = ['quorate-0', 'quorate-1', 'quorate-2'];
+  for (const name of first) pods.kill(name, { losesVolume: true, staysAway: true });
+  await pods.cluster.waitFor(() => pods.ready.length === 0, 'the Service has no pod');
+  pods.bringBack();
+  // This round has found both other founders empty, and has still not bootstrapped a cluster.
+  const round = /quorate-1\S+ this member belongs to no cluster.*quorate-2\S+ this member belongs to no cluster/;
+  const founder = pods.cluster.member('quorate-0');
+  const since = founder.logPosition;
+  const hasWaited = (): boolean => founder.logLines(since).some((line) => round.test(line));
+  await pods.cluster.waitFor(() => hasWaited() || pods.ready.length > 0, 'the first pods have met', 60_000);
+  assert.deepEqual(pods.ready, []);
+}
+
+test('empty first pods bootstrap no cluster beside later pods that have lost their majority', ON_LINUX, (t) =>
+  withRelease(t, ['--set', 'replicaCount=5,extraArgs[0]=--quorate-log-level=debug'], waitsForLaterPods),
+);
+
 for (const mode of MODES) {
   test(
     `${mode}: pods are scaled from 3 to 5 to 1 to 3, lose volumes and are killed, and no write is lost`,

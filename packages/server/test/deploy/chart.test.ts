@@ -149,6 +149,15 @@ helmTest('members have a memory limit, unless the release sizes its memory itsel
   }
 });
 
+helmTest('members ask every pod before they bootstrap, and scaling up to five restarts none', async (release) => {
+  await release.install();
+  const member = memberOf(release);
+  await release.install('--set', 'replicaCount=5');
+  assert.deepEqual(memberOf(release), member);
+  await release.install('--set', 'replicaCount=7');
+  assert.match(variableOf(release, 'SERVICE_RAFT_JOIN_ADDR') ?? '', /,quorate-6\.[^,]+,quorate:2379$/);
+});
+
 helmTest('a single replica asks nobody else before it bootstraps', async (release) => {
   await release.install('--set', 'replicaCount=1');
   assert.equal(variableOf(release, 'SERVICE_RAFT_JOIN_ADDR'), 'quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379');

@@ -69,6 +69,11 @@ export class Pods {
     return [...this.#pods.keys()];
   }
 
+  /** The pods to which the client Service leads. */
+  get ready(): readonly string[] {
+    return this.names.filter((name) => this.#pod(name).isReady);
+  }
+
   get #set(): { replicas: number; readonly serviceName: string; readonly template: { readonly spec: PodSpec } } {
     return this.#release.get('StatefulSet', NAME).spec;
   }
@@ -179,7 +184,7 @@ export class Pods {
   /** Publishes the names of both Services. Without a ready pod, the client Service leads to an address that refuses connections. */
   #publish(): void {
     const { serviceName } = this.#set;
-    const ready = this.names.filter((name) => this.#pod(name).isReady);
+    const { ready } = this;
     const short = [
       [NAME, ready.length > 0 ? ready : ['nobody']] as const,
       [serviceName, this.names] as const,
