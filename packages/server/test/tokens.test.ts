@@ -8,7 +8,7 @@ import { type AuthState, NO_AUTH } from '@quorate/replica/internal';
 import { Jwt, type JwtOptions } from '../src/auth/jwt.js';
 import { SignedTokens } from '../src/auth/signed-tokens.js';
 import { quorate } from './command-line.js';
-import { guard, PASSWORD } from './etcd/guarded-server.js';
+import { CHEAP_HASH, guard, PASSWORD } from './etcd/guarded-server.js';
 import { bytes, call, refuses, runEtcd, until, Watching } from './etcd/support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -39,6 +39,18 @@ describe('a token that the cluster signs', () => {
     assert.equal(tokensOf(1).userOf(auth, old), 'anna');
     // That release reads the first three claims.
     assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
+  });
+
+  it('cannot be signed with anything in a backup', async (t) => {
+    const server = await runEtcd(t);
+    await guard(server);
+    const { door } = server.member;
+    const snapshot = door.snapshot();
+    const pieces: Uint8Array[] = [];
+    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
+    const backup = Buffer.concat(pieces);
+    const key = Buffer.from(door.rights().auth.tokenKey);
+    assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
   });
 
   it('ends with `quorate auth rotate-key`, and a client that has the password resumes its watch', async (t) => {

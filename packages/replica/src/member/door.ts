@@ -1,4 +1,5 @@
 /** Implements MemberDoor (api/api.ts), the callback-based interface to a running member. */
+import { randomBytes } from 'node:crypto';
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import { nodePlatform } from '../adapters/platform.js';
@@ -8,7 +9,7 @@ import { SNAPSHOT_SLICE_BYTES } from '../replica/common/limits.js';
 import type { Replica } from '../replica/replica.js';
 import { type Behind, behindOf } from '../replica/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
-import type { FrozenState, StateChunks } from '../replica/state/state-machine.js';
+import { FrozenState, type StateChunks, type StateMachine } from '../replica/state/state-machine.js';
 import {
   type Command,
   type ErrorResponse,
@@ -173,8 +174,7 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   snapshot(): StateSnapshot {
-    const { store } = this.#replica.state;
-    return streamState(this.#options, this.#replica.freeze(), store.revision);
+    return backupOf(this.#options, this.#replica.state);
   }
 
   leaderChanged(leaderId: number): void {
@@ -213,8 +213,23 @@ function rethrow(error: unknown): never {
   throw error;
 }
 
-/** Streams a point-in-time view of the state in the snapshot file format. Releases the view when done. */
-export function streamState(ids: FolderIds, state: FrozenState, revision: number): StateSnapshot {
+/**
+ * Streams a point-in-time view of the state in the snapshot file format.
+ *
+ * The backup gets a key for tokens of its own. With the cluster's key, whoever reads a backup could sign in as root, and a member that is
+ * cut off gives backups to administrators whom the cluster has dismissed.
+ */
+export function backupOf(
+  ids: FolderIds,
+  { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
+): StateSnapshot {
+  const view = store.freeze();
+  view.replaceTokenKey(randomBytes(store.auth.tokenKey.length));
+  return streamState(ids, new FrozenState(position, directory.encode(), view), store.revision);
+}
+
+/** Releases the view when done. */
+function streamState(ids: FolderIds, state: FrozenState, revision: number): StateSnapshot {
   const framer = new SnapshotFramer(nodePlatform, ids, state.metadata);
   let source: StateChunks | undefined = state.chunks();
   state.allowAbort(() => {

@@ -19,11 +19,10 @@ import { EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../replica/common/limits.js';
 import { Directory } from '../replica/members/directory.js';
 import type { LongListener } from '../replica/requests/requests.js';
 import { count, type ReplicaCounters, zeroCounters } from '../replica/state/counters.js';
-import { FrozenState } from '../replica/state/state-machine.js';
 import { type Applied, type Command, decodeCommand, type Response, Store, SYSTEM } from '../store/index.js';
 import { WatchHub } from '../watch/index.js';
 import { VERSIONS } from '../wire/versions.js';
-import { faultsTo, streamState } from './door.js';
+import { backupOf, faultsTo } from './door.js';
 import { FairShare } from './fair-share.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
 import { ownerDoor } from './owner-door.js';
@@ -242,7 +241,7 @@ export class Standalone implements Member, StoreOwner {
       },
       snapshot: () => {
         const position = { index: this.#applied, term: 0, config: { ...EMPTY_CONFIG, voters: [MEMBER_ID] } };
-        return streamState(IDS, new FrozenState(position, new Directory().encode(), store.freeze()), store.revision);
+        return backupOf(IDS, { position, directory: new Directory(), store });
       },
     };
   }

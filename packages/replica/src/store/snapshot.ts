@@ -476,6 +476,12 @@ export class FrozenStore {
     this.#content = { ...state, isReleased: () => this.#content === undefined };
   }
 
+  /** Gives the view another key for tokens. The store keeps its own. */
+  replaceTokenKey(tokenKey: Uint8Array): void {
+    const state = this.#state();
+    this.#content = { ...state, control: { ...state.control, auth: { ...state.control.auth, tokenKey } } };
+  }
+
   /** Returns a snapshot stream of the whole state. Several streams can be read concurrently. */
   chunks(): SnapshotChunks {
     return new SnapshotChunks(this.#platform, this.#state());

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QuorateError } from '../../src/api/api.js';
 import { CheckedStoreReader } from '../../src/arguments/store-reader.js';
-import { streamState } from '../../src/member/door.js';
+import { backupOf } from '../../src/member/door.js';
 import { putOf, type RangeWalk } from '../../src/store/index.js';
 import { ALL, del, put, txn } from '../store/support.js';
 import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
@@ -42,7 +42,7 @@ test('stalled backups are aborted, oldest first, before they hold more than the 
   const backups = Array.from({ length: 8 }, () => {
     overwrite(cluster);
     assert.ok(store.bytes + store.pinnedBytes < 2.1 * QUOTA.quotaBytes, `${store.pinnedBytes} bytes are pinned`);
-    const backup = streamState({ clusterId: 1, memberId: 1 }, replica.freeze(), store.revision);
+    const backup = backupOf({ clusterId: 1, memberId: 1 }, replica.state);
     backup.next();
     return backup;
   });

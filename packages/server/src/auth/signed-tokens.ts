@@ -5,7 +5,7 @@
  *     TOKEN = CLAIMS.SIGNATURE, both in base64url; opaque to clients
  *
  * Deleting the user, changing the password, rotating the key or disabling authentication invalidates a token. A token names its cluster,
- * because a cluster restored from a backup has the same key as the original.
+ * because clusters that are restored from the same backup have the same key.
  *
  * A token also expires after `ttlMs` without use. Each member tracks use separately, so a request extends the token's life only on the
  * member that served the request.

@@ -82,7 +82,7 @@ export class ClientGate {
       done(YIELDING);
       return;
     }
-    // A backup contains the key for tokens, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
+    // A backup contains all secrets, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
     // waits for no leader, because an operator asks several members with a short timeout.
     const isImmediate = this.#canJudge
       ? purpose !== 'backup'
