@@ -89,7 +89,6 @@ export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
 export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
 export { MemberStore, open, openStandalone } from './embedded/member-store.js';
 export { kvThrough } from './member/kv-through.js';
-export { clusterThrough } from './member/member-cluster.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { type Caller, type ServedDoor, type ServedStore, UserDoor } from './member/user-door.js';
 export type { Failure, FailureCode, Result } from './replica/common/failure.js';

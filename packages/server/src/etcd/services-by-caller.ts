@@ -7,7 +7,8 @@
  *
  *     ClientGate -> identify the caller -> Right.before -> the caller's service -> Right.answer
  */
-import { clusterThrough, type UserDoor } from '@quorate/replica';
+import type { UserDoor } from '@quorate/replica';
+import { clusterThrough } from '@quorate/replica/for-server';
 import type { ClientGate, Demand } from '@quorate/replica/internal';
 import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';

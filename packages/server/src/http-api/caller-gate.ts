@@ -4,7 +4,6 @@
  */
 import {
   type Cluster,
-  clusterThrough,
   type Kv,
   kvThrough,
   type Member,
@@ -12,8 +11,8 @@ import {
   type ServedDoor,
   type UserDoor,
 } from '@quorate/replica';
-import type { ClientGate } from '@quorate/replica/internal';
-import { PasswordsBusyError } from '@quorate/replica/internal';
+import { clusterThrough } from '@quorate/replica/for-server';
+import { type ClientGate, PasswordsBusyError } from '@quorate/replica/internal';
 import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
 import * as answers from '../listen/responses.js';

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Member } from '@quorate/replica';
-import { declareRoot } from '@quorate/replica/declared-auth';
+import { declareRoot } from '@quorate/replica/for-server';
 import type { ClientGate } from '@quorate/replica/internal';
 import { errorFields } from '../common/error-fields.js';
 import { parseAddress } from '../config/address.js';

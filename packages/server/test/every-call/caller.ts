@@ -75,7 +75,6 @@ const WRITES_CHANCE = 0.5;
 const LEFT_OUT: Readonly<Record<string, string>> = {
   'replica.directDoor': 'its caller answers for the kinds of all arguments',
   'replica.kvThrough': 'its caller answers for the door',
-  'replica.clusterThrough': 'its caller answers for the door',
   'replica.UserDoor': 'its caller answers for the door',
   'replica.encodeCommand': 'takes the platform, which is no caller’s to write',
   'replica.decodeCommand': 'takes the platform, which is no caller’s to write',
