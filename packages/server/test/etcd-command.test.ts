@@ -332,6 +332,15 @@ describe('QUORATE_USER_LEASES_MAX', () => {
   });
 });
 
+describe('the settings for a secure start', () => {
+  it('are refused, because ignoring them would leave the member open', () => {
+    for (const name of ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_CERTIFICATE']) {
+      assert.match(refused('', { [name]: 'true' }), new RegExp(`^${name} is refused: .*auth enable`));
+    }
+    assert.ok(plan('', { QUORATE_ROOT_CERTIFICATE: 'false' }).ok);
+  });
+});
+
 describe('QUORATE_AWAIT_DISK', () => {
   it('is read, because etcd has no flag for the setting', () => {
     assert.equal(planned('').config.awaitDisk, 'brief');

@@ -55,6 +55,7 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
 export function planServer(values: FlagValues, hasData: (dir: string) => boolean, env: Environment = {}): Plan {
   const reader = new Reader(values);
   judgeStandings(reader);
+  refuseSecureStart(reader, env);
   const name = reader.text('name');
   const dir = reader.text('data-dir') === '' ? `${name}.etcd` : reader.text('data-dir');
   requireMeaning(reader, hasData(dir));
@@ -138,6 +139,18 @@ function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setti
   const value = kind.parse(text);
   if (text !== '' && value === undefined) reader.errors.push(`${name}=${printable(text)}: allowed is ${kind.allowed}`);
   return value;
+}
+
+/** Other QUORATE_* variables are ignored. Ignoring these would serve everybody, while the operator believes that a user is needed. */
+function refuseSecureStart(reader: Reader, env: Environment): void {
+  const { rootPassword, rootCertificate } = settings;
+  const given = [rootPassword.name, `${rootPassword.name}_FILE`].filter((name) => env[name] !== undefined);
+  if (readVariable(reader, env, rootCertificate) === true) given.push(rootCertificate.name);
+  for (const name of given) {
+    reader.errors.push(
+      `${name} is refused: it needs \`quorate serve\`; here, add root and run \`etcdctl auth enable\``,
+    );
+  }
 }
 
 /** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */

@@ -6,11 +6,16 @@ import { declareRoot } from '@quorate/replica/for-server';
 import type { ClientGate } from '@quorate/replica/internal';
 import { errorFields } from '../common/error-fields.js';
 import { parseAddress } from '../config/address.js';
+import { declaresRoot } from '../config/root-relations.js';
 import type { Config } from '../config/settings.js';
 import type { Log } from './log.js';
 
 /** Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to upgrade. */
 const RETRY_MS = 5_000;
+
+const STAYS_DISABLED =
+  'authentication is disabled, so every client has every permission. QUORATE_ROOT_PASSWORD and QUORATE_ROOT_CERTIFICATE act only ' +
+  'once, and root has disabled it since, perhaps before a backup was made: run quorate auth enable';
 
 export interface ClientPorts {
   readonly gate: Pick<ClientGate, 'awaitsAuth'>;
@@ -29,7 +34,7 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
       await member.ready();
       if (member.door.rights().auth.isEnabled) return;
       // If root has disabled authentication, it stays disabled.
-      if (!ports.gate.awaitsAuth) return warnIfOpen(ports, log);
+      if (!ports.gate.awaitsAuth) return declaresRoot(config) ? log.warn(STAYS_DISABLED) : warnIfOpen(ports, log);
       await declareRoot(member, config.rootPassword, config.raftTimeoutMs);
       return log.info('authentication is enabled, with the user root');
     } catch (error) {

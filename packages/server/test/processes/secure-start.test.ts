@@ -47,6 +47,16 @@ it('a restart keeps the password that root has chosen since the first start', as
   assert.equal((await quorate(['put', 'a', 'b'], as('the second password'))).code, 0);
 });
 
+it('a member that has a root password says so if it starts with authentication disabled', async (t) => {
+  const member = await lone(t, FIRST);
+  await member.waitReady();
+  const root = { QUORATE_ENDPOINTS: member.address, QUORATE_USER: 'root:the first password' };
+  assert.equal((await quorate(['auth', 'disable'], root)).code, 0);
+  await member.kill('SIGTERM');
+  member.start();
+  await member.waitLog(/authentication is disabled.*quorate auth enable/);
+});
+
 it('a member that cannot enable authentication serves nobody, lets nobody join, and says why', async (t) => {
   const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2' });
   await member.waitLog(/cannot enable authentication.*cluster version 3/);
