@@ -80,7 +80,7 @@ class Trio {
     this.follower.start();
     this.cluster.until(() => this.follower.replica !== undefined);
     const gate = new ClientGate(doorOf(this.follower));
-    return (['data', 'status', 'backup'] as const).filter(
+    return (['data', 'status', 'backup', 'local-backup'] as const).filter(
       (purpose) => this.outcome((done) => gate.pass(purpose, done)) === 'ok',
     );
   }
@@ -177,8 +177,8 @@ describe('the gate for clients', () => {
     const guarded = new Trio();
     guarded.change(ENABLE);
     guarded.change({ change: 'add-role', role: 'later' });
-    assert.deepEqual(guarded.passedAlone(), ['status', 'backup']);
-    assert.deepEqual(new Trio([]).passedAlone(), ['status', 'backup']);
+    assert.deepEqual(guarded.passedAlone(), ['status', 'backup', 'local-backup']);
+    assert.deepEqual(new Trio([]).passedAlone(), ['status', 'local-backup']);
     assert.deepEqual(new Trio().passedAlone(), ['status']);
   });
 });

@@ -43,7 +43,7 @@ const STALE_ADVICE =
 
 /** Advice for a member that answers `no leader` despite --stale. */
 export const REFUSAL_ADVICE =
-  'without a leader, a member gives a backup only to root with the right password, and only if it knows whether authentication is enabled; --force-new-cluster needs neither (docs/lost-majority.md)';
+  'without a leader, a member gives a backup only to root with the right password; one that has restarted and knows no users, only on its own machine. --force-new-cluster needs neither (docs/lost-majority.md)';
 
 export function isNoLeader(error: unknown): boolean {
   return error instanceof ClientError && error.etcdName === 'NoLeader';

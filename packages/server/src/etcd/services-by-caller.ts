@@ -12,6 +12,7 @@ import { clusterThrough } from '@quorate/replica/for-server';
 import type { ClientGate, Demand } from '@quorate/replica/internal';
 import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
+import { isLocalCaller } from '../auth/local-caller.js';
 import { etcdFailure, memberFailure, storeFailure } from './errors.js';
 import { copyOf, JudgedStream, type StreamJudge } from './judged-stream.js';
 import { loginFailure, passwordFailure } from './login-failures.js';
@@ -144,7 +145,9 @@ export class ServicesByCaller {
   }
 
   #admit(waiting: Waiting): void {
-    this.#gate.pass(waiting.right.purpose ?? 'data', (result) => {
+    const { purpose = 'data' } = waiting.right;
+    const isLocalBackup = purpose === 'backup' && !this.#gate.isOpen && isLocalCaller(waiting.call.address);
+    this.#gate.pass(isLocalBackup ? 'local-backup' : purpose, (result) => {
       if (result.ok) this.#judge(waiting, false);
       else waiting.fail(memberFailure(result));
     });

@@ -34,8 +34,11 @@ export interface GatedDoor {
   hasLeader(): boolean;
 }
 
-/** What a call is for. Only `status` and `backup` help to recover from a lost majority. A login counts as `backup`. */
-export type Purpose = 'data' | 'status' | 'backup';
+/**
+ * What a call is for. All but `data` help to recover from a lost majority. A login counts as `backup`. A `local-backup` is one that a
+ * caller on the member's own machine asks for.
+ */
+export type Purpose = 'data' | 'status' | 'backup' | 'local-backup';
 
 export interface ClientGateOptions {
   /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
@@ -85,7 +88,7 @@ export class ClientGate {
     // A backup contains all secrets, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
     // waits for no leader, because an operator asks several members with a short timeout.
     const isImmediate = this.#canJudge
-      ? purpose !== 'backup'
+      ? purpose === 'data' || purpose === 'status'
       : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
     if (isImmediate) {
       done(PASSED);
@@ -102,7 +105,8 @@ export class ClientGate {
     const door = this.#door;
     if (purpose === 'data' || door.behind !== 'restarted' || door.hasLeader() || this.awaitsAuth) return false;
     const { isEnabled, users } = door.rights().auth;
-    // Users without authentication suggest that the member missed `auth enable`, and a backup would contain their password hashes.
-    return isEnabled || purpose === 'status' || users.size === 0;
+    // The member cannot tell whether it missed `auth enable`. Users suggest that it did, and a backup would contain their password hashes.
+    // Without users, access to the member's machine is the only credential that it can ask for.
+    return isEnabled || purpose === 'status' || (purpose === 'local-backup' && users.size === 0);
   }
 }
