@@ -58,7 +58,7 @@ it('a member that has a root password says so if it starts with authentication d
 });
 
 it('a member that cannot enable authentication serves nobody, lets nobody join, and says why', async (t) => {
-  const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2' });
+  const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2', SERVICE_RAFT_TIMEOUT: '2s' });
   await member.waitLog(/cannot enable authentication.*cluster version 3/);
   for (const url of ['/readyz', '/health', '/key/a', '/cluster/members']) {
     expectStatus(await member.call({ method: 'GET', path: url }), 503);
