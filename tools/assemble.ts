@@ -20,7 +20,7 @@ const SPECIFIER = /(\bfrom\s+|\bimport\s+|\bimport\()(["'])([^"']+)\2/g;
 /** The declaration file that a specifier refers to; undefined for packages from elsewhere. */
 function declarationOf(specifier: string, importer: string): string | undefined {
   if (specifier.startsWith('.')) return path.join(path.dirname(importer), specifier.replace(/\.js$/, '.d.ts'));
-  const [, name, entrance = ''] = /^@quorate\/([a-z]+)(?:\/([a-z]+))?$/.exec(specifier) ?? [];
+  const [, name, entrance = ''] = /^@quorate\/([a-z]+)(?:\/([a-z-]+))?$/.exec(specifier) ?? [];
   if (name === undefined) return undefined;
   const folder = path.join(PACKAGES, name);
   const { exports } = JSON.parse(readFileSync(path.join(folder, 'package.json'), 'utf8')) as {
