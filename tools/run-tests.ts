@@ -22,8 +22,8 @@ const IS_CI = process.env['CI'] === 'true';
 const SEED_PROPERTIES = path.join(ROOT, 'tools', 'dist', 'seed-properties.js');
 /** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
 const FILES_AT_ONCE = availableParallelism() + 3;
-/** Timeout for one test file, in milliseconds. A file that exceeds it fails without stopping the run. */
-const FILE_TIMEOUT_MS = 600_000;
+/** Timeout in milliseconds for one test process, which may run a dozen files. Exceeding it fails that process, not the run. */
+const FILE_TIMEOUT_MS = 1_200_000;
 /**
  * Path fragments that identify the long-running tests, in the order in which those tests start. Tests that spend most of their time waiting
  * come first, along with some CPU-bound tests. Short CPU-bound tests come last, to keep all processors busy.
