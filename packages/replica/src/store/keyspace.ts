@@ -61,10 +61,10 @@ export class Keyspace {
   readonly judgedLeases: LeaseKeys = {
     ids: () => this.leases.ids(),
     span: (lease) => this.leases.span(lease),
-    keysOf: (lease) => {
-      this.workBytes += PERMISSION_WORK_BYTES * this.leases.keysNow(lease).size;
-      return this.leases.keysOf(lease);
-    },
+    keysOf: (lease) =>
+      this.leases.visitKeys(lease, () => {
+        this.workBytes += PERMISSION_WORK_BYTES;
+      }),
   };
   /** Bytes of all history that the sweep has freed. */
   #freedBytes = 0;

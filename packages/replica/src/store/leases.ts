@@ -85,14 +85,21 @@ export class Leases {
     return this.#byId.get(lease)?.info;
   }
 
-  /**
-   * Returns a lease's keys, or an empty set if the lease does not exist. The result is the lease's own set: a copy would be wasteful,
-   * because a permission check may stop at the first key.
-   */
+  /** Returns a lease's own set of keys, or an empty set if the lease does not exist. */
   keysOf(lease: LeaseId): AttachedKeys {
     const keys = this.keysNow(lease);
     if (this.expandAt !== undefined) for (const key of keys) this.expandAt(key);
     return keys;
+  }
+
+  /** Like keysOf(), but does no work for the keys after the caller stops. Calls `onVisit` for each key, even a deleted one. */
+  *visitKeys(lease: LeaseId, onVisit: () => void): Generator<Key, void> {
+    const keys = this.keysNow(lease);
+    for (const key of keys) {
+      onVisit();
+      this.expandAt?.(key);
+      if (this.expandAt === undefined || keys.has(key)) yield key;
+    }
   }
 
   /** Like keysOf(), but the result may include deleted keys, because a range deletion detaches its keys lazily. */

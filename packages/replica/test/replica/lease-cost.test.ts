@@ -88,6 +88,16 @@ describe('the leases of keys with a TTL', () => {
   });
 });
 
+it('a permission check skips the keys of a lease that a range deletion has not detached yet', () => {
+  const store = new Store(platform);
+  apply(store, grant(1n));
+  const puts = [...timed(3_000).map(({ key }) => key), 'x'].map((key) => putOf(key, Buffer.alloc(1), { lease: 1n }));
+  apply(store, txn([], puts));
+  apply(store, del('k', 'l'));
+  assert.ok(store.keyspace.leases.keysNow(1n).size > 1);
+  assert.deepEqual([...store.keyspace.judgedLeases.keysOf(1n)], ['x']);
+});
+
 function guarded(): VirtualCluster {
   const cluster = new VirtualCluster(3, { userLeasesMax: 5 });
   const leader = cluster.theLeader;
@@ -158,6 +168,26 @@ describe('the leases of a user', () => {
     const { workBytes } = state;
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
     assert.equal(state.workBytes - workBytes, 16_000);
+  });
+
+  it('are checked only as far as the verdict needs, and once for a whole transaction', () => {
+    const leased = (key: string): PutOperation => putOf(key, Buffer.alloc(1), { lease: 1n });
+    const puts = timed(1_000).map(({ key }) => leased(key));
+    // The first permission covers the lease's span, so its first key decides. With the second, each key needs a check.
+    for (const [key, visits] of [
+      ['k', 1],
+      ['x', 1 + 1_001],
+    ] as const) {
+      const cluster = guarded();
+      as(cluster, 'root', [
+        { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write', key, rangeEnd: 'y' },
+      ]);
+      as(cluster, 'anna', [grant(1n), txn([], [...puts, leased('x')])]);
+      const { state } = cluster.theLeader.replica ?? assert.fail();
+      const { workBytes } = state;
+      assert.deepEqual(as(cluster, 'anna', [txn([], puts.slice(0, 100))]), ['txn']);
+      assert.equal(state.workBytes - workBytes, 16 * visits);
+    }
   });
 
   it('limit neither other users, nor root, nor keys with a TTL', () => {

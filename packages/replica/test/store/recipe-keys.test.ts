@@ -92,3 +92,10 @@ test('a lease whose keys were all deleted takes any key, even while its span sti
     );
   }
 });
+
+test('a marker in a transaction does not open its lease to the other keys', () => {
+  const success = ['quorate/once/app/a#r', 'app/a'].map((key) => putOf(key, VALUE, { lease: 7n }));
+  const may = judgeAt(4, ['quorate/once/pay/a#r']);
+  assert.equal(may({ kind: 'txn', compares: [], success: success.slice(0, 1), failure: [] }), true);
+  assert.equal(may({ kind: 'txn', compares: [], success, failure: [] }), false);
+});

@@ -121,7 +121,8 @@ export class Judge {
     }
   }
 
-  #may(ranges: Ranges, operation: Operation): boolean {
+  /** `checked` lists the attachments that the enclosing transaction is already allowed, so that its puts share one check of a lease. */
+  #may(ranges: Ranges, operation: Operation, checked?: Set<string>): boolean {
     switch (operation.kind) {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
@@ -131,7 +132,7 @@ export class Judge {
         return (
           this.#covers(ranges.write, at) &&
           (!reads || this.#covers(ranges.read, at)) &&
-          (lease === 0n || this.#mayAttach(ranges.write, at, lease))
+          (lease === 0n || this.#mayAttachOnce(ranges.write, at, lease, checked))
         );
       }
       case 'delete':
@@ -142,7 +143,8 @@ export class Judge {
         return this.#covers(ranges.read, operation);
       case 'txn': {
         const { compares, success, failure } = operation;
-        const may = (one: Operation): boolean => this.#may(ranges, one);
+        const shared = checked ?? new Set<string>();
+        const may = (one: Operation): boolean => this.#may(ranges, one, shared);
         return (
           compares.every((compare) => this.#covers(ranges.read, compare)) && success.every(may) && failure.every(may)
         );
@@ -155,6 +157,14 @@ export class Judge {
   #covers(ranges: PermittedRanges, range: KeyRange): boolean {
     if (ranges.covers(range)) return true;
     return this.#knowsRecipes && ownersOf(range)?.every((owner) => ranges.covers(owner)) === true;
+  }
+
+  #mayAttachOnce(write: PermittedRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
+    if (checked === undefined) return this.#mayAttach(write, key, lease);
+    const attachment = `${hasOnlyMarkers(key) ? 'marker' : 'key'} ${lease}`;
+    if (!checked.has(attachment) && !this.#mayAttach(write, key, lease)) return false;
+    checked.add(attachment);
+    return true;
   }
 
   /**
