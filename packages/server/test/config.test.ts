@@ -65,6 +65,20 @@ test('a password of root that looks like a comment, or is empty, never leaves th
   assert.equal(accepted({ file, env: { QUORATE_ROOT_PASSWORD: '' } }).rootPassword, '#first-character');
 });
 
+test('a join token that begins with # never counts as not set', () => {
+  const token = '#sixteen-characters';
+  assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
+  assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN="${token}"` }).joinToken, token);
+  assert.match(refused({ env: { QUORATE_JOIN_TOKEN: '#short' } }).join(), /16 to 256/);
+  const unquoted = refused({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${token}` }).join();
+  assert.match(unquoted, /^QUORATE_JOIN_TOKEN .*put quotes around/);
+  assert.ok(!unquoted.includes(token));
+  for (const unset of ['', ' # none yet']) {
+    assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: unset } }).joinToken, undefined);
+    assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${unset}` }).joinToken, undefined);
+  }
+});
+
 test('a root that could not log in is refused with the cause', () => {
   const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
   for (const [env, files, error] of [

@@ -4,13 +4,15 @@
  * Unlike Node.js, this parser rejects malformed lines. Otherwise a typo could silently leave a setting at its default or swallow the next
  * line.
  */
-import { readingsOfPlain, readingsOfQuoted } from './readings.js';
+import { isHashWord, readingsOfPlain, readingsOfQuoted } from './readings.js';
 import { isDecoded } from './text-file.js';
 
 export interface EnvValue {
   readonly line: number;
   /** Possible interpretations of the value, starting with the one that Node.js uses. */
   readonly readings: readonly string[];
+  /** Set if the value is empty only because it begins with #. */
+  readonly isCommentedOut?: true;
 }
 
 export interface EnvFile {
@@ -38,7 +40,7 @@ export function parseEnvFile(content: string): EnvFile {
       continue;
     }
     if (!/^["'`]/.test(text)) {
-      values[name] = { line, readings: readingsOfPlain(text) };
+      values[name] = { line, readings: readingsOfPlain(text), ...(isHashWord(text) && { isCommentedOut: true }) };
     } else {
       const [whole, quote = '', quoted = ''] = QUOTED.exec([text, ...lines.slice(index + 1)].join('\n')) ?? [];
       if (whole === undefined) {

@@ -5,7 +5,7 @@
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
-import { readingsOfVariable, withoutFileMarks } from './readings.js';
+import { isHashWord, readingsOfVariable, withoutFileMarks } from './readings.js';
 import { checkRootRelations } from './root-relations.js';
 import {
   type Config,
@@ -172,13 +172,19 @@ function findValue(
 ): Found | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
   const isPassword = key === 'rootPassword';
-  const given = find(name, sources.flags[key], sources, file, isPassword);
+  // Quotes and # in a variable belong to a password, and a secret is never taken for a comment.
+  const isVerbatim = isPassword || (setting.secret && isHashWord(sources.env[name] ?? ''));
+  const given = find(name, sources.flags[key], sources, file, isVerbatim);
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
   if (isPassword && given === undefined && named === undefined) {
     // An empty password must not count as not set, because the member would serve everybody.
     const empty = variablesOf(setting).find((one) => sources.env[one] !== undefined || file.values.has(one));
     const advice = 'remove it to run without a root, or put quotes around a value that begins with #';
     if (empty !== undefined) errors.push(`${empty} is empty: ${advice}`);
+  } else if (setting.secret && given === undefined && named === undefined && file.values.get(name)?.isCommentedOut) {
+    errors.push(
+      `${name} (${file.path}) begins with #: put quotes around the value, or a space after the # of a comment`,
+    );
   }
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
@@ -199,12 +205,11 @@ function find(
   flag: string | undefined,
   sources: ConfigSources,
   file: ReturnType<typeof readEnvFile>,
-  isPassword: boolean = false,
+  isVerbatim: boolean = false,
 ): Found | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${flagName(name)}` };
   const text = sources.env[name] ?? '';
-  // Quotes and # in a variable belong to a password.
-  const variable = isPassword ? [withoutFileMarks(text)] : readingsOfVariable(text);
+  const variable = isVerbatim ? [withoutFileMarks(text)] : readingsOfVariable(text);
   if (variable.at(-1) !== '') return { readings: variable, origin: 'environment' };
   const value = file.values.get(name);
   return value === undefined || value.readings.at(-1) === ''

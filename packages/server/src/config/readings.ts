@@ -15,6 +15,11 @@ export function meaningOf(text: string): string {
   return QUOTED.exec(trimmed)?.[2] ?? trimmed.replace(COMMENT, '').trim();
 }
 
+/** Whether a text begins with a # that may be the first character of a secret, because no space follows it. */
+export function isHashWord(text: string): boolean {
+  return /^#\S/.test(text);
+}
+
 /** Possible interpretations of an environment variable: verbatim, or without quotes and comment. */
 export function readingsOfVariable(text: string): readonly string[] {
   return distinct([text, meaningOf(text)]);
