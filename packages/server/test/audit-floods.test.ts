@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { SERVICES } from '@quorate/proto';
+import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { waitUntil } from '@quorate/replica/testing';
 import { type AuditEntry, AuditLog } from '../src/auth/audit.js';
 import { guard } from './etcd/guarded-server.js';
@@ -44,28 +44,48 @@ test("an anonymous stream's refusals are counted once they exceed the budget, an
   assert.deepEqual([all.at(-1)?.address, all.at(-1)?.omittedRefusals], ['127.0.0.1', 300 - written]);
 });
 
-test('a write with a long line is refused while the log has no room for it, and a short one is not', async (t) => {
-  const { auditLog, lines } = openLog(t);
-  const server = await runEtcd(t, { auditLog });
-  // JSON takes six characters for each byte of these keys, so that one line exceeds the room for reservations.
+/** JSON takes six characters for each byte of these keys, so that one line exceeds the room for reservations. */
+function longTxn(name: string): MessageInit<TxnRequest> {
   const success = Array.from({ length: 8 }, (_, part) => ({
     requestTxn: {
       success: Array.from({ length: 100 }, (_, index) => ({
-        requestPut: { key: bytes(`${part}/${index}`.padEnd(1000, '\x01')) },
+        requestPut: { key: bytes(`${name}/${part}/${index}`.padEnd(1000, '\x01')) },
       })),
     },
   }));
-  const release = auditLog.reserve({ key: 'x'.repeat(5 * 1024 * 1024) }) ?? assert.fail();
-  await assert.rejects(call(server, Txn, { success }), /too many requests/u);
-  assert.equal((await call(server, Put, { key: bytes('short') })).header?.revision, 2);
-  release();
-  for (const revision of [3, 4]) {
-    assert.equal((await call(server, Txn, { success })).header?.revision, revision);
-    await auditLog.close();
-  }
+  return { success };
+}
+
+test('concurrent writes with long lines are all applied and all recorded', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  const names = Array.from('abcdef');
+  await Promise.all(names.map((name) => call(server, Txn, longTxn(name))));
   assert.deepEqual(
     (await lines()).map(({ revision }) => revision),
-    [undefined, 2, 3, 4],
+    names.map((_, index) => index + 2),
+  );
+  const { Range } = SERVICES['etcdserverpb.KV'];
+  for (const name of names) {
+    const own = { key: bytes(`${name}/`), rangeEnd: bytes(`${name}0`), countOnly: true };
+    assert.equal((await call(server, Range, own)).count, 800);
+  }
+});
+
+test('a write with a long line waits for room, is refused if too many wait, and holds up no short write', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  const long = { key: 'x'.repeat(5 * 1024 * 1024) };
+  const release = (await auditLog.reserve(long, 0)) ?? assert.fail();
+  const waiting = auditLog.reserve(long, 65 * 1024 * 1024);
+  await assert.rejects(call(server, Txn, longTxn('a')), /too many requests/u);
+  assert.equal((await call(server, Put, { key: bytes('short') })).header?.revision, 2);
+  release();
+  ((await waiting) ?? assert.fail())();
+  await call(server, Txn, longTxn('a'));
+  assert.deepEqual(
+    (await lines()).map(({ revision }) => revision),
+    [undefined, 2, 3],
   );
 });
 

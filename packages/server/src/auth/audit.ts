@@ -7,6 +7,7 @@
  */
 import { appendFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import { TEXT_MAX } from './audit-about.js';
 import { basicOf, type Callers, type Credentials, textOf } from './callers.js';
 import { RefusalBudget } from './refusal-budget.js';
@@ -31,14 +32,17 @@ export interface AuditEntry {
   readonly nestedSucceeded?: readonly boolean[];
 }
 
+/** Gives reserved room back. A second call does nothing. */
+export type Release = () => void;
+
 export interface Audit {
   /** Never throws. `isRefusal` marks a call that changed nothing, whose line is subject to the budget in refusal-budget.ts. */
   record(entry: AuditEntry, isRefusal?: boolean): void;
   /**
-   * Reserves room for the line of a write that has not run yet, and returns the function that gives the room back. Returns undefined if
-   * there is no room. The write must not run then, because long lines could otherwise push its own and other lines out of the log.
+   * Reserves room for the line of a write that has not run yet. Returns a promise if the write must wait. Undefined means that there is no
+   * room. The write must not run then, because long lines could otherwise push its own and other lines out of the log.
    */
-  reserve?(about: object): (() => void) | undefined;
+  reserve?(about: object, requestBytes: number): Release | Promise<Release | undefined> | undefined;
 }
 
 /** Only the server's own user may read the file. */
@@ -46,12 +50,17 @@ const FILE_MODE = 0o600;
 
 /** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
-/** Writes with a long line are refused while this many characters are buffered or reserved. One more such line fits below WAITING_MAX. */
+/** Writes with a long line wait while this many characters are buffered or reserved. One more such line fits below WAITING_MAX. */
 const RESERVED_MAX = 4 * 1024 * 1024;
-/** A write with a description of up to this length is never refused. */
+/** A write with a description of up to this length never waits. */
 const SHORT_MAX = 1024;
 /** A disk that takes longer for one batch has stalled. The log then loses lines instead of holding up writes. */
 const STALLED_MS = 10_000;
+/** Further writes with a long line are refused while requests of this many bytes wait for room. */
+const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
+/** A write is refused if it has found no room in this time. */
+const QUEUED_MS_MAX = 30_000;
+const ROOM_RETRY_MS = 5;
 
 function lineOf(fields: object): string {
   return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
@@ -97,6 +106,9 @@ export class AuditLog implements Audit {
   #waiting: string[] = [];
   #waitingLength = 0;
   #reservedLength = 0;
+  /** Settles when the last write that waits for room has had its turn. */
+  #queue: Promise<unknown> = Promise.resolve();
+  #queuedBytes = 0;
   #batchBeganMs = 0;
   readonly #refusals = new RefusalBudget((omitted) => this.#add(lineOf(omitted)));
   /** The running write loop, or undefined when idle. */
@@ -125,15 +137,33 @@ export class AuditLog implements Audit {
     }
   }
 
-  reserve(about: object): (() => void) | undefined {
-    let { length } = JSON.stringify(about);
+  reserve(about: object, requestBytes: number): Release | Promise<Release | undefined> | undefined {
+    const { length } = JSON.stringify(about);
+    if (length <= SHORT_MAX) return () => {};
+    if (this.#queuedBytes === 0 && this.#hasRoom) return this.#hold(length);
+    if (this.#queuedBytes > QUEUED_BYTES_MAX) return undefined;
+    this.#queuedBytes += requestBytes;
+    const endMs = performance.now() + QUEUED_MS_MAX;
+    const turn = this.#queue.then(async () => {
+      while (!this.#hasRoom && performance.now() < endMs) await delay(ROOM_RETRY_MS);
+      this.#queuedBytes -= requestBytes;
+      return this.#hasRoom ? this.#hold(length) : undefined;
+    });
+    this.#queue = turn;
+    return turn;
+  }
+
+  get #hasRoom(): boolean {
     const isStalled = this.#writing !== undefined && performance.now() - this.#batchBeganMs > STALLED_MS;
-    if (length <= SHORT_MAX || isStalled) return () => {};
-    if (this.#waitingLength + this.#reservedLength > RESERVED_MAX) return undefined;
+    return isStalled || this.#waitingLength + this.#reservedLength <= RESERVED_MAX;
+  }
+
+  #hold(length: number): Release {
+    let held = length;
     this.#reservedLength += length;
     return () => {
-      this.#reservedLength -= length;
-      length = 0;
+      this.#reservedLength -= held;
+      held = 0;
     };
   }
 

@@ -1,14 +1,16 @@
 /** Adds an audit log entry for each etcd API call that writes data or is denied. */
 import {
+  type Codec,
   GRPC_CODES,
   type MemberAddResponse,
   type TxnResponse,
   type WatchRequest,
   type WatchResponse,
 } from '@quorate/proto';
-import { type Audit, type AuditEntry, whoOf } from '../auth/audit.js';
+import { type Audit, type AuditEntry, type Release, whoOf } from '../auth/audit.js';
 import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import type { Callers } from '../auth/callers.js';
+import { copyOf } from './judged-stream.js';
 import { TOO_MANY } from './limited.js';
 import { THROTTLED } from './login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from './service.js';
@@ -61,6 +63,8 @@ const REFUSED: ReadonlySet<number> = new Set([
   GRPC_CODES.FAILED_PRECONDITION,
   GRPC_CODES.OUT_OF_RANGE,
 ]);
+
+const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, message: 'internal error' };
 
 type Details = Pick<AuditEntry, 'about' | 'revision' | 'succeeded' | 'nestedSucceeded'>;
 type Recorder = (outcome: string, details?: Details, isRefusal?: boolean) => void;
@@ -116,31 +120,26 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
         const { record, isAdmitted } = begin(name, call, callers, audit);
         // A caller without a user gets no room, because such a caller could otherwise keep the long writes of all users out.
         const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
-        const release = about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about);
-        if (release === undefined) {
-          record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
-          reply.fail(TOO_MANY);
-          return;
-        }
+        let release: Release | undefined;
         const recording: typeof reply = {
           queued: (candidate, mustWait) => {
             fields = { ...fields, ...fieldsOf(candidate) };
             if (mustWait) record('waiting', { about: aboutOf(fields) });
           },
           ok: (message) => {
-            release();
+            release?.();
             if (!isRead) record('ok', detailsOf(name, fields, message));
             reply.ok(message);
           },
           list: (list) => {
-            release();
+            release?.();
             const { response, header } = list;
             if (!isRead)
               record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
             reply.list(list);
           },
           fail: (failure) => {
-            release();
+            release?.();
             const isDenied = isDenial(failure);
             if (!isRead || isDenied) {
               const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
@@ -151,15 +150,42 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
           },
           whenRoom: (then) => reply.whenRoom(then),
         };
-        try {
-          one.handler(request, call, recording);
-        } catch (error) {
-          release();
-          throw error;
-        }
+        const room =
+          about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about, call.requestBytes);
+        inTurn(room, { codec: one.method.request, request, call }, (granted, message) => {
+          release = granted;
+          if (granted !== undefined) one.handler(message, call, recording);
+          else {
+            record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+            reply.fail(TOO_MANY);
+          }
+        })?.catch(() => recording.fail(INTERNAL));
       },
     };
   });
+}
+
+/** Calls `run` once the log has room, or without room if the write is refused or its client has left. Returns a promise if it must wait. */
+function inTurn(
+  room: Release | Promise<Release | undefined> | undefined,
+  { codec, request, call }: { readonly codec: Codec<unknown>; readonly request: unknown; readonly call: CallContext },
+  run: (granted: Release | undefined, request: unknown) => void,
+): Promise<void> | undefined {
+  if (room instanceof Promise) {
+    // The request's bytes are valid only until its handler returns.
+    const copy = copyOf(codec, request);
+    return room.then((granted) => {
+      if (call.isCancelled) granted?.();
+      return run(call.isCancelled ? undefined : granted, copy);
+    });
+  }
+  try {
+    run(room, request);
+    return undefined;
+  } catch (error) {
+    room?.();
+    throw error;
+  }
 }
 
 /** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
