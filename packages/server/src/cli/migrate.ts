@@ -7,13 +7,14 @@
 import { appendFileSync } from 'node:fs';
 import { Client, type Credentials } from '@quorate/client';
 import { printable } from '../common/printable.js';
+import type { ClientResponse } from '../http-api/client.js';
 import { MigrationFailure } from '../migrate/failure.js';
 import { Migration, type Progress } from '../migrate/migration.js';
 import type { Replacement } from '../migrate/replacement.js';
 import { persistently } from '../migrate/target.js';
 import { copyUsers } from '../migrate/users.js';
 import { authorizationOf } from './credentials.js';
-import { DEFAULT_TIMEOUT_MS, Endpoints, messageOf } from './endpoints.js';
+import { DEFAULT_TIMEOUT_MS, Endpoints, messageOf, type Verdict } from './endpoints.js';
 import { CliFailure, type CliIo, EXIT } from './io.js';
 import { onStopSignals } from './signals.js';
 import { clientFailure } from './snapshot.js';
@@ -35,6 +36,10 @@ export interface MigrateOptions {
 }
 
 const REPORT_MS = 1_000;
+/** A target has no HTTP API if it responds this many times over gRPC, and never over HTTP. Fewer could be a restart between the two. */
+const SILENCES_MAX = 3;
+/** Statuses of a target that can raise its revision, but does not. */
+const DENIALS: ReadonlySet<number> = new Set([401, 403]);
 
 export async function migrate(io: CliIo, options: MigrateOptions): Promise<void> {
   const { from, to, fromTls, toTls, fromUser, toUser, usersFile, json, ...settings } = options;
@@ -55,7 +60,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     const onProgress = reporter(io);
     const onReplace = ({ deleted, targetKeys }: Replacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
-    const raiseRevision = raiser(io, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
+    const raiseRevision = raiser(io, target, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
     const callbacks = { onAccepted, onProgress, onReplace, raiseRevision };
     const result = await Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
@@ -101,23 +106,43 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 /**
  * Returns a callback that raises the target cluster's revision.
  *
- * A refusal only prints a warning, and the keys are still copied. This allows migrating to etcd, which cannot raise its revision.
+ * A target that has no way to do so, such as etcd or a gRPC proxy, gets the keys with a warning. A denial ends the migration.
  */
-function raiser(io: CliIo, target: Endpoints): (above: number) => Promise<boolean> {
+function raiser(io: CliIo, target: Client, http: Endpoints): (above: number) => Promise<boolean> {
+  let hasHttp = false;
+  let silences = 0;
+  const judge = ({ status }: ClientResponse): Verdict => {
+    hasHttp = true;
+    return status >= 500 || status === 429 ? 'elsewhere' : 'final';
+  };
+  const ask = async (above: number): Promise<ClientResponse | undefined> => {
+    try {
+      // The request is safe to repeat, so it can be retried like a read.
+      return await http.call({ method: 'POST', path: '/cluster/raise-revision', body: { above }, isRead: true, judge });
+    } catch (error) {
+      if (!hasHttp && (await target.maintenance.status().catch(() => undefined)) !== undefined) silences += 1;
+      if (hasHttp || silences < SILENCES_MAX) throw error;
+      return undefined;
+    }
+  };
   return async (above) => {
-    // The request is safe to repeat, so it can be retried like a read.
-    const call = { method: 'POST', path: '/cluster/raise-revision', body: { above }, isRead: true } as const;
     const answer = await persistently(
-      () => target.call({ ...call, judge: ({ status }) => (status >= 500 || status === 429 ? 'elsewhere' : 'final') }),
+      () => ask(above),
       (error) => error instanceof CliFailure && error.exitCode === EXIT.unavailable,
     ).catch((cause: unknown) => {
       throw new MigrationFailure(
         `the target's revision cannot be raised through its HTTP API: ${(cause as Error).message}`,
       );
     });
-    if (answer.status === 200) return true;
+    if (answer?.status === 200) return true;
+    const reason = answer === undefined ? 'it has no HTTP API' : messageOf(answer);
+    if (answer !== undefined && DENIALS.has(answer.status)) {
+      throw new MigrationFailure(
+        `the target refuses to raise its revision above the source's (${reason}): run again with a --to-user who has the role root`,
+      );
+    }
     io.err(
-      `the target's revisions cannot be raised above the source's (${messageOf(answer)}): restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed\n`,
+      `the target's revisions cannot be raised above the source's (${reason}): restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed\n`,
     );
     return false;
   };
