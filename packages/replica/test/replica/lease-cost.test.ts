@@ -18,6 +18,8 @@ function grant(lease: LeaseId): Command['operation'] {
   return { kind: 'lease-grant', lease, ttlSeconds: 1_000, timeMs: 0 };
 }
 
+const leased = (key: string): PutOperation => putOf(key, Buffer.alloc(1), { lease: 1n });
+
 describe('the leases of keys with a TTL', () => {
   for (const count of [10, 1_500]) {
     it(`end on all members after a deletion of their range: ${count} keys`, () => {
@@ -171,7 +173,6 @@ describe('the leases of a user', () => {
   });
 
   it('are checked only as far as the verdict needs, and once for a whole transaction', () => {
-    const leased = (key: string): PutOperation => putOf(key, Buffer.alloc(1), { lease: 1n });
     const puts = timed(1_000).map(({ key }) => leased(key));
     // The first permission covers the lease's span, so its first key decides. With the second, each key needs a check.
     for (const [key, visits] of [
