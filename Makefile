@@ -79,7 +79,7 @@ bench-etcd: build ## Quorate beside etcd, the same loads in turns; FORM=long tak
 	@node bench/dist/etcd/main.js --form $(or $(FORM),short) --with '$(WITH)'
 
 mutants: build ## plant known bugs in copies of the code, see which of them the simulator finds, and write the table (half an hour)
-	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/mutants.md
+	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
 	rm -rf node_modules dist archives packages/*/dist packages/*/node_modules $(GENERATED) tools/dist bench/dist bench/results node1 node2 node3

@@ -3,7 +3,7 @@
  * module, every member advertises the address of a proxy in front of its peer port.
  *
  * Each connection carries messages in one direction only, from the member that opened it. The proxy identifies that member by the
- * advertised address in the handshake (docs/wire-format.md).
+ * advertised address in the handshake (docs/internals/wire-format.md).
  *
  * While a direction is cut, the proxy holds back the data and leaves the connection open, like a network that drops all packets. The data
  * flows as soon as the cut ends. On a real network, TCP would first wait for its next retransmission.

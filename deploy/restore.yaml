@@ -1,4 +1,4 @@
-# Makes the volume of the first pod out of a backup: docs/operations.md, "Restore in Kubernetes". Name the file and its claim, and your
+# Makes the volume of the first pod out of a backup: docs/operating/README.md, "Restore in Kubernetes". Name the file and its claim, and your
 # release if it is not called quorate in the namespace quorate.
 apiVersion: v1
 kind: PersistentVolumeClaim

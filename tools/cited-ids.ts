@@ -6,8 +6,12 @@
  */
 
 /** The documents that define the rules. Each rule is one line: `- **[S1]** text`. */
-const INVARIANTS = 'docs/invariants.md';
-const DOCUMENTS: readonly string[] = [INVARIANTS, 'docs/etcd-contract.md', 'docs/known-bugs.md'];
+const INVARIANTS = 'docs/internals/invariants.md';
+const DOCUMENTS: readonly string[] = [
+  INVARIANTS,
+  'docs/internals/etcd-contract.md',
+  'docs/internals/lessons-from-other-stores.md',
+];
 
 const DEFINITION = /^- \*\*\[([A-Z]{1,2}\d{1,3})\]\*\*/gm;
 const CITATION = /\[([A-Z]{1,2}\d{1,3})\]/g;

@@ -2,7 +2,7 @@
  * Compares Quorate with etcd by running the same workloads on this machine, alternating between the two systems.
  *
  *     make bench-etcd                     the short form, some minutes
- *     make bench-etcd FORM=long           the table in docs/benchmarks.md
+ *     make bench-etcd FORM=long           the table in docs/reference/benchmarks.md
  *     node bench/dist/etcd/main.js [--form short|long] [--rounds 3] [--seconds 4] [--rows put] [--with tls,users] [--write FILE]
  *
  * `--with tls` encrypts client and peer traffic, and `--with users` makes all calls as an authenticated user. All load goes to the leader.

@@ -63,7 +63,7 @@ function latencies({ p50Ms, p99Ms }: Figures): string {
   return p99Ms === 0 ? '' : `${p50Ms.toFixed(2)} / ${p99Ms.toFixed(2)}`;
 }
 
-/** Formats the results as the Markdown table shown in docs/benchmarks.md. */
+/** Formats the results as the Markdown table shown in docs/reference/benchmarks.md. */
 export function table(summary: readonly SummaryRow[]): string {
   const head = [
     'load',

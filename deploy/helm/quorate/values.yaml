@@ -46,7 +46,7 @@ auth:
   # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value does not change root's password in the cluster.
   rootPassword: ""
   # The secret with which members join, 16 to 256 characters. Default: generated where members need one.
-  # Another value can lock out the next pod that restarts: docs/operations.md has the steps to change it.
+  # Another value can lock out the next pod that restarts: docs/operating/README.md has the steps to change it.
   joinToken: ""
   # Your own Secret in place of the two values, with the keys root-password and join-token.
   existingSecret: ""

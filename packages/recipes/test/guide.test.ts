@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { freePorts, waitUntil } from '@quorate/replica/testing';
 import { userFolder } from './user-folder.js';
 
-const GUIDE = readFileSync(fileURLToPath(new URL('../../../../docs/guide.md', import.meta.url)), 'utf8');
+const GUIDE = readFileSync(fileURLToPath(new URL('../../../../docs/guide/README.md', import.meta.url)), 'utf8');
 /** HTTP requests to send to the guide's example servers. */
 const REQUESTS: Readonly<Record<string, (address: string) => Promise<void>>> = {
   'Counts and limits': async (address) => {

@@ -33,15 +33,15 @@ function rowOf<T>({ name, doc, kind, default: value, required }: Setting<T>): st
   return `| \`${name}\` | ${doc.replaceAll('<', '\\<')} | ${shown} |`;
 }
 
-test('docs/configuration.md has every setting with its text and default', () => {
+test('docs/reference/settings.md has every setting with its text and default', () => {
   const rows = Object.values(settings).map((setting) => rowOf(setting as Setting<unknown>));
-  checkTable('configuration.md', '| setting | meaning | default |', rows);
+  checkTable('reference/settings.md', '| setting | meaning | default |', rows);
 });
 
-test('docs/in-etcds-place.md has every supported flag with its default, and the others by reason', () => {
+test('docs/operating/replacing-etcd.md has every supported flag with its default, and the others by reason', () => {
   const supported = etcdFlags.filter(({ standing }) => standing === 'supported');
   const rows = supported.map((flag) => `| \`--${flag.name}\` | ${code(flag.default)} | ${flag.remark} |`);
-  checkTable('in-etcds-place.md', "| supported flag | etcd's default | here |", rows);
+  checkTable('operating/replacing-etcd.md', "| supported flag | etcd's default | here |", rows);
   for (const standing of ['refused', 'ignored'] as const) {
     const flags = etcdFlags.filter((flag) => flag.standing === standing);
     const reasons = new Set(flags.map(({ remark }) => remark));
@@ -49,6 +49,6 @@ test('docs/in-etcds-place.md has every supported flag with its default, and the 
       const named = flags.filter(({ remark }) => remark === reason).map(nameOf);
       return `| ${reason} | ${named.join(' ')} |`;
     });
-    checkTable('in-etcds-place.md', `| reason | ${standing} flags |`, groups);
+    checkTable('operating/replacing-etcd.md', `| reason | ${standing} flags |`, groups);
   }
 });

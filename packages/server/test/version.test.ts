@@ -9,7 +9,7 @@ const ROOT = new URL('../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
 
 test('the upgrade page gives each cluster version a release of its own, and knows the present one', () => {
-  const rows = [...read('docs/upgrades.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
+  const rows = [...read('docs/operating/upgrades.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   const releases = rows.map(([, , release = '']) => release);
   assert.equal(Number(rows.at(-1)?.[1]), VERSIONS.highest);
   assert.equal(new Set(releases).size, VERSIONS.highest);

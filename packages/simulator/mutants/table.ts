@@ -1,4 +1,4 @@
-/** Writes the results as the table in docs/mutants.md. */
+/** Writes the results as the table in docs/internals/mutants.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Hunt } from './hunt.js';
 import type { Inexpressible, Mutant } from './mutant.js';
@@ -89,7 +89,7 @@ function row(number: number, verdict: Verdict): string {
 }
 
 function linkTo(bug: string): string {
-  return `[${bug}](known-bugs.md#${bug.toLowerCase()})`;
+  return `[${bug}](lessons-from-other-stores.md#${bug.toLowerCase()})`;
 }
 
 /** Returns the source files that the mutant edits, each in the form package/folder/file. */

@@ -21,7 +21,7 @@ test('the example runs without a violation, and meets crashes on its way', () =>
 });
 
 test('the manual shows the example as it is, in 30 lines', () => {
-  const manual = readFileSync(`${PACKAGE}/../../docs/simulation.md`, 'utf8');
+  const manual = readFileSync(`${PACKAGE}/../../docs/internals/simulation.md`, 'utf8');
   assert.equal(/```js\n(?<code>import \{ simulate \}.*?)```/s.exec(manual)?.groups?.['code'], EXAMPLE);
   assert.ok(EXAMPLE.trim().split('\n').length <= 30);
 });

@@ -6,7 +6,7 @@
  * independently.
  *
  * See tcp-link.ts for outgoing connections, tcp-inbound.ts for accepted connections, tcp-handshake.ts for the handshake and
- * tcp-framing.ts for framing. docs/wire-format.md describes the wire format.
+ * tcp-framing.ts for framing. docs/internals/wire-format.md describes the wire format.
  *
  * Frames sent in the same event loop turn are written as one batch. send() only queues a frame and schedules flush() as a microtask.
  * Callers may also call flush() earlier.

@@ -1,6 +1,6 @@
 /**
  * The store's data types: operations (requests), commands (operations as the log carries them), responses and events. Operations and fields
- * mean what they mean in etcd v3 (docs/etcd-contract.md).
+ * mean what they mean in etcd v3 (docs/internals/etcd-contract.md).
  *
  * Keys are latin1 strings with one char per byte: compact, hashable, and `<` compares their bytes.
  */

@@ -1,5 +1,5 @@
 /**
- * Converts recorded HTTP requests and their results into a history for the linearizability checker. docs/simulation.md
+ * Converts recorded HTTP requests and their results into a history for the linearizability checker. docs/internals/simulation.md
  * describes the format.
  */
 

@@ -10,7 +10,7 @@
  * stays consistent wherever a crash cuts it off: the commit index never refers to a missing entry, and no entry has a higher term than the
  * hard state.
  *
- * docs/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
+ * docs/internals/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
  */
 import type { Entry, HardState } from '@quorate/raft';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '../seams/index.js';

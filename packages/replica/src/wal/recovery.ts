@@ -11,7 +11,7 @@
  * Recovery then scans the rest of the last segment. If a frame there shows that bytes past the log's end had been synced, the disk has lost
  * acknowledged data and startup fails. Otherwise the remaining bytes were never acknowledged.
  *
- * Recovery thus either restores all acknowledged data or fails. docs/disk-format.md proves this case by case.
+ * Recovery thus either restores all acknowledged data or fails. docs/internals/disk-format.md proves this case by case.
  */
 import type { Entry, HardState } from '@quorate/raft';
 import type { Disk, Platform } from '../seams/index.js';

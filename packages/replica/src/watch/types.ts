@@ -1,4 +1,4 @@
-/** Options and results of a watch, and the limits of the hub. Watches behave as in etcd: docs/etcd-contract.md. */
+/** Options and results of a watch, and the limits of the hub. Watches behave as in etcd: docs/internals/etcd-contract.md. */
 import type { KeyRange, StoreEvent } from '../store/index.js';
 
 /** Options of a watch. The key range must not be empty. */

@@ -1,7 +1,7 @@
 /**
  * Encodes peer messages into frames: lists of chunks that the network writes one after another.
  *
- * An append message has a table of entry headers, followed by the entries' data (docs/wire-format.md). The data of a small entry is
+ * An append message has a table of entry headers, followed by the entries' data (docs/internals/wire-format.md). The data of a small entry is
  * copied, because copying is cheaper than writing one more chunk to the socket. An entry with VIEW_BYTES_MIN bytes or more is sent as a
  * separate chunk and is not copied.
  *

@@ -1,5 +1,5 @@
 /**
- * Messages between members, as values. encoder.ts and decoder.ts turn them into bytes; docs/wire-format.md describes the format.
+ * Messages between members, as values. encoder.ts and decoder.ts turn them into bytes; docs/internals/wire-format.md describes the format.
  *
  * Messages omit their sender and receiver, because the connection identifies both.
  */

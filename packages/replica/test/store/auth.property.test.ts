@@ -116,7 +116,7 @@ function contains({ key, rangeEnd }: KeyRange, point: string): boolean {
 
 const keyOnly = (key: string): KeyRange => ({ key, rangeEnd: undefined });
 
-/** A naive permission check that applies the rule in docs/users.md to each sample key. */
+/** A naive permission check that applies the rule in docs/operating/users.md to each sample key. */
 function mayNaively(store: Store, permissions: readonly Permission[], operation: Operation): boolean {
   const may = (type: Permission['type'], range: KeyRange): boolean =>
     POINTS.filter((point) => contains(range, point)).every((point) =>

@@ -1,4 +1,4 @@
-/** Tests encoding peer messages as frames and decoding them again (docs/wire-format.md). */
+/** Tests encoding peer messages as frames and decoding them again (docs/internals/wire-format.md). */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ConfigState, Entry } from '@quorate/raft';
@@ -265,7 +265,7 @@ describe('append messages', () => {
     assert.deepEqual(plain(decoded), plain(message));
   });
 
-  test('the example in docs/wire-format.md is right', () => {
+  test('the example in docs/internals/wire-format.md is right', () => {
     const message: PeerMessage = {
       kind: 'raft',
       message: {

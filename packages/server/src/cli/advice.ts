@@ -3,7 +3,7 @@ import { printable } from '../common/printable.js';
 
 const MAJORITY_ADVICE =
   'less than a majority of the members is running, or an election is under way (`quorate status` shows the members). ' +
-  'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/lost-majority.md)';
+  'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/lost-majority.md)';
 
 const ADVICE: ReadonlyMap<string, string> = new Map([
   ['no leader', MAJORITY_ADVICE],

@@ -104,7 +104,10 @@ function addSave(snapshot: Command, io: CliIo): void {
     .addOption(endpointOption('member to ask; may be repeated: the first one that is current is taken'))
     .addOption(durationOption('--timeout <duration>', 'time limit', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
-    .option('--stale', 'save what the member has, even without a leader: for a lost majority (docs/lost-majority.md)')
+    .option(
+      '--stale',
+      'save what the member has, even without a leader: for a lost majority (docs/operating/lost-majority.md)',
+    )
     .option('--json', 'answer as JSON')
     .addHelpText(
       'after',

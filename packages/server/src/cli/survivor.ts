@@ -1,4 +1,4 @@
-/** Advice for a lost majority: which member to keep, and what its backup lacks (docs/lost-majority.md). */
+/** Advice for a lost majority: which member to keep, and what its backup lacks (docs/operating/lost-majority.md). */
 import type { MemberStatus, SnapshotSummary } from '@quorate/replica';
 
 type LogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
@@ -20,7 +20,7 @@ export function bestSurvivor<View extends LogEnd>(views: readonly View[]): View 
 /** `refusing` names a member that responded with an error. */
 export function survivorRemark(best: LogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
-    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/lost-majority.md)`;
+    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/lost-majority.md)`;
   }
   if (best === undefined) {
     return 'the member to keep cannot be named, because a release before 0.4.0 does not report the last term of its log';
@@ -35,5 +35,5 @@ export function backupWarning(backup: Pick<SnapshotSummary, 'index'>, view: LogE
     view === undefined
       ? "the backup may lack the last entries of the member's log"
       : `the backup lacks the last ${view.lastIndex - backup.index} entries of the log of ${view.name}`;
-  return `${lack}, which may be acknowledged writes. Keep the member's data directory: --force-new-cluster applies them (docs/lost-majority.md)`;
+  return `${lack}, which may be acknowledged writes. Keep the member's data directory: --force-new-cluster applies them (docs/operating/lost-majority.md)`;
 }

@@ -1,4 +1,4 @@
-/** Settings for authentication, auditing and request rate limits. See docs/users.md. */
+/** Settings for authentication, auditing and request rate limits. See docs/operating/users.md. */
 import { boolean, duration, integer, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 

@@ -1,5 +1,5 @@
 /**
- * Defines every server setting. Flags, `--help`, `--print-config`, error messages and the table in docs/configuration.md are generated from
+ * Defines every server setting. Flags, `--help`, `--print-config`, error messages and the table in docs/reference/settings.md are generated from
  * these entries. To regenerate the table, run `REWRITE=1 node --test packages/server/dist/test/readme.test.js`.
  */
 import type { OpenOptions } from '@quorate/replica';

@@ -1,4 +1,4 @@
-/** Settings for TLS and for admitting new members to the cluster. See docs/security.md. */
+/** Settings for TLS and for admitting new members to the cluster. See docs/operating/security.md. */
 import { boolean, choice, hostList, listOf, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 

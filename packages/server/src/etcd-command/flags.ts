@@ -5,7 +5,7 @@
  *     ignored    causes a warning if the value is not etcd's default: the flag has no meaning in Quorate
  *     refused    ends the program if the value is not etcd's default: ignoring it would be unsafe, or create a different cluster
  *
- * Parsing, help, the ETCD_* variables and docs/in-etcds-place.md are generated from these entries.
+ * Parsing, help, the ETCD_* variables and docs/operating/replacing-etcd.md are generated from these entries.
  */
 
 export type FlagKind = 'text' | 'boolean' | 'integer' | 'natural' | 'duration' | 'urls';

@@ -1,7 +1,7 @@
 /**
  * The right that each method needs while authentication is enabled. The server fails to start if a method is missing here.
  *
- * docs/users.md documents the same permissions.
+ * docs/operating/users.md documents the same permissions.
  */
 import type {
   AlarmRequest,

@@ -1,6 +1,6 @@
 /**
  * Judges the callers of the HTTP API, the anonymous one too. Callers are identified by `Authorization: Bearer TOKEN` or `Basic`, or by the
- * name in a client certificate. docs/users.md lists the permissions.
+ * name in a client certificate. docs/operating/users.md lists the permissions.
  */
 import {
   type Cluster,

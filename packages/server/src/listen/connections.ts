@@ -1,6 +1,6 @@
 /**
  * Detects each connection's protocol from its first bytes and dispatches it. HTTP/1.1 starts on a fast parser for simple requests
- * (plain-connection.ts), and falls back to node:http at the first request that this parser cannot handle. See docs/decisions/0004.
+ * (plain-connection.ts), and falls back to node:http at the first request that this parser cannot handle. See docs/internals/decisions/0004.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';

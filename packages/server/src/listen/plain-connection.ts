@@ -1,5 +1,5 @@
 /**
- * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http, but uses less CPU (docs/decisions/0004).
+ * Fast path for simple HTTP requests (plain-request.ts). Sends the same responses as node:http, but uses less CPU (docs/internals/decisions/0004).
  *
  * At the first request that is not simple, node:http permanently takes over the connection and its unprocessed bytes.
  */

@@ -12,6 +12,7 @@ export function warnIfPeerPortIsOpen(member: Member, config: Config, { members }
   const hasCertificates = members?.requiresCertificate === true && members.options.plain !== 'allowed';
   const hasToken = joinToken !== undefined && joinTokenProof === 'required' && clusterVersionMax >= PROOF_VERSION;
   if (config.debug || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
-  const advice = 'give the members certificates with a CA, or a join token that they must prove (docs/security.md)';
+  const advice =
+    'give the members certificates with a CA, or a join token that they must prove (docs/operating/security.md)';
   log.warn({ address: config.raftAddress, advice }, 'anybody who reaches the peer port can bypass authentication');
 }

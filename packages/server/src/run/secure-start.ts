@@ -49,7 +49,7 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
 function warnIfOpen({ addresses, requireCertificates }: ClientPorts, log: Log): void {
   const open = requireCertificates ? [] : addresses.filter((address) => !isLoopback(address));
   if (open.length === 0) return;
-  const advice = 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/security.md), or listen on localhost';
+  const advice = 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/operating/security.md), or listen on localhost';
   log.warn({ addresses: open, advice }, 'anybody who reaches this port can read and write all keys');
 }
 

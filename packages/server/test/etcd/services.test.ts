@@ -1,4 +1,4 @@
-/** Tests the KV, Lease, Cluster, Maintenance and Auth services over gRPC against docs/etcd-contract.md. */
+/** Tests the KV, Lease, Cluster, Maintenance and Auth services over gRPC against docs/internals/etcd-contract.md. */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';

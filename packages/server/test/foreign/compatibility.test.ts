@@ -1,4 +1,4 @@
-/** Checks that docs/etcd-compatibility.md lists every method once, and that the fields and tests it names exist. */
+/** Checks that docs/reference/etcd-compatibility.md lists every method once, and that the fields and tests it names exist. */
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { MESSAGES, METHODS_BY_PATH } from '@quorate/proto';
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
-const PAGE = readFileSync(path.join(ROOT, 'docs', 'etcd-compatibility.md'), 'utf8');
+const PAGE = readFileSync(path.join(ROOT, 'docs', 'reference', 'etcd-compatibility.md'), 'utf8');
 const STATES: ReadonlySet<string> = new Set(['full', 'partial', 'absent']);
 
 /** Returns the rows of the table under the given heading, each as a list of cells. */
@@ -27,7 +27,7 @@ function quoted(cell = ''): string[] {
   return [...cell.matchAll(/`([^`]+)`/g)].map(([, name = '']) => name);
 }
 
-describe('docs/etcd-compatibility.md', () => {
+describe('docs/reference/etcd-compatibility.md', () => {
   const tests = new Map(
     [...PAGE.matchAll(/\[([A-Z])\] `([^`]+)`/g)].map(([, letter = '', file = '']) => [letter, file]),
   );

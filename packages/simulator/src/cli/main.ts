@@ -42,7 +42,7 @@ Options:
   --keep-going    goes on after a failure
   --json          one line of JSON for each run, and one that sums them up; a failing run's timeline goes to standard error
   --check-history FILE
-                  simulates nothing: judges whether that history, JSON lines as docs/simulation.md tells, is linearizable
+                  simulates nothing: judges whether that history, JSON lines as docs/internals/simulation.md tells, is linearizable
   -h, --help      print this help
 
 Examples:

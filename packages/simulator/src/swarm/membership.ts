@@ -202,7 +202,7 @@ export class Membership {
 
   /**
    * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a restarted peer cannot
-   * tell whether the member lost its disk or has never run (docs/decisions/0010).
+   * tell whether the member lost its disk or has never run (docs/internals/decisions/0010).
    */
   #isKnownToBeStarted({ memberId }: Member, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));

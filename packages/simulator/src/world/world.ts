@@ -87,7 +87,7 @@ export class World implements Surroundings {
     const { founding, members } = this.scenario;
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
     // A one-member cluster uses LoneFounding even if the scenario asks for CommonFounding. CommonFounding needs peers: only they can tell a
-    // member that has lost its disk that the cluster already exists (docs/decisions/0010). The fault plan `forgetful-founder` tests the
+    // member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan `forgetful-founder` tests the
     // case of a sole founder that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)

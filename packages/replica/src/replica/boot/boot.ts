@@ -104,7 +104,7 @@ const RESTORE_ADVICE = 'if a restore was interrupted, delete the folder and rest
 
 const ETCD_DATA =
   "the data directory holds etcd's data (member/snap/db or member/wal), which Quorate cannot read, and an empty store would hide it. " +
-  'Start Quorate on another directory, and copy the data from the running etcd with `quorate migrate` (docs/in-etcds-place.md)';
+  'Start Quorate on another directory, and copy the data from the running etcd with `quorate migrate` (docs/operating/replacing-etcd.md)';
 
 function holdsEtcdData(disk: Disk): boolean {
   try {

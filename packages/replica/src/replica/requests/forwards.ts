@@ -1,5 +1,5 @@
 /**
- * Encodes the bodies of the `forward` and `forward-reply` messages (docs/wire-format.md). A member uses these messages to forward requests
+ * Encodes the bodies of the `forward` and `forward-reply` messages (docs/internals/wire-format.md). A member uses these messages to forward requests
  * to the leader:
  *
  *     follower                              leader

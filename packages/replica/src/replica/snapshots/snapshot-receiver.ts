@@ -199,7 +199,7 @@ export class SnapshotReceiver {
   abort(): void {
     this.#transfer?.writer.abort();
     this.#transfer = undefined;
-    // Leave a completed snapshot file on disk. The next start loads it, as it would after a crash (docs/disk-format.md, case 14).
+    // Leave a completed snapshot file on disk. The next start loads it, as it would after a crash (docs/internals/disk-format.md, case 14).
     this.#finishing = undefined;
   }
 

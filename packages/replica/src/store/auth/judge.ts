@@ -4,7 +4,7 @@
  * The member that receives a request checks it in order to reject it early. The state machine checks each command again on apply, so all
  * members reach the same decision even if a permission was revoked in between.
  *
- * The check covers the parsed request, including all branches of nested transactions. docs/users.md lists the permissions for each call.
+ * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
  */
 import { unreachable } from '../bytes.js';
 import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from '../types.js';

@@ -127,7 +127,7 @@ export class RequestSource {
     const random = this.#random;
     const optional = (isRare: number, draw: () => number): number => (random.oneIn(isRare) ? draw() : 0);
     const rangeEnd = this.rangeEnd();
-    // Allowed difference: etcd's sort is stable only for up to a dozen keys (docs/etcd-compatibility.md).
+    // Allowed difference: etcd's sort is stable only for up to a dozen keys (docs/reference/etcd-compatibility.md).
     const isWide = rangeEnd.length === 1 && rangeEnd[0] === 0;
     return {
       key: this.key(),
