@@ -1,9 +1,9 @@
-/** `quorate migrate` lowers revisions only at a target that has no way to raise them, and then says so. */
+/** `quorate migrate` lowers revisions only with --allow-lower-revisions, and then says so. */
 import assert from 'node:assert/strict';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { after, before, type TestContext, test } from 'node:test';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/replica/testing';
-import { quorate, type Ran } from './command-line.js';
+import { quorate } from './command-line.js';
 import { runEtcd } from './etcd/support.js';
 
 /** Forwards gRPC to `address`, and ends every other connection with `response`. */
@@ -34,25 +34,27 @@ before(async () => {
 });
 after(() => source.stop());
 
-async function migrateWith(t: TestContext, status?: number): Promise<Ran & { readonly isCopied: boolean }> {
-  const to = await runEtcd(t);
-  const response =
-    status === undefined ? '' : `HTTP/1.1 ${status} No\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`;
-  const proxy = await grpcProxy(t, to.address, response);
-  const ran = await quorate(['migrate', '--from', source.member(0).address, '--to', proxy, '--until-synced']);
-  return { ...ran, isCopied: (await to.member.kv.get('a')) !== undefined };
-}
+const TARGETS = {
+  'has no HTTP API': undefined,
+  'lacks the route': 404,
+  'denies the raise': 403,
+  'answers 200 to everything': 200,
+};
 
-test('a target without HTTP, or without the route, gets the keys and a warning', async (t) => {
-  for (const status of [undefined, 404]) {
-    const { code, err, isCopied } = await migrateWith(t, status);
-    assert.deepEqual([code, isCopied], [0, true], err);
+for (const [name, status] of Object.entries(TARGETS)) {
+  test(`a target that ${name} stays untouched, unless lower revisions are allowed`, async (t) => {
+    const to = await runEtcd(t);
+    const response =
+      status === undefined ? '' : `HTTP/1.1 ${status} No\r\ncontent-length: 0\r\nconnection: close\r\n\r\n`;
+    const proxy = await grpcProxy(t, to.address, response);
+    const words = ['migrate', '--from', source.member(0).address, '--to', proxy, '--until-synced'];
+    const revision = (): number => to.member.cluster.status().revision;
+    const untouched = revision();
+    const refused = await quorate(words);
+    assert.deepEqual([refused.code, revision()], [1, untouched], refused.err);
+    assert.match(refused.err, status === 403 ? /--to-user.*--allow-lower-revisions/u : /--allow-lower-revisions/u);
+    const { code, err } = await quorate([...words, '--allow-lower-revisions']);
+    assert.deepEqual([code, (await to.member.kv.get('a')) !== undefined], [0, true], err);
     assert.match(err, /a stale compare-and-set may succeed/u);
-  }
-});
-
-test('a target that denies the raise of its revision gets no key', async (t) => {
-  const { code, err, isCopied } = await migrateWith(t, 403);
-  assert.deepEqual([code, isCopied], [1, false], err);
-  assert.match(err, /--to-user/u);
-});
+  });
+}

@@ -49,6 +49,7 @@ interface MigrateFlags extends JsonOption, TlsFlags {
   readonly from: string;
   readonly to: string;
   readonly untilSynced?: boolean;
+  readonly allowLowerRevisions?: boolean;
   readonly replaceTarget?: true | number;
   readonly rate: number;
 }
@@ -70,6 +71,10 @@ function addMigrate(program: Command, io: CliIo): void {
         'delete keys that only the target has, at most this many (default: as many as the source has keys)',
       ).argParser(parseCount),
     )
+    .option(
+      '--allow-lower-revisions',
+      "copy even if the target cannot raise its revision above the source's; all clients must restart then",
+    )
     .addOption(new Option('--rate <n>', 'keys copied per second (0: no limit)').argParser(parseCount).default(0))
     .option('--json', 'answer as JSON')
     .addHelpText(
@@ -90,6 +95,7 @@ function addMigrate(program: Command, io: CliIo): void {
           usersFile: users,
           untilSynced: untilSynced === true,
           replaceTarget: replaceTarget ?? false,
+          allowLowerRevisions: flags.allowLowerRevisions === true,
           keysPerSecond,
           json: json === true,
         });

@@ -11,7 +11,7 @@ import type { ClientResponse } from '../http-api/client.js';
 import { MigrationFailure } from '../migrate/failure.js';
 import { Migration, type Progress } from '../migrate/migration.js';
 import type { Replacement } from '../migrate/replacement.js';
-import { persistently } from '../migrate/target.js';
+import { MARK_KEY, persistently } from '../migrate/target.js';
 import { copyUsers } from '../migrate/users.js';
 import { authorizationOf } from './credentials.js';
 import { DEFAULT_TIMEOUT_MS, Endpoints, messageOf, type Verdict } from './endpoints.js';
@@ -31,6 +31,8 @@ export interface MigrateOptions {
   readonly usersFile?: string | undefined;
   readonly untilSynced: boolean;
   readonly replaceTarget: boolean | number;
+  /** Whether to copy the keys even if the target cannot raise its revision. */
+  readonly allowLowerRevisions: boolean;
   readonly keysPerSecond: number;
   readonly json: boolean;
 }
@@ -40,9 +42,11 @@ const REPORT_MS = 1_000;
 const SILENCES_MAX = 3;
 /** Statuses of a target that can raise its revision, but does not. */
 const DENIALS: ReadonlySet<number> = new Set([401, 403]);
+const RESTART =
+  'restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed';
 
 export async function migrate(io: CliIo, options: MigrateOptions): Promise<void> {
-  const { from, to, fromTls, toTls, fromUser, toUser, usersFile, json, ...settings } = options;
+  const { from, to, fromTls, toTls, fromUser, toUser, usersFile, json, allowLowerRevisions, ...settings } = options;
   const source = new Client({ ...clientOptions(from, fromTls), ...(fromUser && { auth: fromUser }) });
   const target = new Client({ ...clientOptions(to, toTls), ...(toUser && { auth: toUser }) });
   const cutOver = new AbortController();
@@ -60,7 +64,16 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     const onProgress = reporter(io);
     const onReplace = ({ deleted, targetKeys }: Replacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
-    const raiseRevision = raiser(io, target, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
+    const raise = raiser(target, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
+    const raiseRevision = async (above: number): Promise<boolean> => {
+      const obstacle = await raise(above);
+      if (obstacle === undefined) return true;
+      const problem = `the target's revision cannot be raised above the source's (${obstacle})`;
+      if (!allowLowerRevisions)
+        throw new MigrationFailure(`${problem}: --allow-lower-revisions copies anyway; then ${RESTART}`);
+      io.err(`${problem}: ${RESTART}\n`);
+      return false;
+    };
     const callbacks = { onAccepted, onProgress, onReplace, raiseRevision };
     const result = await Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
@@ -103,12 +116,8 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
   if (isEnabled) io.err('the source asks for users: run `quorate auth enable` at the target after the cut-over\n');
 }
 
-/**
- * Returns a callback that raises the target cluster's revision.
- *
- * A target that has no way to do so, such as etcd or a gRPC proxy, gets the keys with a warning. A denial ends the migration.
- */
-function raiser(io: CliIo, target: Client, http: Endpoints): (above: number) => Promise<boolean> {
+/** Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with undefined. */
+function raiser(target: Client, http: Endpoints): (above: number) => Promise<string | undefined> {
   let hasHttp = false;
   let silences = 0;
   const judge = ({ status }: ClientResponse): Verdict => {
@@ -129,22 +138,17 @@ function raiser(io: CliIo, target: Client, http: Endpoints): (above: number) => 
     const answer = await persistently(
       () => ask(above),
       (error) => error instanceof CliFailure && error.exitCode === EXIT.unavailable,
-    ).catch((cause: unknown) => {
-      throw new MigrationFailure(
-        `the target's revision cannot be raised through its HTTP API: ${(cause as Error).message}`,
-      );
+    ).catch((error: unknown) => {
+      if (error instanceof CliFailure) return error;
+      throw error;
     });
-    if (answer?.status === 200) return true;
-    const reason = answer === undefined ? 'it has no HTTP API' : messageOf(answer);
-    if (answer !== undefined && DENIALS.has(answer.status)) {
-      throw new MigrationFailure(
-        `the target refuses to raise its revision above the source's (${reason}): run again with a --to-user who has the role root`,
-      );
-    }
-    io.err(
-      `the target's revisions cannot be raised above the source's (${reason}): restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed\n`,
-    );
-    return false;
+    if (answer === undefined) return 'it has no HTTP API';
+    if (answer instanceof CliFailure) return answer.message;
+    if (DENIALS.has(answer.status)) return `${messageOf(answer)}; it needs a --to-user who has the role root`;
+    if (answer.status !== 200) return messageOf(answer);
+    // A proxy may send HTTP and gRPC to different servers.
+    const { revision } = await persistently(() => target.kv.range({ key: MARK_KEY, countOnly: true }));
+    return revision > above ? undefined : 'its HTTP API accepted the request without effect';
   };
 }
 

@@ -62,7 +62,7 @@ export interface MigrationOptions {
   /**
    * Raises the target's revision to more than `above`, and marks all earlier history as compacted. This protects clients that move from the
    * source to the target. If such a client resumes a watch at a source revision, it gets a compaction error instead of silently missing
-   * changes. Resolves with false if the target cannot do this.
+   * changes. If the target cannot do this, it rejects to end the migration, or resolves with false to go on with lower revisions.
    */
   readonly raiseRevision?: (above: number) => Promise<boolean>;
 }
@@ -98,9 +98,10 @@ export class Migration {
   #changes = 0;
   #sourceRevision = 0;
   /** Revision that the target is known to exceed, or Infinity if the target cannot raise its revision. */
-  #raisedAbove = 0;
+  #raisedAbove: number;
 
-  private constructor(options: MigrationOptions, target: Target) {
+  private constructor(options: MigrationOptions, target: Target, raisedAbove: number) {
+    this.#raisedAbove = raisedAbove;
     this.#options = options;
     this.#target = target;
     this.#leases = new LeaseMirror(options.source, options.target);
@@ -122,8 +123,14 @@ export class Migration {
       const replacement = await checkReplacement(source, options.target, deletedMax);
       onReplace?.(replacement);
     };
-    const target = await Target.open(options.target, from.clusterId, mayReplace, options.onAccepted);
-    return await new Migration(options, target).#run();
+    let raisedAbove = 0;
+    const onAccepted = async (): Promise<void> => {
+      // The raise comes first, so that a target that refuses it gets no users and no progress marker.
+      raisedAbove = await raise(options, from.revision);
+      await options.onAccepted?.();
+    };
+    const target = await Target.open(options.target, from.clusterId, mayReplace, onAccepted);
+    return await new Migration(options, target, raisedAbove).#run();
   }
 
   async #run(): Promise<MigrationResult> {
@@ -239,10 +246,7 @@ export class Migration {
 
   /** Makes sure that all later writes to the target get a revision above `revision`. */
   async #stayAbove(revision: number): Promise<void> {
-    if (revision <= this.#raisedAbove) return;
-    const above = revision + REVISION_HEADROOM;
-    const isRaised = await this.#options.raiseRevision?.(above);
-    this.#raisedAbove = isRaised === true ? above : Infinity;
+    if (revision > this.#raisedAbove) this.#raisedAbove = await raise(this.#options, revision);
   }
 
   async #put(batch: Batch, { key, value, modRevision, lease: id }: KeyValue, revision: number): Promise<void> {
@@ -338,8 +342,9 @@ export class Migration {
     }
     await this.#leases.look();
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
-    await this.#target.finish();
+    // The progress marker goes last, so that the same command continues if this raise fails.
     if (this.#raisedAbove !== Infinity) await this.#options.raiseRevision?.(revision + REVISION_MARGIN);
+    await this.#target.finish();
     const { revision: targetRevision } = await persistently(() => target.kv.range({ countOnly: true }));
     const leases = this.#leases.size;
     return { ...here, sourceRevision: end, targetRevision, leases, writtenSince: revision > end };
@@ -357,6 +362,12 @@ export class Migration {
     const aheadMs = (copied / keysPerSecond) * 1000 - (performance.now() - startedMs);
     if (aheadMs > 0) await delay(aheadMs);
   }
+}
+
+/** Raises the target's revision well above `revision`. Resolves with the revision that it exceeds, or Infinity if it cannot be raised. */
+async function raise({ raiseRevision }: MigrationOptions, revision: number): Promise<number> {
+  const above = revision + REVISION_HEADROOM;
+  return (await raiseRevision?.(above)) === true ? above : Infinity;
 }
 
 interface Pace {
