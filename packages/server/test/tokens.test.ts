@@ -4,6 +4,7 @@ import { createHmac } from 'node:crypto';
 import { describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
+import type { Member } from '@quorate/replica';
 import { type AuthState, NO_AUTH } from '@quorate/replica/internal';
 import { Jwt, type JwtOptions } from '../src/auth/jwt.js';
 import { SignedTokens } from '../src/auth/signed-tokens.js';
@@ -23,6 +24,13 @@ const tokensOf = (clusterId: number): SignedTokens =>
 
 const claimsOf = (token: string): unknown[] =>
   JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as unknown[];
+
+function backupAt(door: Member['door']): Buffer {
+  const snapshot = door.snapshot();
+  const pieces: Uint8Array[] = [];
+  for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
+  return Buffer.concat(pieces);
+}
 
 describe('a token that the cluster signs', () => {
   const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
@@ -45,12 +53,15 @@ describe('a token that the cluster signs', () => {
     const server = await runEtcd(t);
     await guard(server);
     const { door } = server.member;
-    const snapshot = door.snapshot();
-    const pieces: Uint8Array[] = [];
-    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
-    const backup = Buffer.concat(pieces);
+    const backup = backupAt(door);
     const key = Buffer.from(door.rights().auth.tokenKey);
     assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
+  });
+
+  it('has the same key in two backups of one state, from which members of one cluster may be restored', async (t) => {
+    const server = await runEtcd(t);
+    await guard(server);
+    assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
   });
 
   it('ends with `quorate auth rotate-key`, and a client that has the password resumes its watch', async (t) => {

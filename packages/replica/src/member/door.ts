@@ -1,5 +1,5 @@
 /** Implements MemberDoor (api/api.ts), the callback-based interface to a running member. */
-import { randomBytes } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import { nodePlatform } from '../adapters/platform.js';
@@ -218,13 +218,19 @@ function rethrow(error: unknown): never {
  *
  * The backup gets a key for tokens of its own. With the cluster's key, whoever reads a backup could sign in as root, and a member that is
  * cut off gives backups to administrators whom the cluster has dismissed.
+ *
+ * The new key is a hash and not random: members that are restored from two backups of the same position form one cluster, so they need the
+ * same key.
  */
 export function backupOf(
   ids: FolderIds,
   { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
 ): StateSnapshot {
   const view = store.freeze();
-  view.replaceTokenKey(randomBytes(store.auth.tokenKey.length));
+  const { tokenKey } = store.auth;
+  const derived = createHash('sha256').update(`backup at ${position.index}:`).update(tokenKey).digest();
+  // An empty key stays empty, because it shows that authentication has never been enabled.
+  if (tokenKey.length > 0) view.replaceTokenKey(derived);
   return streamState(ids, new FrozenState(position, directory.encode(), view), store.revision);
 }
 
