@@ -213,11 +213,18 @@ export class HttpApi implements RequestHandler {
 
   #register(request: HttpRequest, cluster: ClusterCalls | undefined): Answer {
     if (cluster !== undefined) {
-      const refusal = this.admission.refusal(request);
+      const refusal = this.admission.refusal(request) ?? this.#refuseGrowth();
       if (refusal !== undefined) return acceptsJson(request) ? refusal : answers.REGISTRATION_FAILED;
       return cluster.register(request);
     }
     return acceptsJson(request) ? this.#withoutMember() : answers.REGISTRATION_FAILED;
+  }
+
+  /** A member that gives way to a second cluster adds nobody, because a cluster that grows stops giving way. */
+  #refuseGrowth(): HttpResponse | undefined {
+    const { misplaced } = this.health;
+    if (misplaced === undefined) return undefined;
+    return answers.jsonError(503, 'no-leader', `this member gives way to a second cluster: ${misplaced}`);
   }
 
   #probe(request: HttpRequest, path: string, query: string): Answer {
@@ -245,7 +252,8 @@ export class HttpApi implements RequestHandler {
       if (noun === 'raise-revision') return call('POST', (calls) => calls.raiseRevision(request.body));
       if (noun !== 'members') return unknownPath(path);
       if (request.method === 'GET') return call('GET', (calls) => calls.members(query));
-      return request.method === 'POST' ? call('POST', (calls) => calls.add(request.body)) : methodRefused('GET, POST');
+      if (request.method !== 'POST') return methodRefused('GET, POST');
+      return call('POST', (calls) => this.#refuseGrowth() ?? calls.add(request.body));
     }
     if (noun !== 'members' || segment === '') return unknownPath(path);
     const idOrName = decodeText(segment);

@@ -53,6 +53,10 @@ it('a founder without join addresses is not ready while its old cluster dials it
     const put = { method: 'PUT', path: '/key/a', body: { value: 'x' } } as const;
     expectStatus(await founder.call(put), 503);
     expectStatus(await founder.call({ method: 'GET', path: '/key/a' }), 503);
+    // With a second member, the founder's cluster would stop giving way.
+    const body = { follower_id: 'node4', follower_addr: '127.0.0.1:1' };
+    const joined = await founder.call({ method: 'POST', path: '/register-follower', body });
+    assert.notEqual(joined.kind === 'answer' && joined.status, 200);
     await Promise.all(others.map((member) => member.kill('SIGKILL')));
     await founder.waitReady();
     expectStatus(await founder.call(put), 201);
