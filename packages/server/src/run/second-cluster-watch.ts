@@ -62,6 +62,10 @@ export class SecondClusterWatch {
   #reported: SecondCluster | undefined;
   /** True if the last round found a conflict. */
   #isSuspected = false;
+  /** True if the last round found a reason to give way. */
+  #hadToYield = false;
+  /** True once a conflict has been reported. It may return, so the member keeps looking often. */
+  #hasMet = false;
   #isOver = false;
 
   constructor(options: SecondClusterWatchOptions) {
@@ -98,9 +102,14 @@ export class SecondClusterWatch {
     const second = secondCluster(own, others, callers.clusterId);
     const isNew = second !== undefined && !this.#isSuspected;
     this.#isSuspected = second !== undefined;
+    const mustYield = second?.mustYield === true;
+    // The end of giving way needs two rounds as well. The other cluster may only be electing a leader, or restarting a member.
+    const isPause = this.#hadToYield && !mustYield && this.#reported?.mustYield === true;
+    this.#hadToYield = mustYield;
     if (isNew) return CONFIRM_MS;
-    this.#report(second);
-    return isAlone || second !== undefined || own.leaderId === 0 ? ROUND_ALONE_MS : ROUND_MS;
+    if (!isPause) this.#report(second);
+    this.#hasMet ||= second !== undefined;
+    return isAlone || this.#hasMet || own.leaderId === 0 ? ROUND_ALONE_MS : ROUND_MS;
   }
 
   #report(second: SecondCluster | undefined): void {
