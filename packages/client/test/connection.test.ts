@@ -1,13 +1,7 @@
 /** Tests calls to servers that do not exist, stop answering, shut down, or require authentication. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { describe, test } from 'node:test';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { waitUntil } from '@quorate/replica/testing';
 import { Client, op } from '../src/index.js';
 import { failure } from './failure.js';
@@ -15,7 +9,6 @@ import { fakeServer, refuse, succeed } from './fake-server.js';
 import { type Kind, skipOf, startServers } from './servers.js';
 
 const KINDS: readonly Kind[] = ['etcd', 'quorate'];
-const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 
 test('many calls may share a signal without a warning', async () => {
   const warnings: Error[] = [];
@@ -226,21 +219,4 @@ test('a client that was closed leaves nothing behind, and does nothing any more'
   const late = await failure(client.kv.txn().do(op.get('a')).commit());
   assert.deepEqual([late.grpcName, late.outcome], ['CANCELED', 'rejected']);
   await servers.stop();
-});
-
-test('the README’s example runs, prints what it says, and ends by itself', async () => {
-  const readme = readFileSync(path.join(ROOT, 'packages', 'client', 'README.md'), 'utf8');
-  const code = /```js\n([^`]*)```/.exec(readme)?.[1];
-  assert.ok(code !== undefined);
-  const servers = await startServers('quorate');
-  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-client-readme-'));
-  try {
-    symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
-    writeFileSync(path.join(folder, 'example.mjs'), code.replace('127.0.0.1:2379', servers.endpoints[0] as string));
-    const { stdout } = await promisify(execFile)(process.execPath, ['example.mjs'], { cwd: folder, timeout: 20_000 });
-    assert.equal(stdout, 'blue\ntrue\ntrue 2\nput blue\nput green\n');
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-    await servers.stop();
-  }
 });

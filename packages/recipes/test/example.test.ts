@@ -1,17 +1,19 @@
-/** Runs the program in `examples/` in several processes and kills some. Covers both embedded members and network clients. */
+/** Runs the endless programs in `examples/`, and kills processes meanwhile. guide.test.ts runs the other examples. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
-import { copyFileSync, rmSync } from 'node:fs';
+import { once } from 'node:events';
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { createInterface } from 'node:readline';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
-import { EtcdServers, freePorts, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';
-import { userFolder } from './user-folder.js';
+import { EtcdServers, freePorts, ProcessCluster, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';
+import { QUORATE, userFolder } from './user-folder.js';
 
-const EXAMPLE = fileURLToPath(new URL('../../../../examples/together.mjs', import.meta.url));
+const EXAMPLES = fileURLToPath(new URL('../../../../examples', import.meta.url));
 
-/** Runs several processes of the example program and collects their output. */
+/** Runs several processes of together.mjs and collects their output. */
 class Together {
   readonly #folder = userFolder();
   readonly #env: Readonly<Record<string, string>>;
@@ -20,7 +22,7 @@ class Together {
 
   constructor(env: Readonly<Record<string, string>>) {
     this.#env = env;
-    copyFileSync(EXAMPLE, path.join(this.#folder, 'together.mjs'));
+    copyFileSync(path.join(EXAMPLES, 'together.mjs'), path.join(this.#folder, 'together.mjs'));
   }
 
   start(number: number): void {
@@ -108,4 +110,30 @@ test('two processes over the network, which see a change of the settings', async
   } finally {
     await servers.stop();
   }
+});
+
+test('failover.mjs counts on without a gap or a repeat when the leader is killed', async (t) => {
+  const cluster = await ProcessCluster.start({ size: 3, command: () => [process.execPath, QUORATE, 'serve'] });
+  t.after(() => cluster.stop());
+  const leader = await cluster.leader();
+  // The client begins at the first endpoint, so it also loses its connection.
+  const endpoints = [...new Set([leader.address, ...cluster.addresses()])].join(',');
+  const program = readFileSync(path.join(EXAMPLES, 'failover.mjs'), 'utf8');
+  const cwd = userFolder();
+  writeFileSync(path.join(cwd, 'failover.mjs'), program.replace(/localhost:8888[^']*/, endpoints));
+  const child = spawn(process.execPath, ['failover.mjs'], { cwd, stdio: ['ignore', 'pipe', 'inherit'] });
+  const exited = once(child, 'exit');
+  t.after(async () => {
+    child.kill('SIGKILL');
+    await exited;
+    rmSync(cwd, { recursive: true, force: true });
+  });
+  const counts: number[] = [];
+  for await (const line of createInterface({ input: child.stdout })) {
+    if (line === 'unavailable' || line === 'outcome-unknown') continue;
+    counts.push(Number(line));
+    if (counts.length === 2) await leader.kill();
+    if (counts.length === 6) break;
+  }
+  assert.deepEqual(counts, [1, 2, 3, 4, 5, 6]);
 });

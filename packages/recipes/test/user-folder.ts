@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const PROGRAMS = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
+/** The bundled command line. */
+export const QUORATE: string = path.join(PROGRAMS, 'quorate.js');
 
 /**
  * Creates a temporary folder in which `quorate` is installed, and returns its path. `packages` lists further dependencies to take from this

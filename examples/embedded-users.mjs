@@ -1,0 +1,15 @@
+import { open } from 'quorate';
+
+const store = await open({
+  dir: './data',
+  auth: {
+    rootPassword: 'a good password',
+    roles: [{ name: 'worker', permissions: [{ access: 'readwrite', prefix: 'jobs/' }] }], // or key, or from and to
+    users: [{ name: 'anna', password: 'another password', roles: ['worker'] }],
+  },
+});
+
+const anna = store.auth.kvOf('anna'); // store.kv has every permission
+await anna.put('jobs/1', 'x');
+await anna.put('config/app', 'x').catch((error) => console.log(error.kind)); // => denied
+await store.close();

@@ -1,0 +1,19 @@
+import { open } from 'quorate';
+
+const store = await open({ dir: './data' });
+const mails = store.queue('mail', { retryAfterMs: 100, attempts: 5 });
+
+await mails.add({ to: 'ada@example.com' }, { id: 'order-7' });
+console.log((await mails.add({ to: 'ada@example.com' }, { id: 'order-7' })).added); // => false
+
+const stopping = new AbortController();
+await mails.work(
+  async (job) => {
+    if (job.attempt === 1) throw new Error('the mail server is down');
+    await store.kv.put(`sent/${job.id}`, job.value.to, { fence: job });
+    console.log(`sent to ${job.value.to} at attempt ${job.attempt}`); // => sent to ada@example.com at attempt 2
+    stopping.abort();
+  },
+  { parallel: 4, signal: stopping.signal },
+);
+await store.close();

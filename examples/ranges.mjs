@@ -1,0 +1,14 @@
+import { open } from 'quorate';
+
+const store = await open({ dir: './data' });
+for (const name of ['ada', 'bob', 'eve']) await store.kv.put(`users/${name}`, 'active');
+
+const { keyValues, count, more } = await store.kv.range({ prefix: 'users/', limit: 2 });
+console.log(keyValues.length, count, more); // => 2 3 true
+
+for await (const { key } of store.kv.scan({ from: 'users/b', to: 'users/f' })) console.log(String(key));
+// => users/bob
+// => users/eve
+
+console.log((await store.kv.deleteRange({ prefix: 'users/' })).deleted); // => 3
+await store.close();
