@@ -15,8 +15,8 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { ProcessCluster, type ProcessMember, Workload } from '@quorate/replica/testing';
 import { judgeHistory, readHistory } from '@quorate/simulator';
+import { ProcessCluster, type ProcessMember, Workload } from '@quorate/testkit';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');

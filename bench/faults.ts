@@ -13,7 +13,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
+import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { machine } from './etcd/cluster.js';
 import { type Cut, NO_CUT, PeerLinks } from './peer-links.js';
 

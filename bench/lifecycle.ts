@@ -16,7 +16,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { httpCall, ProcessCluster, type ProcessMember } from '@quorate/replica/testing';
+import { httpCall, ProcessCluster, type ProcessMember } from '@quorate/testkit';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');

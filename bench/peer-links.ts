@@ -12,7 +12,7 @@ import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import path from 'node:path';
-import type { ProcessCluster, ProcessMember } from '@quorate/replica/testing';
+import type { ProcessCluster, ProcessMember } from '@quorate/testkit';
 
 const HOST = '127.0.0.1';
 

@@ -38,7 +38,7 @@ const WITHOUT: readonly FaultName[] = ['add'];
 const CROWD = { members: 3, clients: 6 } as const;
 
 const MiB = 1024 * 1024;
-/** The default settings of a member, copied from packages/replica/src/arguments/options.ts. */
+/** The default settings of a member, copied from packages/replica/src/member/arguments/options.ts. */
 const DEFAULTS: Partial<Scenario> = {
   tickMs: 20,
   heartbeatTicks: 5,

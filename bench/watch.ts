@@ -5,14 +5,8 @@
  *     node --expose-gc bench/dist/watch.js
  */
 import { performance } from 'node:perf_hooks';
-import {
-  nodePlatform as platform,
-  putOf,
-  Store,
-  WatchHub,
-  type WatchOptions,
-  type WatchSink,
-} from '@quorate/replica/internal';
+import { nodePlatform as platform } from '@quorate/replica/internal';
+import { putOf, Store, WatchHub, type WatchOptions, type WatchSink } from '@quorate/store';
 
 const WATCHERS = 10_000;
 const HISTORY = 100_000;

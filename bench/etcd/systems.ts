@@ -8,7 +8,7 @@ import { mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync } fr
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '@quorate/replica/testing';
+import { freePorts } from '@quorate/testkit';
 import { tlsFlags } from './guards.js';
 
 export type SystemName = 'quorate' | 'etcd';

@@ -28,12 +28,12 @@ const TREE: CallTree = callTree(
   (garbage collector) - 6
   onStreamRead node:internal/stream_base_commons 2
     frame file:///x/packages/grpc/dist/src/http2/receiver.js 3
-      put file:///x/packages/replica/dist/src/store/writer.js 20
+      put file:///x/packages/store/dist/src/write/writer.js 20
         slice node:buffer 1
           latin1Slice - 4
     writeGeneric node:internal/stream_base_commons 0
       writeBuffer - 50
-  #run file:///x/packages/replica/dist/src/adapters/file-disk.js 7
+  #run file:///x/packages/replica/dist/src/adapters/disk/file-disk.js 7
   tick file:///x/packages/replica/dist/src/member.js 3
 `),
 );

@@ -4,7 +4,7 @@ import { type Permission as PermissionMessage, type PermissionType, SERVICES } f
 import { oneOf, text } from './arguments/kinds.js';
 import { CALL, type CallOptions, optionsOf } from './arguments/options.js';
 import { rangeOfKeys, type SelectingKeys } from './arguments/selection.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 
 /** `read`, `write`, or both. */
 export type Access = 'read' | 'write' | 'readwrite';

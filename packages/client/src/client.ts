@@ -5,14 +5,14 @@ import { CALL, type CallOptions, optionsOf } from './arguments/options.js';
 import { checkMessage, checkMethod } from './arguments/request.js';
 import type { Selecting } from './arguments/selection.js';
 import { Auth } from './auth.js';
-import { Calls } from './calls.js';
+import { Calls } from './calls/calls.js';
+import type { ClientStream } from './calls/stream.js';
 import { Cluster } from './cluster.js';
 import { Kv } from './kv.js';
 import { LeaseDeadlines } from './lease-deadlines.js';
 import { LeaseKeeper } from './lease-keeper.js';
 import { Leases } from './leases.js';
 import { Maintenance } from './maintenance.js';
-import type { ClientStream } from './stream.js';
 import { Watch, type WatchOptions } from './watch.js';
 
 /**

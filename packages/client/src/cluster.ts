@@ -2,7 +2,7 @@
 import { type Member, SERVICES } from '@quorate/proto';
 import { type Check, flag, listOf, memberId, text } from './arguments/kinds.js';
 import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 
 export interface MemberInfo {
   readonly id: bigint;

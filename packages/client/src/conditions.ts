@@ -1,6 +1,7 @@
-/** Transaction conditions from @quorate/recipes, wrapped to throw ClientErrors. */
+/** Transaction conditions from @quorate/api, wrapped to throw ClientErrors. */
+
+import { type Condition, type Conditions, when as storeWhen } from '@quorate/api';
 import { Compare } from '@quorate/proto';
-import { type Condition, type Conditions, when as storeWhen } from '@quorate/recipes';
 import { allAsClient, type Check, listOf } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';

@@ -1,5 +1,5 @@
 /** Implements connect(), which returns a Store for a remote cluster. */
-import { STORE_CLOSED, Store } from '@quorate/recipes';
+import { STORE_CLOSED, Store } from '@quorate/api';
 import type { ClientOptions } from './arguments/client-options.js';
 import { Client } from './client.js';
 import { WireBackend } from './common/wire-backend.js';

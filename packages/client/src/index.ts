@@ -44,13 +44,14 @@ export type {
   WatchBatch,
   WatchEvent,
   WorkOptions,
-} from '@quorate/recipes';
-export { StoreError } from '@quorate/recipes';
+} from '@quorate/api';
+export { StoreError } from '@quorate/api';
 export type { ClientOptions, Credentials, TlsOptions } from './arguments/client-options.js';
 export type { Bytes } from './arguments/kinds.js';
 export type { CallOptions } from './arguments/options.js';
 export type { KeySelection, SelectionOptions } from './arguments/selection.js';
 export type { Access, Auth, AuthStatus, Permission } from './auth.js';
+export type { ClientStream } from './calls/stream.js';
 export { Client } from './client.js';
 export type { AddOptions, Cluster, MemberInfo, MemberList, MembersOptions } from './cluster.js';
 export { ClientError, type Outcome } from './common/errors.js';
@@ -67,6 +68,5 @@ export type {
   ReadOptions,
   ScanOptions,
 } from './ranges.js';
-export type { ClientStream } from './stream.js';
 export type { Txn } from './txn.js';
 export type { Watch, WatchOptions } from './watch.js';

@@ -1,7 +1,7 @@
 /** Converts the keys and values in a server's responses to the types that the client returns. */
 import { Buffer } from 'node:buffer';
+import type { KeyValue } from '@quorate/api';
 import type { KeyValue as WireKeyValue } from '@quorate/proto';
-import type { KeyValue } from '@quorate/recipes';
 
 /**
  * Converts a slice of a response to a Buffer. A slice of at most half the response is copied, because a view would keep the whole response

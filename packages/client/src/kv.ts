@@ -1,10 +1,11 @@
 /** The key-value API, `client.kv`. It has the same methods as an embedded member's `kv`, plus a few etcd-specific methods. */
+
+import { type Condition, type KeyValue, PUT_SETTINGS, type PutSettings, type RangeResult } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
-import { type Condition, type KeyValue, PUT_SETTINGS, type PutSettings, type RangeResult } from '@quorate/recipes';
 import { type Bytes, bytes, count, flag, key as keyOf } from './arguments/kinds.js';
 import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
 import { type KeySelection, rangeOf, SELECTION, type Selecting, type SelectionOptions } from './arguments/selection.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 import { when } from './conditions.js';
 import { keyValueOf } from './key-value.js';
 import { putOf } from './operations.js';

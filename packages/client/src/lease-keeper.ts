@@ -3,9 +3,9 @@
  * or goes silent, the renewals are sent again to the next endpoint. Renewing a lease twice is harmless.
  */
 import { type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
+import type { ClientStream } from './calls/stream.js';
 import { LEASE_NOT_FOUND, type LeaseDeadlines } from './lease-deadlines.js';
-import type { ClientStream } from './stream.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 

@@ -1,9 +1,10 @@
 /** Leases: `client.leases`. */
+
+import type { TimeToLive } from '@quorate/api';
 import { GRPC_CODES, SERVICES } from '@quorate/proto';
-import type { TimeToLive } from '@quorate/recipes';
 import { count, flag, leaseId } from './arguments/kinds.js';
 import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 import { ClientError, isPassing } from './common/errors.js';
 import { bufferOf } from './key-value.js';
 import { LEASE_NOT_FOUND, type LeaseDeadlines } from './lease-deadlines.js';

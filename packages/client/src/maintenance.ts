@@ -2,7 +2,7 @@
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { type Check, count, memberId, oneOf } from './arguments/kinds.js';
 import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
 import { bufferOf } from './key-value.js';
 

@@ -1,6 +1,7 @@
-/** Transaction operations from @quorate/recipes, wrapped to throw ClientErrors. */
+/** Transaction operations from @quorate/api, wrapped to throw ClientErrors. */
+
+import { type Operation, type Operations, putOf as putOfStore, op as storeOp } from '@quorate/api';
 import { RequestOp } from '@quorate/proto';
-import { type Operation, type Operations, putOf as putOfStore, op as storeOp } from '@quorate/recipes';
 import { allAsClient, asClient, type Check, listOf } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';

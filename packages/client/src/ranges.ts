@@ -1,17 +1,11 @@
 /** Reads ranges of keys, in one response or in pages. */
+
+import type * as Store from '@quorate/api';
+import { GET_OPTIONS, type KeyValue, RANGE_OPTIONS, type RangeResult, SCAN_OPTIONS, SORT_TARGETS } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
-import type * as Store from '@quorate/recipes';
-import {
-  GET_OPTIONS,
-  type KeyValue,
-  RANGE_OPTIONS,
-  type RangeResult,
-  SCAN_OPTIONS,
-  SORT_TARGETS,
-} from '@quorate/recipes';
 import { CALL, type CallOptions, type Table } from './arguments/options.js';
 import type { WireRange } from './arguments/selection.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
 import { keyValueOf } from './key-value.js';
 

@@ -1,8 +1,9 @@
 /** Transactions: operations that run in one revision, depending on conditions. */
+
+import type { Condition, Operation, TxnResult } from '@quorate/api';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
-import type { Condition, Operation, TxnResult } from '@quorate/recipes';
 import { CALL, type CallOptions, optionsOf } from './arguments/options.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
 import { txnResultOf } from './common/txn-result.js';
 import { conditionsOf } from './conditions.js';
 import { keyValueOf } from './key-value.js';

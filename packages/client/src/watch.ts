@@ -8,6 +8,8 @@
  * A server may split one revision's events across several response fragments. A revision counts as complete once the client receives the
  * last fragment, an event from a later revision, or a progress notification for that revision.
  */
+
+import { type WatchOptions as StoreWatchOptions, WATCH_OPTIONS, type WatchBatch, type WatchEvent } from '@quorate/api';
 import {
   ETCD_ERRORS,
   etcdErrorNameOf,
@@ -19,19 +21,13 @@ import {
   type WatchResponse,
   type Event as WireEvent,
 } from '@quorate/proto';
-import {
-  type WatchOptions as StoreWatchOptions,
-  WATCH_OPTIONS,
-  type WatchBatch,
-  type WatchEvent,
-} from '@quorate/recipes';
 import { flag } from './arguments/kinds.js';
 import { optionsOf, type Table } from './arguments/options.js';
 import { rangeOf, type WireRange } from './arguments/selection.js';
-import type { Calls } from './calls.js';
+import type { Calls } from './calls/calls.js';
+import type { ClientStream } from './calls/stream.js';
 import { ClientError, invalidRequest, isPassing } from './common/errors.js';
 import { keyValueOf } from './key-value.js';
-import type { ClientStream } from './stream.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 

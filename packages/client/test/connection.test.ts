@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
-import { waitUntil } from '@quorate/replica/testing';
+import { waitUntil } from '@quorate/testkit';
 import { Client, op } from '../src/index.js';
 import { failure } from './failure.js';
 import { fakeServer, refuse, succeed } from './fake-server.js';

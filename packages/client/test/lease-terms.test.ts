@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, mock, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { SERVICES } from '@quorate/proto';
-import { waitUntil } from '@quorate/replica/testing';
+import { waitUntil } from '@quorate/testkit';
 import { Client, ClientError, type Lease } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { waitUntil } from '@quorate/replica/testing';
+import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientError } from '../src/index.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, refuse } from './fake-server.js';

@@ -1,5 +1,5 @@
 /** Real servers for the tests: etcd and Quorate, both started with etcd's flags. */
-import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/replica/testing';
+import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD, skipWithoutEtcd } from '@quorate/testkit';
 
 export type Kind = 'etcd' | 'quorate';
 

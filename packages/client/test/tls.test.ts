@@ -6,7 +6,7 @@ import { createSecureServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
 import type { TLSSocket } from 'node:tls';
-import { TestCa } from '@quorate/replica/testing';
+import { TestCa } from '@quorate/testkit';
 import { configOf } from '../src/arguments/client-options.js';
 import { Client, type TlsOptions } from '../src/index.js';
 import { Endpoints } from '../src/transport/endpoints.js';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compiled } from '@quorate/replica/testing';
+import { compiled } from '@quorate/testkit';
 
 test('arguments that would be refused do not compile, with and without exact optional properties', () => {
   assert.equal(compiled('packages/client/test/types.ts'), '');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
-import { waitUntil } from '@quorate/replica/testing';
+import { waitUntil } from '@quorate/testkit';
 import { Client } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { answeringServer } from './fake-server.js';

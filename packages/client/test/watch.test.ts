@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
-import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/replica/testing';
+import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { Client, ClientError, type WatchBatch, type WatchEvent } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';

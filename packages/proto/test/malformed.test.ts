@@ -1,7 +1,7 @@
 /** Decoders reject malformed bytes quickly and with little memory, and throw a ProtoError that gives the reason. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { spoilt } from '@quorate/replica/testing';
+import { spoilt } from '@quorate/testkit';
 import * as fc from 'fast-check';
 import {
   CODECS,

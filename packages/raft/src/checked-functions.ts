@@ -1,9 +1,9 @@
 /** Public wrappers around the configuration functions. Each validates its arguments and throws a RangeError that names the invalid one. */
 import { checkBytes, checkConfig, checkConfigChange, checkInteger, checkVoters, refuse } from './checks.js';
-import * as changes from './config-change.js';
-import * as codec from './config-change-codec.js';
-import * as quorum from './quorum.js';
-import type { ConfigChange, ConfigState, MemberId } from './types.js';
+import type { ConfigChange, ConfigState, MemberId } from './common/types.js';
+import * as changes from './config/config-change.js';
+import * as codec from './config/config-change-codec.js';
+import * as quorum from './config/quorum.js';
 
 /**
  * Returns the configuration after applying `change`. Handles simple changes as well as entering and leaving a joint configuration.

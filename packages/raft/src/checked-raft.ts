@@ -15,7 +15,6 @@ import {
   checkRecord,
   refuse,
 } from './checks.js';
-import { Raft } from './raft.js';
 import type {
   ConfigChange,
   ConfigState,
@@ -26,7 +25,8 @@ import type {
   MessageType,
   ProposeResult,
   RaftConfig,
-} from './types.js';
+} from './common/types.js';
+import { Raft } from './raft.js';
 
 export class CheckedRaft extends Raft {
   /**

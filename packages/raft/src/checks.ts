@@ -1,8 +1,9 @@
 /**
  * Validates the arguments of exported functions. Each check throws a RangeError with the argument's name, its value and what is allowed.
  */
-import { CONFIG_CHANGES_MAX, checkInvariants } from './config-change.js';
-import type { ConfigChange, ConfigState, Entry, MemberId, SingleChange, SnapshotMetadata } from './types.js';
+
+import type { ConfigChange, ConfigState, Entry, MemberId, SingleChange, SnapshotMetadata } from './common/types.js';
+import { CONFIG_CHANGES_MAX, checkInvariants } from './config/config-change.js';
 
 export function checkPosition(name: string, position: SnapshotMetadata): void {
   checkRecord(name, position);

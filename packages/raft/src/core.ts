@@ -4,11 +4,7 @@
  *
  * Keeping the state in one plain object lets invariants.ts check all of it. raft.ts handles input, and ready.ts collects output.
  */
-import { assert } from './assert.js';
-import { isVoter } from './config-change.js';
-import { RaftLog } from './log.js';
-import type { Progress } from './progress.js';
-import { ReadQueue } from './read-queue.js';
+import { assert } from './common/assert.js';
 import {
   type ConfigState,
   type HardState,
@@ -21,7 +17,11 @@ import {
   type Role,
   type SnapshotMetadata,
   type SoftState,
-} from './types.js';
+} from './common/types.js';
+import { isVoter } from './config/config-change.js';
+import { RaftLog } from './log/log.js';
+import type { Progress } from './tracking/progress.js';
+import { ReadQueue } from './tracking/read-queue.js';
 
 export class Core {
   readonly options: RaftConfig;

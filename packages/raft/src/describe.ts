@@ -6,9 +6,10 @@
  *     1>2 append t2 prev=4@1 commit=3 [5@2]      a message from member 1 to member 2 of term 2
  *     n1 leader t2 vote=1 leader=1 log=(1,5] last=5@2 persisted=5 commit=5 applied=5 voters=(1 2 3)
  */
-import { describeConfig } from './config-change.js';
-import { decodeConfigChange } from './config-change-codec.js';
-import type { ConfigChange, Entry, Message, RaftStatus, Ready, SnapshotMetadata } from './types.js';
+
+import type { ConfigChange, Entry, Message, RaftStatus, Ready, SnapshotMetadata } from './common/types.js';
+import { describeConfig } from './config/config-change.js';
+import { decodeConfigChange } from './config/config-change-codec.js';
 
 /** Data longer than this is shown only as a byte count. */
 const DATA_SHOWN_BYTES_MAX = 32;

@@ -17,13 +17,7 @@
  *   forget the term, and win the same term again with other entries at the same positions.
  * - It wins only once its own vote is durable, so every leader is known to have its term on disk.
  */
-import { assert } from './assert.js';
-import { applyConfigChange, configMembers, isLearner, isVoter } from './config-change.js';
-import { decodeConfigChange } from './config-change-codec.js';
-import type { Core } from './core.js';
-import { Progress } from './progress.js';
-import { voteResult } from './quorum.js';
-import { appendOwn } from './replication.js';
+import { assert } from './common/assert.js';
 import {
   type ConfigChange,
   type HardState,
@@ -32,7 +26,13 @@ import {
   type Role,
   type VoteMessage,
   type VoteResponseMessage,
-} from './types.js';
+} from './common/types.js';
+import { applyConfigChange, configMembers, isLearner, isVoter } from './config/config-change.js';
+import { decodeConfigChange } from './config/config-change-codec.js';
+import { voteResult } from './config/quorum.js';
+import type { Core } from './core.js';
+import { appendOwn } from './replication.js';
+import { Progress } from './tracking/progress.js';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
 

@@ -1,10 +1,6 @@
 /** Follower-side handling of messages from the current term's leader (Raft paper 5.3, 7). */
-import { assert } from './assert.js';
-import { configMembers } from './config-change.js';
-import type { Core } from './core.js';
-import { campaign, drawElectionTimeout } from './election.js';
-import { LostEntriesError } from './lost-entries.js';
-import { raiseCommit } from './replication.js';
+import { assert } from './common/assert.js';
+import { LostEntriesError } from './common/lost-entries.js';
 import type {
   AppendMessage,
   AppendResponseMessage,
@@ -12,7 +8,11 @@ import type {
   InstallSnapshotMessage,
   MemberId,
   SnapshotMetadata,
-} from './types.js';
+} from './common/types.js';
+import { configMembers } from './config/config-change.js';
+import type { Core } from './core.js';
+import { campaign, drawElectionTimeout } from './election.js';
+import { raiseCommit } from './replication.js';
 
 /** Restarts the election timeout. */
 export function heardFromLeader(core: Core, leader: MemberId): void {

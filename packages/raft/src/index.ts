@@ -11,8 +11,10 @@ export {
   voteResult,
 } from './checked-functions.js';
 export { CheckedRaft as Raft } from './checked-raft.js';
-export { ConfigChangeError, EMPTY_CONFIG } from './config-change.js';
-export { ConfigChangeDecodeError } from './config-change-codec.js';
+export { LostEntriesError } from './common/lost-entries.js';
+export * from './common/types.js';
+export { ConfigChangeError, EMPTY_CONFIG } from './config/config-change.js';
+export { ConfigChangeDecodeError } from './config/config-change-codec.js';
 // These functions format Raft entries, messages and state as text, for logs, tools and tests.
 export {
   describeConfigChange,
@@ -25,5 +27,3 @@ export {
   describeStatus,
 } from './describe.js';
 export { checkState, checkTransition, type RaftSnapshot, snapshotState } from './invariants.js';
-export { LostEntriesError } from './lost-entries.js';
-export * from './types.js';

@@ -3,5 +3,5 @@
  * validated when decoded. Checking again would slow down every message, entry and request.
  */
 export { openRaft } from './checked-raft.js';
-export { checkInvariants, configMembers, isVoter } from './config-change.js';
+export { checkInvariants, configMembers, isVoter } from './config/config-change.js';
 export type { Raft } from './raft.js';

@@ -1,13 +1,14 @@
 /** How a leader handles ticks, responses from followers, and reports of unreachable followers or finished snapshot transfers. */
+
+import { type AppendResponseMessage, type HeartbeatResponseMessage, type MemberId, NO_MEMBER } from './common/types.js';
+import { voteResult } from './config/quorum.js';
 import type { Core } from './core.js';
 import { becomeFollower } from './election.js';
 import { leaveJointIfDue } from './membership.js';
-import type { Progress } from './progress.js';
-import { voteResult } from './quorum.js';
 import { acknowledgeRound, heartbeat } from './read-index.js';
 import { advanceCommit } from './replication.js';
+import type { Progress } from './tracking/progress.js';
 import { abortTransfer, acknowledgeFarewell, continueTransfer, longestVoter, retire } from './transfer.js';
-import { type AppendResponseMessage, type HeartbeatResponseMessage, type MemberId, NO_MEMBER } from './types.js';
 
 /** Handles a follower's response to an append. Ignores responses from members outside the configuration. */
 export function handleAppendResponse(core: Core, message: AppendResponseMessage): void {

@@ -7,22 +7,7 @@
  *   still be committed later, and the quorums of the two configurations might not overlap [B11].
  * - No member campaigns before it has applied all committed changes [B12].
  */
-import { assert } from './assert.js';
-import {
-  applyConfigChange,
-  ConfigChangeError,
-  configMembers,
-  isJoint,
-  isLearner,
-  leavesJoint,
-} from './config-change.js';
-import { decodeConfigChange, encodeConfigChange } from './config-change-codec.js';
-import type { Core } from './core.js';
-import { noteRemoval } from './election.js';
-import { resumeOrderedCampaign } from './follower.js';
-import { Progress } from './progress.js';
-import { advanceCommit, appendOwn, sendAppend } from './replication.js';
-import { abortTransfer } from './transfer.js';
+import { assert } from './common/assert.js';
 import {
   type ConfigChange,
   type ConfigState,
@@ -30,7 +15,22 @@ import {
   type MemberId,
   NO_MEMBER,
   type ProposeRefusal,
-} from './types.js';
+} from './common/types.js';
+import {
+  applyConfigChange,
+  ConfigChangeError,
+  configMembers,
+  isJoint,
+  isLearner,
+  leavesJoint,
+} from './config/config-change.js';
+import { decodeConfigChange, encodeConfigChange } from './config/config-change-codec.js';
+import type { Core } from './core.js';
+import { noteRemoval } from './election.js';
+import { resumeOrderedCampaign } from './follower.js';
+import { advanceCommit, appendOwn, sendAppend } from './replication.js';
+import { Progress } from './tracking/progress.js';
+import { abortTransfer } from './transfer.js';
 
 const LEAVE_JOINT: ConfigChange = { changes: [], transition: 'auto', context: new Uint8Array(0) };
 

@@ -1,6 +1,6 @@
 /** Validates the settings of the Raft core. */
 import { shown } from './checks.js';
-import type { RaftConfig } from './types.js';
+import type { RaftConfig } from './common/types.js';
 
 const PRIORITY_MAX = 255;
 

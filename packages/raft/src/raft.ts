@@ -14,8 +14,23 @@
  *
  * core.ts and log.ts contain the state.
  */
-import { assert } from './assert.js';
-import { configMembers } from './config-change.js';
+import { assert } from './common/assert.js';
+import {
+  type ConfigChange,
+  type ConfigState,
+  type Entry,
+  type InitialState,
+  type MemberId,
+  type Message,
+  NO_MEMBER,
+  type ProposeRefusal,
+  type ProposeResult,
+  type RaftConfig,
+  type RaftStatus,
+  type Ready,
+  type Role,
+} from './common/types.js';
+import { configMembers } from './config/config-change.js';
 import { Core } from './core.js';
 import {
   becomeFollower,
@@ -47,21 +62,6 @@ import { requestRead } from './read-index.js';
 import { hasReady, takeReady } from './ready.js';
 import { advanceCommit, appendOwn } from './replication.js';
 import { startTransfer } from './transfer.js';
-import {
-  type ConfigChange,
-  type ConfigState,
-  type Entry,
-  type InitialState,
-  type MemberId,
-  type Message,
-  NO_MEMBER,
-  type ProposeRefusal,
-  type ProposeResult,
-  type RaftConfig,
-  type RaftStatus,
-  type Ready,
-  type Role,
-} from './types.js';
 
 export class Raft {
   /** Only for invariants.ts and tests. @internal */

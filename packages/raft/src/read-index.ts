@@ -22,11 +22,11 @@
  * A TimeoutNow ends the lease, because voters may elect its recipient at any time [B9] [B10].
  */
 
+import type { MemberId } from './common/types.js';
+import { committedIndex, voteResult } from './config/quorum.js';
 import type { Core } from './core.js';
-import { committedIndex, voteResult } from './quorum.js';
-import type { WaitingRead } from './read-queue.js';
 import { broadcastHeartbeat } from './replication.js';
-import type { MemberId } from './types.js';
+import type { WaitingRead } from './tracking/read-queue.js';
 
 /** Margin for clock drift: the leader's lease expires this many ticks before followers may vote again. */
 const LEASE_MARGIN_TICKS = 2;

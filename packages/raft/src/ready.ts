@@ -1,8 +1,9 @@
 /** Builds a Ready (see types.ts): the batch of messages to send, entries to write and apply, and reads to answer. */
+
+import type { Entry, HardState, Message, ReadState, Ready, SoftState } from './common/types.js';
 import type { Core } from './core.js';
 import { askReads, readsAskable } from './read-index.js';
 import { appendsWanted, makeAppends } from './replication.js';
-import type { Entry, HardState, Message, ReadState, Ready, SoftState } from './types.js';
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 const NO_MESSAGES: readonly Message[] = Object.freeze([]);

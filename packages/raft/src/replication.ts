@@ -4,10 +4,11 @@
  * A proposal adds its entry to the log and sets the flag appendsDue, but sends nothing. The append messages are built only when ready() is
  * called. That way, a thousand proposals can share one message per follower.
  */
+
+import type { Entry, EntryType, MemberId } from './common/types.js';
+import { committedIndex } from './config/quorum.js';
 import type { Core } from './core.js';
-import type { Progress } from './progress.js';
-import { committedIndex } from './quorum.js';
-import type { Entry, EntryType, MemberId } from './types.js';
+import type { Progress } from './tracking/progress.js';
 
 /** Appends an entry to the leader's log. The leader's copy counts towards the quorum only once it is durable. */
 export function appendOwn(core: Core, type: EntryType, data: Uint8Array): Entry {

@@ -16,11 +16,11 @@
  * - Finally, the leader orders the voter with the longest log to campaign, and steps down.
  */
 
+import { type MemberId, NO_MEMBER } from './common/types.js';
+import { voteResult } from './config/quorum.js';
 import type { Core } from './core.js';
 import { becomeFollower } from './election.js';
-import type { Progress } from './progress.js';
-import { voteResult } from './quorum.js';
-import { type MemberId, NO_MEMBER } from './types.js';
+import type { Progress } from './tracking/progress.js';
 
 /**
  * Returns the voter with the longest log, or NO_MEMBER if none qualifies. Skips this member, and any voter for which `mayLead()` returns

@@ -1,12 +1,12 @@
 /** Tests the encoding of configuration changes: every encoded change can be decoded again, and any other byte sequence is rejected. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { isOwnFailure, spoilt } from '@quorate/replica/testing';
+import { isOwnFailure, spoilt } from '@quorate/testkit';
 import * as fc from 'fast-check';
-import { CONFIG_CHANGES_MAX } from '../src/config-change.js';
-import { ConfigChangeDecodeError, decodeConfigChange, encodeConfigChange } from '../src/config-change-codec.js';
+import type { ConfigChange } from '../src/common/types.js';
+import { CONFIG_CHANGES_MAX } from '../src/config/config-change.js';
+import { ConfigChangeDecodeError, decodeConfigChange, encodeConfigChange } from '../src/config/config-change-codec.js';
 import * as core from '../src/index.js';
-import type { ConfigChange } from '../src/types.js';
 
 const member = fc.oneof(
   fc.nat(300),

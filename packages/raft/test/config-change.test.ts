@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
+import type { ConfigChange, ConfigState, MemberId, SingleChange } from '../src/common/types.js';
 import {
   applyConfigChange,
   CONFIG_CHANGES_MAX,
@@ -20,8 +21,7 @@ import {
   leaveJoint,
   leavesJoint,
   simple,
-} from '../src/config-change.js';
-import type { ConfigChange, ConfigState, MemberId, SingleChange } from '../src/types.js';
+} from '../src/config/config-change.js';
 import { isQuorum, subsetsOf } from './support/naive-quorum.js';
 
 const MEMBER_MAX = 6;

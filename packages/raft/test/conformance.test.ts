@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
+import type { ConfigState, MemberId, SingleChange } from '../src/common/types.js';
 import {
   ConfigChangeError,
   configMembers,
@@ -15,10 +16,9 @@ import {
   isLearner,
   leaveJoint,
   simple,
-} from '../src/config-change.js';
-import { Progress } from '../src/progress.js';
-import { committedIndex, type QuorumConfig, type VoteResult, voteResult } from '../src/quorum.js';
-import type { ConfigState, MemberId, SingleChange } from '../src/types.js';
+} from '../src/config/config-change.js';
+import { committedIndex, type QuorumConfig, type VoteResult, voteResult } from '../src/config/quorum.js';
+import { Progress } from '../src/tracking/progress.js';
 import { type DataDrivenCase, parseDataDriven } from './support/data-driven.js';
 
 const checkout = process.env['ETCD_RAFT'];

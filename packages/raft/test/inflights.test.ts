@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
-import { Inflights } from '../src/inflights.js';
+import { Inflights } from '../src/tracking/inflights.js';
 
 type Step =
   | { readonly kind: 'add'; readonly gap: number; readonly bytes: number }

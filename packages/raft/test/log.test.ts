@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { EMPTY_CONFIG, type Entry } from '../src/index.js';
-import { RaftLog } from '../src/log.js';
+import { RaftLog } from '../src/log/log.js';
 
 const DATA = new Uint8Array(1);
 /**

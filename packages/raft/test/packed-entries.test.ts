@@ -1,7 +1,7 @@
 /** Tests the PackedEntries cases that log.test.ts does not cover. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { PackedEntries } from '../src/packed-entries.js';
+import { PackedEntries } from '../src/log/packed-entries.js';
 
 const DATA = new Uint8Array(8);
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
-import { Progress, type ProgressState } from '../src/progress.js';
+import { Progress, type ProgressState } from '../src/tracking/progress.js';
 
 interface Start {
   readonly state?: ProgressState;

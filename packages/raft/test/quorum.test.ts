@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
-import { committedIndex, majorityOf, type QuorumConfig, voteResult } from '../src/quorum.js';
-import type { MemberId } from '../src/types.js';
+import type { MemberId } from '../src/common/types.js';
+import { committedIndex, majorityOf, type QuorumConfig, voteResult } from '../src/config/quorum.js';
 import { isQuorum, naiveCommittedIndex, naiveVoteResult, subsetsOf } from './support/naive-quorum.js';
 
 const ID_MAX = 9;

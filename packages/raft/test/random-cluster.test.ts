@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { rounds } from '@quorate/replica/testing';
+import { rounds } from '@quorate/testkit';
 import type { ConfigChange, MemberId, RaftConfig, SingleChange } from '../src/index.js';
 import { Cluster, type TestMember } from '../src/testing/index.js';
 

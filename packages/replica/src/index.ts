@@ -33,10 +33,50 @@ export type {
   UpdateSettings,
   Value,
   WorkOptions,
-} from '@quorate/recipes';
-export { op, StoreError, when } from '@quorate/recipes';
-export type { StaticIds } from './adapters/member-ids.js';
-export type { TlsOptions } from './adapters/tls-options.js';
+} from '@quorate/api';
+export { op, StoreError, when } from '@quorate/api';
+export type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/store';
+export {
+  type Alarm,
+  type AlarmKind,
+  type Command,
+  type Compare,
+  decodeCommand,
+  type ErrorResponse as StoreErrorResponse,
+  encodeCommand,
+  type Key,
+  type KeyRange,
+  type KeyValue as StoreKeyValue,
+  LEASE_TTL_SECONDS_MAX,
+  type LeaseId,
+  type LeaseInfo,
+  NO_LEASE,
+  type Operation,
+  putOf,
+  type RangeInSlices,
+  type RangeOperation,
+  type RangeResponse,
+  type Response as StoreResponse,
+  rangeOf,
+  type StoreErrorCode,
+  type StoreEvent,
+  type StoreHash,
+  type TxnOperation,
+  type TxnResponse,
+  type WriteLimits,
+} from '@quorate/store';
+export type { StaticIds } from './adapters/system/member-ids.js';
+export type { TlsOptions } from './adapters/tls/options.js';
+export type { Failure, FailureCode, Result } from './core/common/failure.js';
+export type { ClusterOptions } from './embedded/addresses.js';
+export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
+export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
+export { MemberStore, open, openStandalone } from './embedded/member-store.js';
+export type { AuthKeys, AuthOptions, AuthRole, AuthUser } from './member/arguments/auth-options.js';
+export { directDoor } from './member/arguments/door.js';
+export type { NewCluster, OpenOptions, PeerOptions } from './member/arguments/options.js';
+export type { RestoredMember, RestoreOptions, SavedState } from './member/arguments/restore-options.js';
+export { type StaticCluster, type StaticMember, staticIds } from './member/arguments/static-cluster.js';
 export {
   type AddByUrls,
   type AppliedMetrics,
@@ -78,49 +118,9 @@ export {
   type StoreRights,
   type WorkMetrics,
   type WriteOptions,
-} from './api/api.js';
-export type { AuthKeys, AuthOptions, AuthRole, AuthUser } from './arguments/auth-options.js';
-export { directDoor } from './arguments/door.js';
-export type { NewCluster, OpenOptions, PeerOptions } from './arguments/options.js';
-export type { RestoredMember, RestoreOptions, SavedState } from './arguments/restore-options.js';
-export { type StaticCluster, type StaticMember, staticIds } from './arguments/static-cluster.js';
-export type { ClusterOptions } from './embedded/addresses.js';
-export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
-export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
-export { MemberStore, open, openStandalone } from './embedded/member-store.js';
+} from './member/interface/api.js';
 export { kvThrough } from './member/kv-through.js';
 export type { StandaloneOptions } from './member/standalone.js';
+export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';
 export { type Caller, type ServedDoor, type ServedStore, UserDoor } from './member/user-door.js';
-export type { Failure, FailureCode, Result } from './replica/common/failure.js';
 export type { Trace } from './seams/index.js';
-export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './start/restore.js';
-export {
-  type Alarm,
-  type AlarmKind,
-  type Command,
-  type Compare,
-  decodeCommand,
-  type ErrorResponse as StoreErrorResponse,
-  encodeCommand,
-  type Key,
-  type KeyRange,
-  type KeyValue as StoreKeyValue,
-  LEASE_TTL_SECONDS_MAX,
-  type LeaseId,
-  type LeaseInfo,
-  NO_LEASE,
-  type Operation,
-  putOf,
-  type RangeInSlices,
-  type RangeOperation,
-  type RangeResponse,
-  type Response as StoreResponse,
-  rangeOf,
-  type StoreErrorCode,
-  type StoreEvent,
-  type StoreHash,
-  type TxnOperation,
-  type TxnResponse,
-  type WriteLimits,
-} from './store/index.js';
-export type { WatchEvent, Watcher, WatchOptions, WatchSink } from './watch/index.js';

@@ -3,7 +3,7 @@
  *
  * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or schedules.
  */
-import { STORE_CLOSED, Store } from '@quorate/recipes';
+import { STORE_CLOSED, Store } from '@quorate/api';
 import { type MovableClock, type TestNetwork, TestProcess } from './embedded/test-process.js';
 import { type TestStoreOptions, type TestWorld, testWorld } from './embedded/test-world.js';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { compiled } from '@quorate/replica/testing';
+import { compiled } from '@quorate/testkit';
 
 test('calls that would be refused do not compile, with and without exactOptionalPropertyTypes', () => {
   assert.equal(compiled('packages/replica/test/types.ts'), '');

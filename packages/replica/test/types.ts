@@ -3,7 +3,7 @@
  * - by the build, with the repository's settings;
  * - by types.test.ts, without exactOptionalPropertyTypes, because most programs do not enable that option.
  */
-import type { Kv, Member, RangeOptions } from '@quorate/replica';
+import type { Kv, Member, RangeOptions } from '../src/index.js';
 
 interface User {
   readonly id?: string;

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
+import { runEtcd } from '@quorate/testkit/servers/server';
 import type { Log } from '../src/run/log.js';
 import { ForeignCallers, SecondClusterWatch } from '../src/run/second-cluster-watch.js';
-import { runEtcd } from './etcd/support.js';
 
 test('a member goes on giving way while the second cluster elects a leader', async (t) => {
   const { member } = await runEtcd(t);

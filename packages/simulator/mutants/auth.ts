@@ -9,7 +9,7 @@ const found = {
 
 const foundInStore = {
   kind: 'safety',
-  test: 'packages/replica/dist/test/store/auth.property.test.js',
+  test: 'packages/store/dist/test/auth/auth.property.test.js',
   outOfReach: 'the clients of these runs are no users',
 } as const;
 
@@ -19,29 +19,27 @@ export const rights: readonly Mutant[] = [
     bug: 'B78',
     name: 'users-sleep-after-a-snapshot',
     planted: 'store: after a restart or a snapshot, rights count only from the next change of users or roles on',
-    edits: [inReplica('store/auth/rights', 'new Judge(this.#state,', 'new Judge({ ...NO_AUTH },')],
+    edits: [inStore('auth/rights', 'new Judge(this.#state,', 'new Judge({ ...NO_AUTH },')],
   },
   {
     ...found,
     bug: 'own',
     name: 'judged-only-at-the-door',
     planted: 'store: a command that the asked member has let pass is not judged again when it is applied',
-    edits: [
-      inReplica('store/store', 'const denied = rights.refusalOf(author, operation);', 'const denied = undefined;'),
-    ],
+    edits: [inStore('store', 'const denied = rights.refusalOf(author, operation);', 'const denied = undefined;')],
   },
   {
     ...found,
     bug: 'own',
     name: 'outdated-user-still-counts',
     planted: 'store: users and roles may have changed since the author of a command was established',
-    edits: [inReplica('store/auth/judge', 'if (author.revision < state.revision)', 'if (false)')],
+    edits: [inStore('auth/judge', 'if (author.revision < state.revision)', 'if (false)')],
   },
   {
     ...found,
     bug: 'own',
     name: 'serves-before-catching-up',
     planted: 'gate: a member that joins or restarts serves clients on the permissions that it has so far',
-    edits: [inReplica('replica/requests/client-gate', 'this.#door.behind === undefined && ', '')],
+    edits: [inReplica('core/requests/client-gate', 'this.#door.behind === undefined && ', '')],
   },
 ];

@@ -12,12 +12,12 @@ export const elections: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/persistence',
+        'core/persistence',
         'this.#owner = owner;',
         'this.#owner = owner; this.voteWrittenIn = owner.raft.core.vote === 0 ? 0 : owner.raft.core.term;',
       ),
       inReplica(
-        'replica/persistence',
+        'core/persistence',
         'wal.append({ hardState, entries: ready.entries, reset, mustSync: true }, (error) => {',
         `let step = hardState;
         if (hardState !== undefined && hardState.vote !== 0 && this.voteWrittenIn !== hardState.term) {
@@ -34,7 +34,7 @@ export const elections: readonly Mutant[] = [
     name: 'vote-in-memory-only',
     planted: 'log records: the vote is written as nobody',
     kind: 'safety',
-    edits: [inReplica('wal/record', 'writeU64(scratch, 9, state.vote);', 'writeU64(scratch, 9, 0);')],
+    edits: [inReplica('wal/format/record', 'writeU64(scratch, 9, state.vote);', 'writeU64(scratch, 9, 0);')],
   },
   {
     bug: 'B18',
@@ -43,7 +43,7 @@ export const elections: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inRaft(
-        'log',
+        'log/log',
         'return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);',
         'return lastTerm > this.lastTerm || lastIndex >= this.lastIndex;',
       ),
@@ -57,7 +57,7 @@ export const elections: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inRaft(
-        'log',
+        'log/log',
         'return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);',
         `const term = this.termAt(this.persistedIndex) ?? this.compactedTerm;
         return lastTerm > term || (lastTerm === term && lastIndex >= this.persistedIndex);`,
@@ -72,7 +72,7 @@ export const elections: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inRaft(
-        'log',
+        'log/log',
         'this.lastTerm = entries.at(-1)?.term ?? compacted.term;',
         'this.lastTerm = entries.at(-1)?.term ?? 0;',
       ),

@@ -54,7 +54,7 @@ export const membership: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inRaft(
-        'quorum',
+        'config/quorum',
         'return Math.min(majorityIndex(config.voters, matchOf), majorityIndex(config.votersOutgoing, matchOf));',
         'return majorityIndex(config.voters, matchOf);',
       ),
@@ -82,16 +82,16 @@ export const membership: readonly Mutant[] = [
     name: 'raised-by-the-newest',
     planted: 'cluster version: it is raised as soon as one member knows the next one',
     kind: 'crash',
-    edits: [inReplica('replica/upkeep/cluster-version', 'Math.min(this.#versionMax,', 'Math.max(this.#versionMax,')],
-    test: replicaTest('replica/cluster-version'),
+    edits: [inReplica('core/maintenance/cluster-version', 'Math.min(this.#versionMax,', 'Math.max(this.#versionMax,')],
+    test: replicaTest('core/maintenance/cluster-version'),
   },
   {
     bug: 'own',
     name: 'newer-commands-at-once',
     planted: 'cluster version: commands are proposed whether or not all members know them',
     kind: 'crash',
-    edits: [inReplica('replica/upkeep/cluster-version', 'needed <= clusterVersion', 'needed > 0')],
-    test: replicaTest('replica/cluster-version'),
+    edits: [inReplica('core/maintenance/cluster-version', 'needed <= clusterVersion', 'needed > 0')],
+    test: replicaTest('core/maintenance/cluster-version'),
   },
   {
     bug: 'own',
@@ -99,6 +99,6 @@ export const membership: readonly Mutant[] = [
     planted: 'handshake: a member that only reads hellos of version 1 is not dialled again with one',
     kind: 'liveness',
     edits: [inReplica('wire/versions', 'return isFirst &&', 'return false &&')],
-    test: replicaTest('adapters/tcp-versions'),
+    test: replicaTest('adapters/tcp/versions'),
   },
 ];

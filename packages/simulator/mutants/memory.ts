@@ -13,24 +13,24 @@ export const memory: readonly Mutant[] = [
     ...found,
     name: 'unread-watch-fills-the-quota',
     planted: 'history: a watch that is not read keeps four budgets of history, even if they fill the quota',
-    edits: [inReplica('replica/upkeep/history', 'freeBytes / 2', 'Infinity')],
+    edits: [inReplica('core/maintenance/history', 'freeBytes / 2', 'Infinity')],
   },
   {
     ...found,
     name: 'readers-are-never-aborted',
     planted: 'store: stalled readers keep their versions, however much memory they hold together',
-    edits: [inReplica('store/readers', 'abort(cost.reader);', '')],
+    edits: [inStore('keyspace/readers', 'abort(cost.reader);', '')],
   },
   {
     ...found,
     name: 'writes-are-charged-by-their-request',
     planted: 'quota: a put that keeps, appends to or merges into a value is charged only the bytes that were sent',
-    edits: [inReplica('store/cost', 'key.length + keptBytes + newBytes', 'key.length + newBytes')],
+    edits: [inStore('write/cost', 'key.length + keptBytes + newBytes', 'key.length + newBytes')],
   },
   {
     ...found,
     name: 'pending-writes-are-free',
     planted: 'quota: the leader reserves nothing for the writes that it has proposed and not applied',
-    edits: [inReplica('replica/upkeep/store-duties', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
+    edits: [inReplica('core/maintenance/store-duties', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
   },
 ];

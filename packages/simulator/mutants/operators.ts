@@ -16,12 +16,12 @@ export const operators: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inReplica(
-        'replica/upkeep/standing',
+        'core/maintenance/standing',
         "return voteResult(config, (id) => !reporters.has(id)) === 'lost';",
         'return reporters.size > 0;',
       ),
     ],
-    test: replicaTest('replica/standing'),
+    test: replicaTest('core/maintenance/standing'),
   },
   {
     bug: 'own',
@@ -29,8 +29,8 @@ export const operators: readonly Mutant[] = [
     planted:
       'founding: a member with an empty folder founds the cluster on its list once nobody else has answered for a while',
     kind: 'safety',
-    edits: [inReplica('replica/boot/founding', 'isLastCall && answered >= quorum', 'isLastCall')],
-    test: replicaTest('replica/founding'),
+    edits: [inReplica('core/boot/founding', 'isLastCall && answered >= quorum', 'isLastCall')],
+    test: replicaTest('core/boot/founding'),
   },
   {
     bug: 'own',
@@ -39,27 +39,27 @@ export const operators: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inReplica(
-        'replica/members/peers',
+        'core/members/peers',
         'located({ id, address }) {',
         'located({ id, address }) {\n        return false;',
       ),
     ],
-    test: replicaTest('replica/peers'),
+    test: replicaTest('core/members/peers'),
   },
   {
     bug: 'own',
     name: 'earlier-move-believed',
     planted: 'peers: an address in the log replaces a later one, under which the member has introduced itself',
     kind: 'liveness',
-    edits: [inReplica('replica/members/peers', 'if (this.#introduced.get(id) === from)', 'if (from !== to)')],
-    test: replicaTest('replica/peers'),
+    edits: [inReplica('core/members/peers', 'if (this.#introduced.get(id) === from)', 'if (from !== to)')],
+    test: replicaTest('core/members/peers'),
   },
   {
     bug: 'own',
     name: 'lost-answer-founds',
     planted: 'boot: a member that was told nothing founds a cluster, though one has just added it',
     kind: 'safety',
-    edits: [inReplica('replica/boot/boot', "if (answer.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
+    edits: [inReplica('core/boot/boot', "if (answer.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
   },
   {
     bug: 'own',
@@ -68,7 +68,7 @@ export const operators: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/upkeep/leader-duties',
+        'core/maintenance/leader-duties',
         'this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));',
         'this.#add(request, (request.plan ??= planAdd(this.#view(request), operation.request, this.#newMemberId())));',
       ),
@@ -79,8 +79,8 @@ export const operators: readonly Mutant[] = [
     name: 'restored-apart-under-one-id',
     planted: 'restore: members whose revisions were raised differently get the ids of one cluster',
     kind: 'safety',
-    edits: [inReplica('adapters/member-ids', '`, revisions raised by ${bumpRevision}`', "''")],
-    test: serverTest('restore-plan'),
+    edits: [inReplica('adapters/system/member-ids', '`, revisions raised by ${bumpRevision}`', "''")],
+    test: cliTest('backup/restore-plan'),
   },
   {
     bug: 'own',
@@ -88,8 +88,8 @@ export const operators: readonly Mutant[] = [
     planted: 'driver: a process that stood still goes on at once, though another one may have taken its data folder',
     kind: 'safety',
     edits: [
-      inReplica('replica/driver', 'if (this.#tenure?.isDoubtful === true)', 'if (false)'),
-      inReplica('replica/driver', 'if (!tenure.isDoubtful)', 'if (true)'),
+      inReplica('core/driver', 'if (this.#tenure?.isDoubtful === true)', 'if (false)'),
+      inReplica('core/driver', 'if (!tenure.isDoubtful)', 'if (true)'),
     ],
   },
   {
@@ -98,29 +98,27 @@ export const operators: readonly Mutant[] = [
     planted: 'vigil: another machine takes a data folder at once, whether its holder shows signs of life or not',
     kind: 'safety',
     edits: [
-      inReplica('replica/tenure/vigil', 'nowMs + stillMs', 'nowMs'),
-      inReplica('replica/tenure/vigil', 'if (last === sign)', 'if (true)'),
+      inReplica('core/ownership/vigil', 'nowMs + stillMs', 'nowMs'),
+      inReplica('core/ownership/vigil', 'if (last === sign)', 'if (true)'),
     ],
-    test: replicaTest('replica/tenure'),
+    test: replicaTest('core/ownership/tenure'),
   },
   {
     ...foundInDeployments,
     name: 'former-member-bootstraps',
     planted: 'boot: a removed member that has set its data aside counts as new',
-    edits: [
-      inReplica('replica/boot/boot', 'readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE)', 'undefined'),
-    ],
+    edits: [inReplica('core/boot/boot', 'readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE)', 'undefined')],
   },
   {
     ...foundInDeployments,
     name: 'second-cluster-ignored',
     planted: 'second cluster: a member stays ready beside a working cluster of its size',
-    edits: [inReplica('replica/members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
+    edits: [inReplica('core/members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
   },
   {
     ...foundInDeployments,
     name: 'two-restores-mix',
     planted: 'restores: members from two restores of one backup accept each other',
-    edits: [inReplica('replica/members/restores', 'other.mark !== mark', 'false')],
+    edits: [inReplica('core/members/restores', 'other.mark !== mark', 'false')],
   },
 ];

@@ -43,7 +43,7 @@ export const reads: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/requests/reads',
+        'core/requests/reads',
         'const context = this.#context + 1;',
         `let open;
         this.#issued.forEach((batch) => {
@@ -166,7 +166,7 @@ export const reads: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/requests/reads',
+        'core/requests/reads',
         'this.#confirmed.push({ index: state.index, reads: batch.reads });',
         'this.#confirmed.push({ index: this.first === undefined ? 0 : state.index, reads: batch.reads });\n        this.first = false;',
       ),
@@ -177,6 +177,6 @@ export const reads: readonly Mutant[] = [
     name: 'reads-do-not-wait',
     planted: 'reads: served as soon as they are confirmed, whatever is applied',
     kind: 'safety',
-    edits: [inReplica('replica/requests/reads', 'batch.index <= appliedIndex ? due : kept', 'true ? due : kept')],
+    edits: [inReplica('core/requests/reads', 'batch.index <= appliedIndex ? due : kept', 'true ? due : kept')],
   },
 ];

@@ -19,14 +19,14 @@ export const replication: readonly Mutant[] = [
     name: 'append-cuts-the-tail',
     planted: 'follower: everything after the previous entry is replaced, also where nothing differs',
     kind: 'safety',
-    edits: [inRaft('log', 'if (this.matches(entry.index, entry.term))', 'if (entry.index === 0)')],
+    edits: [inRaft('log/log', 'if (this.matches(entry.index, entry.term))', 'if (entry.index === 0)')],
   },
   {
     bug: 'B13',
     name: 'matches-sorted-as-text',
     planted: 'quorum: match indexes are sorted as text',
     kind: 'safety',
-    edits: [inRaft('quorum', 'if (left <= match)', 'if (String(left) <= String(match))')],
+    edits: [inRaft('config/quorum', 'if (left <= match)', 'if (String(left) <= String(match))')],
   },
   {
     bug: 'B15',
@@ -34,7 +34,11 @@ export const replication: readonly Mutant[] = [
     planted: 'quorum: of an even number of voters half is enough to commit',
     kind: 'safety',
     edits: [
-      inRaft('quorum', 'return sorted[count - majorityOf(count)]', 'return sorted[count - Math.ceil(count / 2)]'),
+      inRaft(
+        'config/quorum',
+        'return sorted[count - majorityOf(count)]',
+        'return sorted[count - Math.ceil(count / 2)]',
+      ),
     ],
   },
   {
@@ -73,7 +77,7 @@ export const replication: readonly Mutant[] = [
     edits: [
       inRaft('follower', 'if (previousIndex < log.commit) {', 'if (previousIndex < 0) {'),
       inRaft(
-        'log',
+        'log/log',
         'if (!this.matches(previousIndex, previousTerm))',
         `if (previousIndex < this.compactedIndex)
             this.#truncateAfter(this.compactedIndex);
@@ -102,7 +106,7 @@ export const replication: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inRaft(
-        'progress',
+        'tracking/progress',
         `if (rejected <= this.match)
                 return false;
             this.next = this.match + 1;`,
@@ -121,7 +125,7 @@ export const replication: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inReplica(
-        'replica/persistence',
+        'core/persistence',
         'while (this.#unpersisted[0]?.durable === true) {',
         'if (this.#unpersisted[0]?.durable === true) {',
       ),
@@ -205,7 +209,7 @@ export const replication: readonly Mutant[] = [
         "if (core.role === 'leader')\n        core.log.stepBack();\n    enterRole(core, 'follower', term, leader);",
       ),
       inRaft(
-        'log',
+        'log/log',
         'appliedTo(index) {',
         'stepBack() {\n        this.#truncateAfter(this.commit);\n    }\n    appliedTo(index) {',
       ),
@@ -243,7 +247,11 @@ export const replication: readonly Mutant[] = [
     planted: 'log: the term of an index behind the end is looked up',
     kind: 'crash',
     edits: [
-      inRaft('log', 'if (index < this.compactedIndex || index > this.lastIndex)', 'if (index < this.compactedIndex)'),
+      inRaft(
+        'log/log',
+        'if (index < this.compactedIndex || index > this.lastIndex)',
+        'if (index < this.compactedIndex)',
+      ),
     ],
   },
   {
@@ -251,14 +259,14 @@ export const replication: readonly Mutant[] = [
     name: 'window-never-freed',
     planted: 'leader: what is acknowledged stays on the count of bytes in flight',
     kind: 'liveness',
-    edits: [inRaft('inflights', 'this.#bytes -= this.#sizes[this.#start];', '')],
+    edits: [inRaft('tracking/inflights', 'this.#bytes -= this.#sizes[this.#start];', '')],
   },
   {
     bug: 'B57',
     name: 'next-not-above-match',
     planted: 'leader: an acknowledgement raises match and leaves next',
     kind: 'liveness',
-    edits: [inRaft('progress', 'this.next = Math.max(this.next, index + 1);', '')],
+    edits: [inRaft('tracking/progress', 'this.next = Math.max(this.next, index + 1);', '')],
   },
   {
     bug: 'B58',
@@ -267,7 +275,7 @@ export const replication: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inRaft(
-        'log',
+        'log/log',
         'this.slice(this.handedToApply + 1, bytesMax, this.commit)',
         'this.slice(this.handedToApply + 1, bytesMax)',
       ),
@@ -278,7 +286,9 @@ export const replication: readonly Mutant[] = [
     name: 'page-applied-twice',
     planted: 'log: each page of entries to apply begins with the last one of the page before',
     kind: 'safety',
-    edits: [inRaft('log', 'this.handedToApply += page.length;', 'this.handedToApply += Math.max(1, page.length - 1);')],
+    edits: [
+      inRaft('log/log', 'this.handedToApply += page.length;', 'this.handedToApply += Math.max(1, page.length - 1);'),
+    ],
   },
   {
     bug: 'B59',

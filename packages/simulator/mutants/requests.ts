@@ -7,8 +7,8 @@ export const requests: readonly Mutant[] = [
     name: 'answer-of-another-entry',
     planted: 'requests: a proposal is answered by whatever is applied at its index',
     kind: 'safety',
-    edits: [inReplica('replica/requests/requests', 'if (proposed.term === term)', 'if (proposed.term >= 0)')],
-    test: replicaTest('replica/requests'),
+    edits: [inReplica('core/requests/requests', 'if (proposed.term === term)', 'if (proposed.term >= 0)')],
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'B30',
@@ -17,7 +17,7 @@ export const requests: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/common/failure',
+        'core/common/failure',
         "failure('outcome-unknown', 'unknown',",
         "failure('outcome-unknown', 'rejected',",
       ),
@@ -29,10 +29,10 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: what nobody may be left to decide is never answered',
     kind: 'liveness',
     edits: [
-      inReplica('replica/requests/requests', 'failUndecided() {', 'failUndecided() {\n        return;'),
-      inReplica('replica/requests/requests', 'this.#proposed.takeIf(isLate)', '[]'),
+      inReplica('core/requests/requests', 'failUndecided() {', 'failUndecided() {\n        return;'),
+      inReplica('core/requests/requests', 'this.#proposed.takeIf(isLate)', '[]'),
     ],
-    test: replicaTest('replica/requests'),
+    test: replicaTest('core/requests/requests'),
     outOfReach: 'clients of the simulator have time limits of their own, as real ones have',
   },
   {
@@ -42,14 +42,14 @@ export const requests: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/requests/requests',
+        'core/requests/requests',
         `this.#forwarded.takeIf(isLate))
             this.end(request, outcomeUnknown);`,
         `this.#forwarded.takeIf(isLate))
             this.wait(request);`,
       ),
     ],
-    test: replicaTest('replica/requests'),
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'own',
@@ -58,14 +58,14 @@ export const requests: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/requests/requests',
+        'core/requests/requests',
         `takeIf((_, at) => at <= index))
             this.#failProposed(proposed, outcomeUnknown);`,
         `takeIf((_, at) => at <= index))
             proposed.overwritten();`,
       ),
     ],
-    test: replicaTest('replica/requests'),
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'own',
@@ -75,20 +75,20 @@ export const requests: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/requests/requests',
+        'core/requests/requests',
         'this.#displaced.push({ index, proposed: former });',
         'former.overwritten();',
       ),
     ],
-    test: replicaTest('replica/requests'),
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'own',
     name: 'forwarded-request-taken-twice',
     planted: 'requests: a forwarded request that arrives twice is proposed twice',
     kind: 'safety',
-    edits: [inReplica('replica/requests/taken-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
-    test: replicaTest('replica/requests'),
+    edits: [inReplica('core/requests/taken-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'own',
@@ -96,8 +96,8 @@ export const requests: readonly Mutant[] = [
     planted:
       'requests: what a removed member had forwarded is taken again when it comes a second time, for it is forgotten',
     kind: 'safety',
-    edits: [inReplica('replica/requests/request-router', 'this.#owner.isRemoved(from) || ', '')],
-    test: replicaTest('replica/requests'),
+    edits: [inReplica('core/requests/request-router', 'this.#owner.isRemoved(from) || ', '')],
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'own',
@@ -107,12 +107,12 @@ export const requests: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/replica',
+        'core/replica',
         "new Requests(1 + seams.random.stream('forward-ids').integer(FORWARD_ID_BOUND))",
         'new Requests(1)',
       ),
     ],
-    test: replicaTest('replica/requests'),
+    test: replicaTest('core/requests/requests'),
   },
   {
     bug: 'B75',
@@ -123,28 +123,28 @@ export const requests: readonly Mutant[] = [
     edits: [
       // This edit only exposes the mutant's bug, which derives a snapshot's revision from the newest surviving change. The edit lets
       // compaction drop the latest delete. Normal compaction always keeps the latest change, which hides the bug.
-      inReplica(
-        'store/compaction',
+      inStore(
+        'history/compaction',
         'versions.modRevision(head) < compactRevision',
         'versions.modRevision(head) <= compactRevision',
       ),
-      inReplica(
-        'store/loader',
+      inStore(
+        'snapshot/loader',
         'const { key, modRevision, isNewest, isDelete, lease, order } = item;',
         'const { key, modRevision, isNewest, isDelete, lease, order } = item;\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
-      inReplica(
-        'store/loader',
+      inStore(
+        'snapshot/loader',
         '#store(key, modRevision, source, start, end) {',
         '#store(key, modRevision, source, start, end) {\n        this.seen = Math.max(this.seen ?? 1, modRevision);',
       ),
-      inReplica(
-        'store/loader',
+      inStore(
+        'snapshot/loader',
         '...this.#content.state });',
         '...this.#content.state, revision: this.#content.seen ?? 1 });',
       ),
     ],
-    test: replicaTest('store/store.property'),
+    test: storeTest('store.property'),
   },
   {
     bug: 'B76',
@@ -152,13 +152,13 @@ export const requests: readonly Mutant[] = [
     planted: 'store: compaction drops the delete at the very revision that is still readable',
     kind: 'safety',
     edits: [
-      inReplica(
-        'store/compaction',
+      inStore(
+        'history/compaction',
         'versions.modRevision(head) < compactRevision',
         'versions.modRevision(head) <= compactRevision',
       ),
     ],
-    test: replicaTest('store/store.property'),
+    test: storeTest('store.property'),
   },
   {
     bug: 'B77',
@@ -167,13 +167,13 @@ export const requests: readonly Mutant[] = [
       'store: whether a read inside a transaction can be answered is found out when its turn comes, after writes',
     kind: 'safety',
     edits: [
-      inReplica(
-        'store/writer',
+      inStore(
+        'write/writer',
         'return checkRevision(operation.revision, this.#revision, this.#compactRevision);',
         'return undefined;',
       ),
     ],
-    test: replicaTest('store/store.property'),
+    test: storeTest('store.property'),
   },
   {
     bug: 'B81',
@@ -181,12 +181,12 @@ export const requests: readonly Mutant[] = [
     planted: 'store: a read inside a transaction may name the revision that the transaction makes',
     kind: 'safety',
     edits: [
-      inReplica(
-        'store/writer',
+      inStore(
+        'write/writer',
         'return checkRevision(operation.revision, this.#revision, this.#compactRevision);',
         'return checkRevision(operation.revision, this.#revision + 1, this.#compactRevision);',
       ),
     ],
-    test: replicaTest('store/store.property'),
+    test: storeTest('store.property'),
   },
 ];

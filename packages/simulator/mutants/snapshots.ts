@@ -19,7 +19,7 @@ export const snapshots: readonly Mutant[] = [
         "if (previousTerm === undefined || (progress.state === 'probe' && progress.match === 0 && !progress.learner && log.applied > 0)) {",
       ),
       inRaft('follower', 'if (log.matches(snapshot.index, snapshot.term)) {', 'if (snapshot.index === 0) {'),
-      inRaft('log', RESET_CHECK, 'assert(snapshot.index > this.commit,'),
+      inRaft('log/log', RESET_CHECK, 'assert(snapshot.index > this.commit,'),
     ],
     test: raftTest('transcripts'),
   },
@@ -35,9 +35,9 @@ export const snapshots: readonly Mutant[] = [
         'if (log.matches(snapshot.index, snapshot.term)) {',
         'if (snapshot.index > log.commit && log.matches(snapshot.index, snapshot.term)) {',
       ),
-      inRaft('log', RESET_CHECK, 'assert(snapshot.index > 0,'),
+      inRaft('log/log', RESET_CHECK, 'assert(snapshot.index > 0,'),
       inReplica(
-        'replica/snapshots/snapshots',
+        'core/snapshots/snapshots',
         'if (begin.metadata.index > this.#owner.raft.commit) {',
         'if (begin.metadata.index > 0) {',
       ),
@@ -74,7 +74,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'wal/snapshot-header',
+        'wal/format/snapshot-header',
         'return { voters, learners,',
         'return { voters: [...voters, ...learners].sort((a, b) => a - b), learners: [],',
       ),
@@ -93,7 +93,11 @@ export const snapshots: readonly Mutant[] = [
     planted: 'leader: a member counts as having the snapshot once it is on its way',
     kind: 'safety',
     edits: [
-      inRaft('progress', 'this.pendingSnapshot = index;', 'this.pendingSnapshot = index;\n        this.match = index;'),
+      inRaft(
+        'tracking/progress',
+        'this.pendingSnapshot = index;',
+        'this.pendingSnapshot = index;\n        this.match = index;',
+      ),
     ],
   },
   {
@@ -103,7 +107,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/snapshots/snapshots',
+        'core/snapshots/snapshots',
         'this.#arrived = undefined;\n        this.#taker.abort();',
         'this.#arrived = undefined;',
       ),
@@ -116,7 +120,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/snapshots/snapshots',
+        'core/snapshots/snapshots',
         'this.#owner.wal.release(snapshot.index, this.#tolerate);',
         'this.#owner.wal.release(this.#owner.state().appliedIndex, this.#tolerate);',
       ),
@@ -137,7 +141,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/boot/recovery',
+        'core/boot/recovery',
         'return loader.finish(step.value);',
         'return loader.finish({ ...step.value, index: step.value.index - 1 });',
       ),
@@ -150,12 +154,12 @@ export const snapshots: readonly Mutant[] = [
     kind: 'crash',
     edits: [
       inReplica(
-        'replica/snapshots/snapshot-receiver',
+        'core/snapshots/snapshot-receiver',
         'if (chunk.offset !== transfer.receivedBytes) {',
         'if (chunk.offset < 0) {',
       ),
     ],
-    test: replicaTest('replica/snapshot-transfer'),
+    test: replicaTest('core/snapshots/snapshot-transfer'),
   },
   {
     bug: 'B54',
@@ -164,7 +168,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inRaft(
-        'log',
+        'log/log',
         'this.persistedIndex = Math.min(this.persistedIndex, this.commit);',
         'this.persistedIndex = snapshot.index;',
       ),
@@ -219,12 +223,12 @@ export const snapshots: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/replica',
+        'core/replica',
         'this.#outbox.sendReady(ready, this.#nowTick);',
         'if (ready.snapshot !== undefined) this.#outbox.sendReady(ready, this.#nowTick);',
       ),
       inReplica(
-        'replica/replica',
+        'core/replica',
         'this.#applier.apply(this.#state, ready.committedEntries);',
         `this.#applier.apply(this.#state, ready.committedEntries);
         for (const message of ready.snapshot === undefined ? ready.messages : [])
@@ -240,17 +244,17 @@ export const snapshots: readonly Mutant[] = [
     kind: 'crash',
     edits: [
       inReplica(
-        'replica/snapshots/snapshots',
+        'core/snapshots/snapshots',
         "firstTransferId: 1 + owner.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),",
         'firstTransferId: 1,',
       ),
       inReplica(
-        'replica/snapshots/snapshot-receiver',
+        'core/snapshots/snapshot-receiver',
         'const isRefused = commit >= begin.metadata.index || term > begin.term;',
         'const isRefused = commit >= begin.metadata.index;',
       ),
     ],
-    test: replicaTest('replica/snapshot-transfer'),
+    test: replicaTest('core/snapshots/snapshot-transfer'),
   },
   {
     bug: 'own',
@@ -259,12 +263,12 @@ export const snapshots: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inReplica(
-        'replica/snapshots/snapshot-sender',
+        'core/snapshots/snapshot-sender',
         'if (!transfer.isAsked && this.#budgetBytes <= 0)',
         'if (transfer.sent < 0)',
       ),
     ],
-    test: replicaTest('replica/snapshot-transfer'),
+    test: replicaTest('core/snapshots/snapshot-transfer'),
   },
   {
     bug: 'own',
@@ -274,7 +278,7 @@ export const snapshots: readonly Mutant[] = [
     edits: [
       inRaft('raft', "if (progress.state === 'snapshot' && progress.isActive)", 'if (progress.match < 0)'),
       inReplica(
-        'replica/replica',
+        'core/replica',
         'Math.min(this.#snapshots.floorIndex, this.#raft.slowestMatch)',
         'this.#raft.slowestMatch',
       ),

@@ -7,8 +7,8 @@ export const stateMachine: readonly Mutant[] = [
     name: 'lease-ends-by-name',
     planted: 'store: a lease that is named as due ends, though it was renewed before that was decided',
     kind: 'safety',
-    edits: [inReplica('store/control', 'if (info.deadlineMs <= this.timeMs)', 'if (true)')],
-    test: replicaTest('store/lease'),
+    edits: [inStore('write/control', 'if (info.deadlineMs <= this.timeMs)', 'if (true)')],
+    test: storeTest('keyspace/lease'),
   },
   {
     bug: 'B71',
@@ -17,12 +17,12 @@ export const stateMachine: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/upkeep/lessor',
+        'core/maintenance/lessor',
         'nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs',
         'nowMs < 0',
       ),
     ],
-    test: replicaTest('replica/lessor'),
+    test: replicaTest('core/maintenance/lessor'),
   },
   {
     bug: 'B72',
@@ -30,13 +30,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: a watcher claims to have seen everything that was published, also while it is behind',
     kind: 'safety',
     edits: [
-      inReplica(
+      inStore(
         'watch/watcher-set',
         'return Math.min(this.position - 1, this.#owner.frontier());',
         'return this.#owner.frontier();',
       ),
     ],
-    test: replicaTest('watch/hub.property'),
+    test: storeTest('watch/hub.property'),
   },
   {
     bug: 'B73',
@@ -44,7 +44,7 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: when a snapshot has replaced the store, all watchers begin again',
     kind: 'safety',
     edits: [
-      inReplica(
+      inStore(
         'watch/hub',
         'set.isSynced = false;',
         `set.isSynced = false;
@@ -53,7 +53,7 @@ export const stateMachine: readonly Mutant[] = [
                 watcher.next = set.position;`,
       ),
     ],
-    test: replicaTest('watch/hub.property'),
+    test: storeTest('watch/hub.property'),
   },
   {
     bug: 'B74',
@@ -61,13 +61,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: a watcher that wanted no more for a while goes on with the present',
     kind: 'safety',
     edits: [
-      inReplica(
+      inStore(
         'watch/hub',
         'if (this.#paused.delete(watcher)) {\n            this.#enter(watcher);',
         'if (this.#paused.delete(watcher)) {\n            watcher.next = this.#frontier + 1;\n            this.#enter(watcher);',
       ),
     ],
-    test: replicaTest('watch/hub.property'),
+    test: storeTest('watch/hub.property'),
   },
   {
     bug: 'B79',
@@ -75,13 +75,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: the events with which a watcher says that it wants no more come again',
     kind: 'safety',
     edits: [
-      inReplica(
+      inStore(
         'watch/hub',
         'if (!wantsMore)\n',
         'if (!wantsMore) watcher.next = events[0].keyValue.modRevision;\n        if (!wantsMore)\n',
       ),
     ],
-    test: replicaTest('watch/hub.property'),
+    test: storeTest('watch/hub.property'),
   },
   {
     bug: 'B80',
@@ -89,13 +89,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'watch: a start beyond what the member has is taken for the present',
     kind: 'safety',
     edits: [
-      inReplica(
+      inStore(
         'watch/hub',
         ': startRevision;\n',
         ': Math.min(startRevision, Math.max(store.revision, this.#frontier) + 1);\n',
       ),
     ],
-    test: replicaTest('watch/hub.property'),
+    test: storeTest('watch/hub.property'),
   },
   {
     bug: 'B82',
@@ -104,14 +104,14 @@ export const stateMachine: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inServer(
-        'etcd/candidacy',
+        'etcd/concurrency/candidacy',
         `!== ticket.createRevision)
                 this.#end(this.#options.lost);
             else if (`,
         '!== ticket.createRevision || ',
       ),
     ],
-    test: serverTest('etcd/locks'),
+    test: serverTest('etcd/concurrency/locks'),
     outOfReach:
       'a lock is a key with a lease, and those are simulated (see [B71]); the service that waits for one and hands it out stands above the simulated part',
   },
@@ -120,7 +120,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'time-lags-by-each-stamp',
     planted: 'cluster time: a leader sets its time back to each stamp of its own when that is applied',
     kind: 'liveness',
-    edits: [inReplica('replica/upkeep/cluster-time', 'if (isOwn)\n            return;\n', '')],
-    test: replicaTest('replica/cluster-time'),
+    edits: [inReplica('core/maintenance/cluster-time', 'if (isOwn)\n            return;\n', '')],
+    test: replicaTest('core/maintenance/cluster-time'),
   },
 ];

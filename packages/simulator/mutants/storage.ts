@@ -10,8 +10,8 @@ export const storage: readonly Mutant[] = [
     name: 'living-holder-overlooked',
     planted: 'folder lock: a process takes a folder that another one has open',
     kind: 'safety',
-    edits: [inReplica('adapters/folder-lock', "if (state === 'alive')", "if (state === 'nobody')")],
-    test: replicaTest('adapters/folder-lock'),
+    edits: [inReplica('adapters/disk/folder-lock', "if (state === 'alive')", "if (state === 'nobody')")],
+    test: replicaTest('adapters/disk/folder-lock'),
     outOfReach: LOCKS,
   },
   {
@@ -19,8 +19,8 @@ export const storage: readonly Mutant[] = [
     name: 'writes-after-a-standstill',
     planted: 'disk: a process that stood still writes on, though another one may have taken its folder meanwhile',
     kind: 'safety',
-    edits: [inReplica('adapters/file-disk', 'if (this.#lock?.isDoubtful !== true)', 'if (this.#lock !== null)')],
-    test: replicaTest('adapters/folder-lock'),
+    edits: [inReplica('adapters/disk/file-disk', 'if (this.#lock?.isDoubtful !== true)', 'if (this.#lock !== null)')],
+    test: replicaTest('adapters/disk/folder-lock'),
     outOfReach: LOCKS,
   },
   {
@@ -29,7 +29,7 @@ export const storage: readonly Mutant[] = [
     planted:
       'log: after a start only those changes of the voters count that the commit index covers, which a crash can take away',
     kind: 'safety',
-    edits: [inRaft('log', 'this.commit = Math.max(this.commit, this.#provenCommit());', '')],
+    edits: [inRaft('log/log', 'this.commit = Math.max(this.commit, this.#provenCommit());', '')],
     test: raftTest('proven-commit'),
   },
   {
@@ -60,7 +60,7 @@ export const storage: readonly Mutant[] = [
     planted:
       'membership: who asks to join under a known name gets the id of the member that had it, whatever its folder',
     kind: 'safety',
-    edits: [inReplica('replica/members/membership', 'return present.instance === request.instance;', 'return true;')],
+    edits: [inReplica('core/members/membership', 'return present.instance === request.instance;', 'return true;')],
   },
   {
     bug: 'B35',
@@ -70,22 +70,22 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/boot/founding',
+        'core/boot/founding',
         'if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted))',
         'if (true)',
       ),
       inReplica(
-        'replica/upkeep/publishing',
+        'core/maintenance/publishing',
         'else if (!isPublished || known.instance !== instance)',
         'else if (!isPublished || known.instance === "")',
       ),
       inReplica(
-        'replica/upkeep/standing',
+        'core/maintenance/standing',
         "if (taken === '' || taken === folderOfGivenId)",
         'if (taken !== undefined)',
       ),
     ],
-    test: replicaTest('replica/founding'),
+    test: replicaTest('core/boot/founding'),
   },
   {
     bug: 'B35',
@@ -93,8 +93,8 @@ export const storage: readonly Mutant[] = [
     planted:
       'founding: whoever answers a member with an empty folder goes by what it has applied, and not by what stands in its log',
     kind: 'safety',
-    edits: [inReplica('replica/members/peer-view', 'return found;', 'return [];')],
-    test: replicaTest('replica/peer-view'),
+    edits: [inReplica('core/members/peer-view', 'return found;', 'return [];')],
+    test: replicaTest('core/members/peer-view'),
   },
   {
     bug: 'B35',
@@ -103,12 +103,12 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'replica/replica',
+        'core/replica',
         'if (this.#halted || isStranger(from, this.#options.memberId, this.#state))',
         'if (this.#halted)',
       ),
     ],
-    test: replicaTest('replica/standing'),
+    test: replicaTest('core/maintenance/standing'),
   },
   {
     bug: 'B35',
@@ -116,8 +116,8 @@ export const storage: readonly Mutant[] = [
     planted:
       'standing: whoever has founded a cluster alone, and again with an empty folder, goes on beside those added since',
     kind: 'liveness',
-    edits: [inReplica('replica/upkeep/standing', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
-    test: replicaTest('replica/standing'),
+    edits: [inReplica('core/maintenance/standing', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
+    test: replicaTest('core/maintenance/standing'),
   },
   {
     bug: 'B35',
@@ -181,7 +181,7 @@ export const storage: readonly Mutant[] = [
       // This mutant's bug shows only if the log ends in unsynced data, which normally happens only at shutdown. To expose the bug, this
       // second edit makes the member append commit indexes without syncing them.
       inReplica(
-        'replica/persistence',
+        'core/persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',
         `const { hardState } = ready;
             if (hardState !== undefined) {

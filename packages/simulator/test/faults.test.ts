@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MemoryDisk } from '@quorate/replica/internal';
 import { run, SeededRandom } from '../src/index.js';
-import { damageDisk } from '../src/world/damage.js';
+import { damageDisk } from '../src/world/devices/damage.js';
 import { Inbox } from '../src/world/inbox.js';
 import { PLAN_NAMES } from '../src/world/scenario.js';
 import { Schedule } from '../src/world/schedule.js';

@@ -6,7 +6,7 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { rounds } from '@quorate/replica/testing';
+import { rounds } from '@quorate/testkit';
 import { main } from '../src/cli/main.js';
 
 const SECONDS = Number(process.env['QUORATE_FRESH_SECONDS'] ?? rounds(5));

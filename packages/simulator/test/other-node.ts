@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { installerEnvironment } from '@quorate/replica/testing';
+import { installerEnvironment } from '@quorate/testkit';
 
 const MODULES = fileURLToPath(new URL('../../../../node_modules', import.meta.url));
 const INSTALL_MS_MAX = 300_000;

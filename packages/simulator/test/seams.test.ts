@@ -2,10 +2,10 @@
  * Checks that the simulator's clock and random source pass the same contract tests as the real ones. The virtual disk and network are
  * tested elsewhere, next to their real counterparts.
  */
-import { clockContract, randomContract } from '@quorate/replica/testing';
+import { clockContract, randomContract } from '@quorate/testkit';
+import { SkewedClock } from '../src/world/devices/skewed-clock.js';
 import { SeededRandom } from '../src/world/random.js';
 import { Schedule } from '../src/world/schedule.js';
-import { SkewedClock } from '../src/world/skewed-clock.js';
 
 randomContract('seeded', () => new SeededRandom(5));
 

@@ -2,13 +2,13 @@
  * Argument validation. Every public function validates its arguments before it sends anything.
  *
  * A check returns the value, or throws an `invalid` ClientError with the argument's name, its value and the allowed values. The checks come
- * from @quorate/recipes; only the error class differs.
+ * from @quorate/api; only the error class differs.
  */
-import { StoreError } from '@quorate/recipes';
-import * as checks from '@quorate/recipes/arguments';
+import { StoreError } from '@quorate/api';
+import * as checks from '@quorate/api/arguments';
 import { ClientError, invalidRequest } from '../common/errors.js';
 
-export { type Bytes, type Check, hint, isBytes, shown } from '@quorate/recipes/arguments';
+export { type Bytes, type Check, hint, isBytes, shown } from '@quorate/api/arguments';
 
 /** Wraps a function so that its validation errors are thrown as ClientErrors. */
 export function asClient<Arguments extends readonly unknown[], Result>(

@@ -2,8 +2,9 @@
  * Validates the etcd messages that callers build by hand for Client.call, ClientStream.send and transactions.
  * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
+
+import { unknownName } from '@quorate/api/arguments';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
-import { unknownName } from '@quorate/recipes/arguments';
 import { invalidRequest } from '../common/errors.js';
 import { bytes, type Check, flag, hint, text, wrong } from './kinds.js';
 

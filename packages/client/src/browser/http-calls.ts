@@ -1,4 +1,6 @@
 /** Calls the JSON gateway with fetch(), because browsers cannot speak gRPC. */
+
+import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
 import {
   type AnyMethod,
   type Codec,
@@ -8,9 +10,8 @@ import {
   parseJson,
   SERVICES,
 } from '@quorate/proto';
-import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/recipes';
+import { isRead } from '../calls/reads.js';
 import { ClientError, clientError, isPassing } from '../common/errors.js';
-import { isRead } from '../reads.js';
 
 export interface HttpOptions {
   /**

@@ -1,5 +1,5 @@
 /** Leases over the JSON gateway, with automatic renewal. */
-import { SERVICES } from '@quorate/proto';
+
 import {
   type CallOptions,
   type GrantedLease,
@@ -8,7 +8,8 @@ import {
   octets,
   systemClock,
   type TimeToLive,
-} from '@quorate/recipes';
+} from '@quorate/api';
+import { SERVICES } from '@quorate/proto';
 import type { HttpCalls } from './http-calls.js';
 
 const LEASE = SERVICES['etcdserverpb.Lease'];

@@ -1,5 +1,5 @@
 /** A watch over the JSON gateway. After a disconnect it resumes after the last complete revision. */
-import { type WatchResponse, type KeyValue as WireKeyValue } from '@quorate/proto';
+
 import {
   type KeyRange,
   type KeyValue,
@@ -11,7 +11,8 @@ import {
   type WatchBatch,
   type WatchEvent,
   type WatchSettings,
-} from '@quorate/recipes';
+} from '@quorate/api';
+import { type WatchResponse, type KeyValue as WireKeyValue } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 

@@ -7,6 +7,8 @@
  * There is one exception. A watch that has had no events for a while may be at a compacted revision, from which it cannot resume. The old
  * request then stays open for that watch, alongside the new request.
  */
+
+import { StoreError, systemClock } from '@quorate/api';
 import {
   ETCD_ERRORS,
   etcdErrorNameOf,
@@ -16,7 +18,6 @@ import {
   type WatchCreateRequest,
   type WatchResponse,
 } from '@quorate/proto';
-import { StoreError, systemClock } from '@quorate/recipes';
 import { ClientError, isPassing } from '../common/errors.js';
 import type { HttpCalls } from './http-calls.js';
 

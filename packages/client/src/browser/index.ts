@@ -2,8 +2,9 @@
  * `quorate/client` for browsers: the Store interface over fetch(). There is no `Client`, so membership, maintenance, raw etcd calls and TLS
  * options are unavailable. Cross-origin pages must be allowed by the server's `cors` option.
  */
+
+import { STORE_CLOSED, Store } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
-import { STORE_CLOSED, Store } from '@quorate/recipes';
 import { invalidRequest } from '../common/errors.js';
 import { WireBackend } from '../common/wire-backend.js';
 import { HttpCalls, type HttpOptions } from './http-calls.js';
@@ -11,7 +12,7 @@ import { HttpLeases } from './http-leases.js';
 import { HttpWatch, keyValueOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
-export { op, StoreError, when } from '@quorate/recipes';
+export { op, StoreError, when } from '@quorate/api';
 export { ClientError } from '../common/errors.js';
 export type { HttpOptions } from './http-calls.js';
 

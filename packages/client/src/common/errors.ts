@@ -1,8 +1,9 @@
 /** The client's error class. Each error's `outcome` says whether the request may have been applied. */
-import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCode, type GrpcCodeName } from '@quorate/proto';
-import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/recipes';
 
-export type { Outcome } from '@quorate/recipes';
+import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/api';
+import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCode, type GrpcCodeName } from '@quorate/proto';
+
+export type { Outcome } from '@quorate/api';
 
 export interface ClientErrorDetails extends ErrorOptions {
   readonly endpoint?: string | undefined;

@@ -1,6 +1,7 @@
 /** Converts TxnResponse messages to transaction results. Shared by the Node.js and browser clients. */
+
+import { type KeyValue, type OperationResult, octets, type TxnResult } from '@quorate/api';
 import type { ResponseOp, TxnResponse, KeyValue as WireKeyValue } from '@quorate/proto';
-import { type KeyValue, type OperationResult, octets, type TxnResult } from '@quorate/recipes';
 
 const NOTHING = new Uint8Array(0);
 

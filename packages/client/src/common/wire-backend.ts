@@ -2,14 +2,7 @@
  * A Store backend built on etcd's API. The Node.js and browser clients each pass in a `Wire` object, which makes the network calls and
  * renews leases.
  */
-import {
-  type MessageInit,
-  type Method,
-  type RangeRequest,
-  SERVICES,
-  type TxnRequest,
-  type KeyValue as WireKeyValue,
-} from '@quorate/proto';
+
 import {
   type Backend,
   type CallOptions,
@@ -23,7 +16,15 @@ import {
   type TxnResult,
   type Watch,
   type WatchSettings,
-} from '@quorate/recipes';
+} from '@quorate/api';
+import {
+  type MessageInit,
+  type Method,
+  type RangeRequest,
+  SERVICES,
+  type TxnRequest,
+  type KeyValue as WireKeyValue,
+} from '@quorate/proto';
 import { txnResultOf } from './txn-result.js';
 
 const KV = SERVICES['etcdserverpb.KV'];

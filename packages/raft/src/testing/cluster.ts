@@ -10,9 +10,16 @@
  *     C4 state machine safety   all members apply the same entry at an index
  *     C5 linearizable reads     a read's index covers all entries that any member had committed when it was requested
  */
-import { assert } from '../assert.js';
+import { assert } from '../common/assert.js';
+import {
+  type ConfigState,
+  type MemberId,
+  type Message,
+  NO_MEMBER,
+  type RaftConfig,
+  type Ready,
+} from '../common/types.js';
 import { describeEntry } from '../describe.js';
-import { type ConfigState, type MemberId, type Message, NO_MEMBER, type RaftConfig, type Ready } from '../types.js';
 import { type Disk, emptyDisk, type MachineState, TestMember } from './test-member.js';
 
 /** A message in flight. For install-snapshot, `state` is the snapshot's data. */

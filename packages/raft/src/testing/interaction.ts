@@ -15,7 +15,7 @@
  *     status | progress 1 | log 1 | network
  *     quiet <command>              prints nothing
  */
-import { describeEntries, describeMessage, describeProgress, describeReady, describeStatus } from '../describe.js';
+
 import type {
   ConfigChange,
   ConfigState,
@@ -24,7 +24,8 @@ import type {
   ProposeResult,
   RaftConfig,
   SingleChange,
-} from '../types.js';
+} from '../common/types.js';
+import { describeEntries, describeMessage, describeProgress, describeReady, describeStatus } from '../describe.js';
 import { Cluster, type Envelope } from './cluster.js';
 
 const CHANGE_PATTERN = /^(add-voter|add-learner|remove|update)\((\d+)\)$/;

@@ -2,11 +2,7 @@
  * A test cluster member: a Raft core that sends, writes and applies one step at a time. A crash loses unfinished writes. The state
  * machine is simply the list of applied entries.
  */
-import { assert } from '../assert.js';
-import { EMPTY_CONFIG } from '../config-change.js';
-import { describeEntry } from '../describe.js';
-import { checkState, checkTransition, type RaftSnapshot, snapshotState } from '../invariants.js';
-import { Raft } from '../raft.js';
+import { assert } from '../common/assert.js';
 import type {
   Entry,
   HardState,
@@ -16,7 +12,11 @@ import type {
   RaftConfig,
   Ready,
   SnapshotMetadata,
-} from '../types.js';
+} from '../common/types.js';
+import { EMPTY_CONFIG } from '../config/config-change.js';
+import { describeEntry } from '../describe.js';
+import { checkState, checkTransition, type RaftSnapshot, snapshotState } from '../invariants.js';
+import { Raft } from '../raft.js';
 
 /** Snapshot of the test state machine, which is a list of the applied entries, formatted as text by describe.ts. */
 export interface MachineState {

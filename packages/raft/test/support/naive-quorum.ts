@@ -1,6 +1,7 @@
 /** Computes quorums by brute force, trying every subset of voters. The code is slow, simple, and independent of src/quorum.ts. */
-import type { QuorumConfig, VoteResult } from '../../src/quorum.js';
-import type { MemberId } from '../../src/types.js';
+
+import type { MemberId } from '../../src/common/types.js';
+import type { QuorumConfig, VoteResult } from '../../src/config/quorum.js';
 
 /** All subsets of `members`. */
 export function subsetsOf(members: readonly MemberId[]): MemberId[][] {

@@ -1,6 +1,6 @@
 /** Clusters given as a list of addresses: `open({ dir, cluster: ['a:21001', 'b:21001', 'c:21001'], peer: { listen: 'a:21001' } })`. */
-import { invalidArgument } from '../arguments/kinds.js';
-import type { OpenOptions } from '../arguments/options.js';
+import { invalidArgument } from '../member/arguments/kinds.js';
+import type { OpenOptions } from '../member/arguments/options.js';
 
 export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
   /**

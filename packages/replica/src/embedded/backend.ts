@@ -1,6 +1,5 @@
-/** Implements the Backend of @quorate/recipes on top of an in-process member. */
+/** Implements the Backend of @quorate/api on top of an in-process member. */
 import { hostname } from 'node:os';
-import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import {
   type Backend,
   bounded,
@@ -18,14 +17,15 @@ import {
   type TxnResult,
   type Watch,
   type WatchSettings,
-} from '@quorate/recipes';
-import type { Consistency, Member, MemberDoor } from '../api/api.js';
-import { toError } from '../api/member-errors.js';
+} from '@quorate/api';
+import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
+import type { Command, Response, Store } from '@quorate/store';
+import type { Result } from '../core/common/failure.js';
+import type { Consistency, Member, MemberDoor } from '../member/interface/api.js';
+import { toError } from '../member/interface/member-errors.js';
 import { inSlices, storeError } from '../member/key-value.js';
 import { ownerDoor } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
-import type { Result } from '../replica/common/failure.js';
-import type { Command, Response, Store } from '../store/index.js';
 import { longResultOf } from './long-results.js';
 import { randomLeaseId } from './put-updates.js';
 import { rangeOperation, resultOf, txnOperation } from './requests.js';

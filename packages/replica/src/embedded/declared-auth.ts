@@ -3,11 +3,11 @@
  * the next open() completes an interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { isPassword } from '../adapters/passwords.js';
-import { type Member, QuorateError } from '../api/api.js';
-import type { AuthOptions, AuthRole, AuthUser } from '../arguments/auth-options.js';
-import { directDoor } from '../arguments/door.js';
-import { invalidArgument } from '../arguments/kinds.js';
+import { isPassword } from '../adapters/system/passwords.js';
+import type { AuthOptions, AuthRole, AuthUser } from '../member/arguments/auth-options.js';
+import { directDoor } from '../member/arguments/door.js';
+import { invalidArgument } from '../member/arguments/kinds.js';
+import { type Member, QuorateError } from '../member/interface/api.js';
 import { toKey } from '../member/key-value.js';
 import { MemberAuth, rangeOf } from './member-auth.js';
 

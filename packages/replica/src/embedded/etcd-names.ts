@@ -1,5 +1,5 @@
 /** Maps etcd's enum values to the names that the store uses. */
-import type { CompareResult, SortOrder, SortTarget } from '../store/index.js';
+import type { CompareResult, SortOrder, SortTarget } from '@quorate/store';
 
 export const SORT_ORDERS: Readonly<Record<string, SortOrder>> = {
   NONE: 'none',

@@ -1,6 +1,6 @@
 /**
  * The `kv` API of an in-process member. A call that uses only basic options goes directly to the member, which is faster, and throws the
- * member's own errors. A call with any other option, such as `sort` or `ttlMs`, goes through the generic Kv class of @quorate/recipes.
+ * member's own errors. A call with any other option, such as `sort` or `ttlMs`, goes through the generic Kv class of @quorate/api.
  */
 import {
   type Backend,
@@ -19,9 +19,14 @@ import {
   type Selecting,
   type SetResult,
   type Writes,
-} from '@quorate/recipes';
-import type { Limits, Kv as MemberKvCalls, Selecting as MemberSelecting, WriteOptions } from '../api/api.js';
-import type { Command, Response } from '../store/index.js';
+} from '@quorate/api';
+import type { Command, Response } from '@quorate/store';
+import type {
+  Limits,
+  Kv as MemberKvCalls,
+  Selecting as MemberSelecting,
+  WriteOptions,
+} from '../member/interface/api.js';
 
 /** Options for put() on an in-process member. */
 export type MemberPutOptions = PutOptions & {

@@ -1,9 +1,9 @@
 /** Reads the postponed results of a transaction in slices, and converts them for the application. */
-import type { KeyValue, OperationResult } from '@quorate/recipes';
-import { toError } from '../api/member-errors.js';
+import type { KeyValue, OperationResult } from '@quorate/api';
+import { type LongAnswer, nextSlice, type RangeWalk, type Response } from '@quorate/store';
+import { tooManyResults } from '../core/common/failure.js';
+import { toError } from '../member/interface/member-errors.js';
 import { slicedWork } from '../member/sliced-work.js';
-import { tooManyResults } from '../replica/common/failure.js';
-import { type LongAnswer, nextSlice, type RangeWalk, type Response } from '../store/index.js';
 import { keyValueOf, resultOf } from './requests.js';
 
 /** Call this in the turn that gave the answer. Rejects if the walks return more than `resultsMax` key-values, which would fill the heap. */

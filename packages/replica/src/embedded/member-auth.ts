@@ -1,16 +1,16 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
 import { randomBytes } from 'node:crypto';
-import { hashPassword, PasswordsBusyError } from '../adapters/passwords.js';
-import { type Kv, type Member, QuorateError } from '../api/api.js';
-import { settler } from '../api/member-errors.js';
-import type { AuthKeys } from '../arguments/auth-options.js';
-import { directDoor } from '../arguments/door.js';
-import { invalidArgument, oneOf, text } from '../arguments/kinds.js';
+import { type AuthChange, type AuthState, type KeyRange, type PermissionType, type Response } from '@quorate/store';
+import { hashPassword, PasswordsBusyError } from '../adapters/system/passwords.js';
+import type { AuthKeys } from '../member/arguments/auth-options.js';
+import { directDoor } from '../member/arguments/door.js';
+import { invalidArgument, oneOf, text } from '../member/arguments/kinds.js';
+import { type Kv, type Member, QuorateError } from '../member/interface/api.js';
+import { settler } from '../member/interface/member-errors.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
 import { kvThrough } from '../member/kv-through.js';
 import { ownerDoor } from '../member/owner-door.js';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
-import { type AuthChange, type AuthState, type KeyRange, type PermissionType, type Response } from '../store/index.js';
 
 const TOKEN_KEY_BYTES = 32;
 

@@ -1,10 +1,10 @@
 /** Exposes an in-process member through the generic Store interface. */
-import { type Backend, STORE_CLOSED, Store, systemClock, type Writes } from '@quorate/recipes';
-import type { Cluster, Member, MemberDoor, MemberMetrics } from '../api/api.js';
-import { until } from '../api/cancellation.js';
-import { openError } from '../api/member-errors.js';
-import { closeOptions } from '../arguments/member.js';
-import { memberSettings } from '../arguments/options.js';
+import { type Backend, STORE_CLOSED, Store, systemClock, type Writes } from '@quorate/api';
+import { closeOptions } from '../member/arguments/member.js';
+import { memberSettings } from '../member/arguments/options.js';
+import type { Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
+import { until } from '../member/interface/cancellation.js';
+import { openError } from '../member/interface/member-errors.js';
 import { open as openMember } from '../member/member.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';

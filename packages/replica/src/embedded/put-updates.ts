@@ -1,7 +1,7 @@
 /** Translates Quorate's extensions to etcd's PutRequest: computed values and TTLs. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
 import type { Computation } from '@quorate/proto/updates';
-import { type LeaseId, NO_LEASE, type PutOperation } from '../store/index.js';
+import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
 
 const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
   SET: undefined,

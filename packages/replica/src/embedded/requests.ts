@@ -1,6 +1,7 @@
 /** Translates between the Backend interface's etcd-style messages and the store's operations. */
+
+import type { KeyValue, OperationResult } from '@quorate/api';
 import type { Compare as CompareMessage, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
-import type { KeyValue, OperationResult } from '@quorate/recipes';
 import {
   type Compare,
   type Key,
@@ -13,7 +14,7 @@ import {
   rangeOf,
   type KeyValue as StoredKeyValue,
   type TxnOperation,
-} from '../store/index.js';
+} from '@quorate/store';
 import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './etcd-names.js';
 import { updateOf } from './put-updates.js';
 

@@ -1,5 +1,5 @@
 /** A fake clock that tests advance manually. Short timers fire automatically, so that retries work without the test's help. */
-import type { Clock } from '@quorate/recipes';
+import type { Clock } from '@quorate/api';
 
 interface Timer {
   readonly atMs: number;

@@ -2,7 +2,7 @@
  * A simulated client process of a test store. The process can be paused or killed, and its calls can be delayed or lose their responses. A
  * random seed determines the delays and losses.
  */
-import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
+
 import {
   type Backend,
   bounded,
@@ -20,8 +20,9 @@ import {
   type WatchBatch,
   type WatchEvent,
   type WatchSettings,
-} from '@quorate/recipes';
-import type { Member } from '../api/api.js';
+} from '@quorate/api';
+import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
+import type { Member } from '../member/interface/api.js';
 import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {

@@ -1,5 +1,5 @@
 /** The parts that all simulated processes of a test store share: a member in memory, a clock and a source of random numbers. */
-import type { Member } from '../api/api.js';
+import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
 import { TestClock } from './test-clock.js';
 import type { ProcessClock, TestNetwork } from './test-process.js';
@@ -23,9 +23,9 @@ export interface TestWorld {
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testWorld({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestWorld {
-  // Scheduled jobs load '@quorate/recipes/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
+  // Scheduled jobs load '@quorate/api/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
   // the import has finished.
-  const loaded = import('@quorate/recipes/times');
+  const loaded = import('@quorate/api/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,
     expire: () => member.expire(),

@@ -11,9 +11,9 @@ import {
   type WatchBatch,
   type WatchEvent,
   type WatchSettings,
-} from '@quorate/recipes';
-import type { MemberDoor } from '../api/api.js';
-import { ConvertedEvents, type Watcher } from '../watch/index.js';
+} from '@quorate/api';
+import { ConvertedEvents, type Watcher } from '@quorate/store';
+import type { MemberDoor } from '../member/interface/api.js';
 import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
 /** Maximum number of unread events before the watch is paused. */

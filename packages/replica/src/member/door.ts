@@ -1,15 +1,8 @@
-/** Implements MemberDoor (api/api.ts), the callback-based interface to a running member. */
+/** Implements MemberDoor (member/interface/api.ts), the callback-based interface to a running member. */
 import { createHash } from 'node:crypto';
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
-import { nodePlatform } from '../adapters/platform.js';
-import { type Consistency, type DoorHeader, QuorateError, type StateSnapshot, type StoreRights } from '../api/api.js';
-import { type Result, stopping, success } from '../replica/common/failure.js';
-import { SNAPSHOT_SLICE_BYTES } from '../replica/common/limits.js';
-import type { Replica } from '../replica/replica.js';
-import { type Behind, behindOf } from '../replica/requests/client-gate.js';
-import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
-import { FrozenState, type StateChunks, type StateMachine } from '../replica/state/state-machine.js';
+import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import {
   type Command,
   type ErrorResponse,
@@ -17,10 +10,23 @@ import {
   type Response,
   type Store,
   type StoreHash,
-} from '../store/index.js';
-import type { FolderIds } from '../wal/snapshot-header.js';
-import { SnapshotFramer } from '../wal/snapshot-stream.js';
-import type { Watcher, WatchOptions, WatchSink } from '../watch/index.js';
+} from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { type Result, stopping, success } from '../core/common/failure.js';
+import { SNAPSHOT_SLICE_BYTES } from '../core/common/limits.js';
+import type { Replica } from '../core/replica.js';
+import { type Behind, behindOf } from '../core/requests/client-gate.js';
+import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
+import { FrozenState, type StateChunks, type StateMachine } from '../core/state/state-machine.js';
+import type { FolderIds } from '../wal/format/snapshot-header.js';
+import { SnapshotFramer } from '../wal/format/snapshot-stream.js';
+import {
+  type Consistency,
+  type DoorHeader,
+  QuorateError,
+  type StateSnapshot,
+  type StoreRights,
+} from './interface/api.js';
 import type { LongWaiter, ServedDoor } from './user-door.js';
 
 export interface DoorOptions extends FolderIds {

@@ -3,8 +3,8 @@
  *
  * Calls that complete immediately resolve as microtasks, so such a loop would otherwise never yield to the event loop.
  */
-import { systemClock } from '../adapters/system.js';
-import { soon } from '../adapters/timers.js';
+import { systemClock } from '../adapters/system/system.js';
+import { soon } from '../adapters/system/timers.js';
 
 /** Maximum milliseconds of back-to-back calls before yielding to the event loop. */
 const BLOCKED_MS_MAX = 10;

@@ -1,24 +1,6 @@
 /** Implements `member.kv`: translates the caller's keys and values into store commands, which a member (the StoreOwner) executes. */
 import { UPDATE_REFUSALS } from '@quorate/proto/updates';
-import {
-  type Bytes,
-  type CallOptions,
-  type Consistency,
-  type GetOptions,
-  type KeyValue,
-  type Kv,
-  type PutResult,
-  QuorateError,
-  type RangeOptions,
-  type RangeResult,
-  type WriteOptions,
-} from '../api/api.js';
-import { until } from '../api/cancellation.js';
-import { callOptions, getOptions, rangeOptions, writeOptions } from '../arguments/calls.js';
-import { commandOf } from '../arguments/commands.js';
-import { copyOfResponse } from '../arguments/copies.js';
-import { bytes, integer } from '../arguments/kinds.js';
-import type { Store } from '../store/index.js';
+import type { Store } from '@quorate/store';
 import {
   type Command,
   type ErrorResponse,
@@ -33,7 +15,25 @@ import {
   type KeyValue as StoredKeyValue,
   type StoreErrorCode,
   type TxnOperation,
-} from '../store/index.js';
+} from '@quorate/store';
+import { callOptions, getOptions, rangeOptions, writeOptions } from './arguments/calls.js';
+import { commandOf } from './arguments/commands.js';
+import { copyOfResponse } from './arguments/copies.js';
+import { bytes, integer } from './arguments/kinds.js';
+import {
+  type Bytes,
+  type CallOptions,
+  type Consistency,
+  type GetOptions,
+  type KeyValue,
+  type Kv,
+  type PutResult,
+  QuorateError,
+  type RangeOptions,
+  type RangeResult,
+  type WriteOptions,
+} from './interface/api.js';
+import { until } from './interface/cancellation.js';
 import { slicedWork } from './sliced-work.js';
 
 /** The member that executes a StoreKv's commands. It is either replicated or standalone. */

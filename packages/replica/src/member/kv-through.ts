@@ -2,9 +2,10 @@
  * Builds the `kv` API on top of a member's callback interface (MemberDoor). A server can pass an interface that enforces one user's
  * permissions, and so get a `kv` API for that user.
  */
-import type { Kv, MemberDoor } from '../api/api.js';
-import { settler } from '../api/member-errors.js';
-import type { Store } from '../store/index.js';
+
+import type { Store } from '@quorate/store';
+import type { Kv, MemberDoor } from './interface/api.js';
+import { settler } from './interface/member-errors.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
 
 /**

@@ -1,5 +1,10 @@
 /** Implements `member.cluster` over the replica. */
 import { isVoter } from '@quorate/raft';
+import type { ReplicaOptions } from '../core/common/options.js';
+import type { DirectoryMember } from '../core/members/directory.js';
+import type { Replica } from '../core/replica.js';
+import { type AdminAnswer, type AdminOperation, CALLER_VERSION } from '../core/requests/admin.js';
+import { CheckedCluster } from './arguments/cluster.js';
 import type {
   AddByUrls,
   Cluster,
@@ -9,13 +14,8 @@ import type {
   MemberStatus,
   ReadOptions,
   RemoveOptions,
-} from '../api/api.js';
-import { settler } from '../api/member-errors.js';
-import { CheckedCluster } from '../arguments/cluster.js';
-import type { ReplicaOptions } from '../replica/common/options.js';
-import type { DirectoryMember } from '../replica/members/directory.js';
-import type { Replica } from '../replica/replica.js';
-import { type AdminAnswer, type AdminOperation, CALLER_VERSION } from '../replica/requests/admin.js';
+} from './interface/api.js';
+import { settler } from './interface/member-errors.js';
 import { storeError } from './key-value.js';
 import type { UserDoor } from './user-door.js';
 

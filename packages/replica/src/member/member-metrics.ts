@@ -1,10 +1,10 @@
 /** Collects the counters and gauges of a running member. */
-import type { FileDisk } from '../adapters/file-disk.js';
-import type { PeerStats, TcpNetworkStats } from '../adapters/tcp-network.js';
-import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from '../api/api.js';
-import type { Replica } from '../replica/replica.js';
-import type { ExchangedSnapshots } from '../replica/snapshots/snapshots.js';
-import { LEASE_DOUBLINGS } from '../replica/state/counters.js';
+import type { FileDisk } from '../adapters/disk/file-disk.js';
+import type { PeerStats, TcpNetworkStats } from '../adapters/tcp/network.js';
+import type { Replica } from '../core/replica.js';
+import type { ExchangedSnapshots } from '../core/snapshots/snapshots.js';
+import { LEASE_DOUBLINGS } from '../core/state/counters.js';
+import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from './interface/api.js';
 import type { MemberTimes } from './member-times.js';
 import type { RoundTrips } from './round-trips.js';
 

@@ -1,8 +1,8 @@
 /** Latency histograms of a running member. If etcd has the same metric, the histogram uses etcd's buckets. */
 
-import type { AppliedMetrics, MemberMetrics, WorkMetrics } from '../api/api.js';
-import type { CommandKind, Work, WorkListener } from '../replica/state/work-meter.js';
+import type { CommandKind, Work, WorkListener } from '../core/state/work-meter.js';
 import { doubling, Histogram } from './histogram.js';
+import type { AppliedMetrics, MemberMetrics, WorkMetrics } from './interface/api.js';
 
 /**
  * Histogram buckets for one iteration of the replica's main loop, from 50 µs to 1.6 s. Under load, an iteration takes a few hundred

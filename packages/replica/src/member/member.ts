@@ -4,26 +4,26 @@
  *   lock the folder -> boot (find the identity, read the log) -> listen for other members -> run
  */
 
-import { withPort } from '../adapters/listen.js';
-import { nodePlatform } from '../adapters/platform.js';
-import { systemClock, systemRandom } from '../adapters/system.js';
-import type { Transport } from '../adapters/tcp-sockets.js';
-import { within } from '../adapters/timeouts.js';
-import type { Member } from '../api/api.js';
-import { openError } from '../api/member-errors.js';
-import { CheckedMember } from '../arguments/member.js';
-import { type MemberSettings, memberSettings, type OpenOptions } from '../arguments/options.js';
-import { type Beginning, boot } from '../replica/boot/boot.js';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { systemClock, systemRandom } from '../adapters/system/system.js';
+import { within } from '../adapters/system/timeouts.js';
+import { withPort } from '../adapters/tcp/listen.js';
+import type { Transport } from '../adapters/tcp/sockets.js';
+import { type Beginning, boot } from '../core/boot/boot.js';
 import type { Tracer } from '../seams/index.js';
-import { foundingList } from '../start/join-answer.js';
-import { OpenFolder } from '../start/open-folder.js';
-import { start } from '../start/start.js';
+import { CheckedMember } from './arguments/member.js';
+import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { faultsTo } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
+import type { Member } from './interface/api.js';
+import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
 import { peerTransport } from './peer-transport.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
+import { foundingList } from './start/join-answer.js';
+import { OpenFolder } from './start/open-folder.js';
+import { start } from './start/start.js';
 
 /** Opens a member on a data folder. If the folder is empty, the member creates or joins a cluster. */
 export async function open(options: OpenOptions): Promise<Member> {

@@ -1,7 +1,8 @@
 /** The process that owns a member is a caller like any other, with every permission. All its calls pass through this door. */
-import type { MemberDoor } from '../api/api.js';
-import { directDoor } from '../arguments/door.js';
-import { SYSTEM } from '../store/index.js';
+
+import { SYSTEM } from '@quorate/store';
+import { directDoor } from './arguments/door.js';
+import type { MemberDoor } from './interface/api.js';
 import { type ServedDoor, UserDoor } from './user-door.js';
 
 /** Returns the door of the member's owner. Like directDoor(), this door neither validates arguments nor copies bytes. */

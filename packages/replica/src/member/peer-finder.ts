@@ -4,15 +4,15 @@
  * Normally a member announces its new address by connecting to the others. If two members have both moved, neither can reach the other. So
  * a member without a leader asks every reachable member, and the `locate` callback, for the current addresses.
  */
-import { nodePlatform } from '../adapters/platform.js';
-import { askPeer } from '../adapters/tcp-query.js';
-import type { Transport } from '../adapters/tcp-sockets.js';
-import { forget, later } from '../adapters/timers.js';
-import { memberAddresses } from '../arguments/cluster.js';
-import type { OpenOptions } from '../arguments/options.js';
-import type { Driver } from '../replica/driver.js';
-import { decodePeerView } from '../replica/members/peer-view.js';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { forget, later } from '../adapters/system/timers.js';
+import { askPeer } from '../adapters/tcp/query.js';
+import type { Transport } from '../adapters/tcp/sockets.js';
+import type { Driver } from '../core/driver.js';
+import { decodePeerView } from '../core/members/peer-view.js';
 import type { PeerAddress, Tracer } from '../seams/index.js';
+import { memberAddresses } from './arguments/cluster.js';
+import type { OpenOptions } from './arguments/options.js';
 
 const ROUND_MS = 500;
 const ASK_TIMEOUT_MS = 1_000;

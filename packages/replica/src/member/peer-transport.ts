@@ -1,10 +1,10 @@
 /** The connections between members: plain or over TLS, with or without a join token. */
-import { JoinToken } from '../adapters/join-token.js';
-import { plainTransport, type Transport } from '../adapters/tcp-sockets.js';
-import type { TlsCredentials } from '../adapters/tls-credentials.js';
-import { invalidArgument } from '../arguments/kinds.js';
-import type { MemberSettings } from '../arguments/options.js';
+import { JoinToken } from '../adapters/tcp/join-token.js';
+import { plainTransport, type Transport } from '../adapters/tcp/sockets.js';
+import type { TlsCredentials } from '../adapters/tls/credentials.js';
 import type { Tracer } from '../seams/index.js';
+import { invalidArgument } from './arguments/kinds.js';
+import type { MemberSettings } from './arguments/options.js';
 
 export interface PeerTransport {
   readonly transport: Transport;
@@ -19,9 +19,9 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
   if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
   // Imported lazily, because loading node:tls takes several milliseconds.
   const [{ TlsTransport }, tls, { watchExpiry }] = await Promise.all([
-    import('../adapters/tcp-tls.js'),
-    import('../adapters/tls-credentials.js'),
-    import('../adapters/tls-expiry.js'),
+    import('../adapters/tls/peer-sockets.js'),
+    import('../adapters/tls/credentials.js'),
+    import('../adapters/tls/expiry.js'),
   ]);
   let credentials: TlsCredentials;
   try {

@@ -1,16 +1,16 @@
 /**
  * Periodically measures the round-trip time to every other member, on both leaders and followers.
- * Each probe opens a new connection, sends one query (tcp-query.ts), and divides the elapsed time by the number of round trips involved.
+ * Each probe opens a new connection, sends one query (tcp/query.ts), and divides the elapsed time by the number of round trips involved.
  */
 
-import { nodePlatform } from '../adapters/platform.js';
-import { systemClock } from '../adapters/system.js';
-import { askPeer } from '../adapters/tcp-query.js';
-import type { Transport } from '../adapters/tcp-sockets.js';
-import { forget, later } from '../adapters/timers.js';
-import type { HistogramSnapshot } from '../api/api.js';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { systemClock } from '../adapters/system/system.js';
+import { forget, later } from '../adapters/system/timers.js';
+import { askPeer } from '../adapters/tcp/query.js';
+import type { Transport } from '../adapters/tcp/sockets.js';
 import type { PeerAddress } from '../seams/index.js';
 import { doubling, Histogram } from './histogram.js';
+import type { HistogramSnapshot } from './interface/api.js';
 
 /** Milliseconds between round-trip probes. etcd uses the same interval. */
 const INTERVAL_MS = 4_000;

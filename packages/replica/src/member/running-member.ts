@@ -1,23 +1,23 @@
 /** A running member. Wires the replica, network and data folder to the public API. */
-import { nodeLoop } from '../adapters/event-loop.js';
-import { nodePlatform } from '../adapters/platform.js';
-import { systemClock, systemRandom } from '../adapters/system.js';
-import { TcpNetwork } from '../adapters/tcp-network.js';
-import { parseAddress, type Transport } from '../adapters/tcp-sockets.js';
-import { sleep, within } from '../adapters/timeouts.js';
-import { type Consistency, type Member, type MemberDoor, type MemberMetrics, QuorateError } from '../api/api.js';
-import { haltError, settler } from '../api/member-errors.js';
-import type { MemberSettings } from '../arguments/options.js';
-import type { RecoveredState } from '../replica/boot/recovery.js';
-import { Driver, type HaltReason } from '../replica/driver.js';
-import { encodePeerView } from '../replica/members/peer-view.js';
-import { restoredMarks } from '../replica/members/restores.js';
+
+import { type Command, type Response, type Store, StoreCodecError } from '@quorate/store';
+import { nodeLoop } from '../adapters/system/event-loop.js';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { systemClock, systemRandom } from '../adapters/system/system.js';
+import { sleep, within } from '../adapters/system/timeouts.js';
+import { TcpNetwork } from '../adapters/tcp/network.js';
+import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
+import type { RecoveredState } from '../core/boot/recovery.js';
+import { Driver, type HaltReason } from '../core/driver.js';
+import { encodePeerView } from '../core/members/peer-view.js';
+import { restoredMarks } from '../core/members/restores.js';
 import type { Network, PeerAddress, Tracer } from '../seams/index.js';
-import type { OpenFolder } from '../start/open-folder.js';
-import { type Command, type Response, type Store, StoreCodecError } from '../store/index.js';
 import { VERSIONS } from '../wire/versions.js';
+import type { MemberSettings } from './arguments/options.js';
 import { ReplicaDoor } from './door.js';
 import { FairShare } from './fair-share.js';
+import { type Consistency, type Member, type MemberDoor, type MemberMetrics, QuorateError } from './interface/api.js';
+import { haltError, settler } from './interface/member-errors.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
 import { MemberCluster } from './member-cluster.js';
 import { memberMetrics } from './member-metrics.js';
@@ -25,6 +25,7 @@ import type { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
+import type { OpenFolder } from './start/open-folder.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;

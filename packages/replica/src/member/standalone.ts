@@ -1,8 +1,19 @@
 /** The store alone, without Raft, log or network, for debugging. All data is lost when it closes. */
 
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { nodePlatform } from '../adapters/platform.js';
-import { systemClock } from '../adapters/system.js';
+import { type Applied, type Command, decodeCommand, type Response, Store, SYSTEM, WatchHub } from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { systemClock } from '../adapters/system/system.js';
+import { type Result, stopping, success } from '../core/common/failure.js';
+import { EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/common/limits.js';
+import { Directory } from '../core/members/directory.js';
+import type { LongListener } from '../core/requests/requests.js';
+import { count, type ReplicaCounters, zeroCounters } from '../core/state/counters.js';
+import { VERSIONS } from '../wire/versions.js';
+import { callback, optional, optionsOf, text } from './arguments/kinds.js';
+import { CheckedMember } from './arguments/member.js';
+import { backupOf, faultsTo } from './door.js';
+import { FairShare } from './fair-share.js';
 import {
   type Cluster,
   type Consistency,
@@ -11,19 +22,7 @@ import {
   type MemberMetrics,
   type MemberStatus,
   QuorateError,
-} from '../api/api.js';
-import { callback, optional, optionsOf, text } from '../arguments/kinds.js';
-import { CheckedMember } from '../arguments/member.js';
-import { type Result, stopping, success } from '../replica/common/failure.js';
-import { EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../replica/common/limits.js';
-import { Directory } from '../replica/members/directory.js';
-import type { LongListener } from '../replica/requests/requests.js';
-import { count, type ReplicaCounters, zeroCounters } from '../replica/state/counters.js';
-import { type Applied, type Command, decodeCommand, type Response, Store, SYSTEM } from '../store/index.js';
-import { WatchHub } from '../watch/index.js';
-import { VERSIONS } from '../wire/versions.js';
-import { backupOf, faultsTo } from './door.js';
-import { FairShare } from './fair-share.js';
+} from './interface/api.js';
 import { StoreKv, type StoreOwner } from './key-value.js';
 import { ownerDoor } from './owner-door.js';
 import type { ServedDoor } from './user-door.js';

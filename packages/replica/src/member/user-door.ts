@@ -4,12 +4,7 @@
  *
  * While authentication is disabled, the wrapper costs one comparison per call.
  */
-import { nodePlatform } from '../adapters/platform.js';
-import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from '../api/api.js';
-import type { Result } from '../replica/common/failure.js';
-import { permissionDenied } from '../replica/requests/admin.js';
-import type { Behind } from '../replica/requests/client-gate.js';
-import type { CommandWaiter, LongListener } from '../replica/requests/requests.js';
+
 import {
   type AuthErrorCode,
   type Author,
@@ -24,7 +19,13 @@ import {
   type Store,
   SYSTEM,
   withAuthor,
-} from '../store/index.js';
+} from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
+import type { Result } from '../core/common/failure.js';
+import { permissionDenied } from '../core/requests/admin.js';
+import type { Behind } from '../core/requests/client-gate.js';
+import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
+import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
 
 export interface Caller {
   /** The user name in the store's encoding: one char per byte. */

@@ -1,10 +1,11 @@
 /**
  * Interfaces to everything that a member needs from its machine, such as the clock, disk and network. These interfaces are called seams.
  */
+
+export * from '@quorate/store/model/platform';
 export * from './clock.js';
 export * from './disk.js';
 export * from './event-loop.js';
 export * from './network.js';
-export * from './platform.js';
 export * from './random.js';
 export * from './trace.js';

@@ -4,8 +4,8 @@
  * The cluster id and member id are 0 until the member joins a cluster. After that, every log segment also records these two ids.
  */
 import type { Disk, DiskDone, Platform } from '../seams/index.js';
-import { assert, WalError } from './errors.js';
-import { FORMAT_VERSION } from './segment.js';
+import { assert, WalError } from './format/errors.js';
+import { FORMAT_VERSION } from './format/segment.js';
 import { inOrder } from './steps.js';
 
 export const IDENTITY_FILE = 'identity.json';

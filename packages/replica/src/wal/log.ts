@@ -14,14 +14,20 @@
  */
 import type { Entry, HardState } from '@quorate/raft';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
-import { assert, assertionFailed } from './errors.js';
-import { FRAME_HEADER_BYTES } from './frame.js';
-import { FrameWriter } from './frame-writer.js';
+import { assert, assertionFailed } from './format/errors.js';
+import { FRAME_HEADER_BYTES } from './format/frame.js';
+import { FrameWriter } from './format/frame-writer.js';
+import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
+import { fileBytesMax } from './format/sectors.js';
+import {
+  encodeSegmentHeader,
+  SEGMENT_BYTES_MAX,
+  SEGMENT_HEADER_BYTES,
+  segmentPath,
+  WAL_DIRECTORY,
+} from './format/segment.js';
 import type { LogMarks } from './marks.js';
 import { SegmentPreparer } from './preparer.js';
-import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './record.js';
-import { fileBytesMax } from './sectors.js';
-import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, segmentPath, WAL_DIRECTORY } from './segment.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
 import { inOrder, type Step } from './steps.js';
 

@@ -3,7 +3,7 @@
  * it with zeros and syncs both the file and its directory.
  */
 import type { Disk, DiskError } from '../seams/index.js';
-import { segmentPath, WAL_DIRECTORY } from './segment.js';
+import { segmentPath, WAL_DIRECTORY } from './format/segment.js';
 import { inOrder } from './steps.js';
 
 export class SegmentPreparer {

@@ -16,14 +16,9 @@
 import type { Entry, HardState } from '@quorate/raft';
 import type { Disk, Platform } from '../seams/index.js';
 import { EntryRun } from './entry-run.js';
-import { WalError } from './errors.js';
-import { type LogPosition, type SegmentInfo, segmentInfo, Wal, type WalOptions, type WalState } from './log.js';
-import { LogMarks } from './marks.js';
-import { PayloadMemory } from './payload-memory.js';
-import { READ_WINDOW_BYTES } from './read-window.js';
-import { decodeRecords, type RecordVisitor } from './record.js';
-import { Replay, type ReplayRefusal } from './replay.js';
-import { SECTOR_BYTES } from './sectors.js';
+import { WalError } from './format/errors.js';
+import { decodeRecords, type RecordVisitor } from './format/record.js';
+import { SECTOR_BYTES } from './format/sectors.js';
 import {
   decodeSegmentHeader,
   isWholeHeader,
@@ -32,9 +27,14 @@ import {
   segmentPath,
   segmentSequence,
   WAL_DIRECTORY,
-} from './segment.js';
+} from './format/segment.js';
+import { firstNonZero } from './format/zeros.js';
+import { type LogPosition, type SegmentInfo, segmentInfo, Wal, type WalOptions, type WalState } from './log.js';
+import { LogMarks } from './marks.js';
+import { PayloadMemory } from './payload-memory.js';
+import { READ_WINDOW_BYTES } from './read-window.js';
+import { Replay, type ReplayRefusal } from './replay.js';
 import { type SearchResult, SegmentReader } from './segment-reader.js';
-import { firstNonZero } from './zeros.js';
 
 /** Committed entries, contiguous across batches. An empty batch gives the caller a chance to do other work. */
 export type RecoveredBatch = EntryRun;

@@ -9,7 +9,7 @@
  */
 import type { Entry, HardState } from '@quorate/raft';
 import { EntryRun } from './entry-run.js';
-import type { WalErrorCode } from './errors.js';
+import type { WalErrorCode } from './format/errors.js';
 import type { LogPosition } from './log.js';
 
 /** Describes why replay failed. The caller adds the file name and offset. */

@@ -1,12 +1,18 @@
 /** Reads one segment file. Reads past the end return zeros, as if the file were preallocated. */
 import type { Disk, Platform } from '../seams/index.js';
-import { decodeFrameHeader, FRAME_HEADER_BYTES, type FrameHeader, frameScratch, mayBeginFrame } from './frame.js';
-import { FRAME_PAYLOAD_BYTES } from './frame-writer.js';
+import {
+  decodeFrameHeader,
+  FRAME_HEADER_BYTES,
+  type FrameHeader,
+  frameScratch,
+  mayBeginFrame,
+} from './format/frame.js';
+import { FRAME_PAYLOAD_BYTES } from './format/frame-writer.js';
+import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES } from './format/record.js';
+import { advance, copyStream, hasUnwrittenPortion, SECTOR_BYTES, SECTOR_DATA_BYTES } from './format/sectors.js';
+import { firstNonZero } from './format/zeros.js';
 import type { PayloadMemory } from './payload-memory.js';
 import { READ_WINDOW_BYTES, ReadWindow } from './read-window.js';
-import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES } from './record.js';
-import { advance, copyStream, hasUnwrittenPortion, SECTOR_BYTES, SECTOR_DATA_BYTES } from './sectors.js';
-import { firstNonZero } from './zeros.js';
 
 /** Longest payload that FrameWriter makes: an almost full frame plus the largest entry. */
 const PAYLOAD_BYTES_MAX: number =

@@ -18,14 +18,19 @@ import {
   blockLength,
   blockMatches,
   blockTotal,
-} from './blocks.js';
-import { assert, WalError } from './errors.js';
+} from './format/blocks.js';
+import { assert, WalError } from './format/errors.js';
+import {
+  decodeSnapshotHeader,
+  type FolderIds,
+  SNAPSHOT_PREFIX_BYTES,
+  snapshotHeaderBytes,
+} from './format/snapshot-header.js';
+import { SnapshotFramer } from './format/snapshot-stream.js';
 import { ReadWindow } from './read-window.js';
-import { decodeSnapshotHeader, type FolderIds, SNAPSHOT_PREFIX_BYTES, snapshotHeaderBytes } from './snapshot-header.js';
-import { SnapshotFramer } from './snapshot-stream.js';
 import { inOrder, type Step } from './steps.js';
 
-export type { FolderIds } from './snapshot-header.js';
+export type { FolderIds } from './format/snapshot-header.js';
 
 export const SNAPSHOT_DIRECTORY = 'snapshots';
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;

@@ -1,5 +1,6 @@
 /** Public interface of the log, the snapshot files and the data folder's identity. */
-export { WalError, type WalErrorCode } from './errors.js';
+export { WalError, type WalErrorCode } from './format/errors.js';
+export { FORMAT_VERSION, WAL_DIRECTORY } from './format/segment.js';
 export { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from './identity.js';
 export {
   type LogPosition,
@@ -9,7 +10,6 @@ export {
   type WalOptions,
 } from './log.js';
 export { type RecoveredBatch, type RecoveredWal, recoverWal, type TornTail } from './recovery.js';
-export { FORMAT_VERSION, WAL_DIRECTORY } from './segment.js';
 export {
   type FolderIds,
   listSnapshots,

@@ -6,7 +6,7 @@
  * replies, snapshot chunks) are views into the frame. Use copyBytes() to keep them.
  */
 import type { ConfigState, Entry, MemberId, SnapshotMetadata } from '@quorate/raft';
-import type { Platform } from '../seams/platform.js';
+import type { Platform } from '@quorate/store';
 import { ACK_STATUSES, ENTRY_CONFIG_BIT, ENTRY_TERM_BIT, FORWARD_STATUSES, PEER_CODES, RAFT_CODES } from './codes.js';
 import { WireError } from './error.js';
 import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';

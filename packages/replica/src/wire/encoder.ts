@@ -9,7 +9,7 @@
  * compare entries by identity, at about a nanosecond per entry. Entries are immutable, so cached blocks stay valid.
  */
 import type { AppendMessage, ConfigState, Entry } from '@quorate/raft';
-import type { Platform } from '../seams/platform.js';
+import type { Platform } from '@quorate/store';
 import { ACK_STATUSES, ENTRY_CONFIG_BIT, ENTRY_TERM_BIT, FORWARD_STATUSES, PEER_CODES, RAFT_CODES } from './codes.js';
 import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
 import { ByteWriter } from './writer.js';

@@ -1,4 +1,4 @@
-/** Messages between members and their binary encoding. adapters/tcp-network.ts manages the connections. */
+/** Messages between members and their binary encoding. adapters/tcp/network.ts manages the connections. */
 export { copyBytes, decodePeerMessage, type FrameParties, readConfigState } from './decoder.js';
 export { encodePeerMessage, PeerEncoder, writeConfigState } from './encoder.js';
 export { WireError } from './error.js';

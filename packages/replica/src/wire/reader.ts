@@ -4,8 +4,9 @@
  *
  * A corrupt length cannot cause a huge allocation: byte ranges are views into the frame, and counts are checked against the bytes left.
  */
-import { readU32, readVarint, VARINT_TRUNCATED, varintBytes } from '../codec/integers.js';
-import type { Platform } from '../seams/platform.js';
+
+import type { Platform } from '@quorate/store';
+import { readU32, readVarint, VARINT_TRUNCATED, varintBytes } from '@quorate/store/bytes/integers';
 import { WireError } from './error.js';
 
 export class ByteReader {

@@ -5,8 +5,9 @@
  * The writer throws a RangeError for a value that it cannot encode: an unsafe integer, or a string that is too long or not latin1. Such a
  * value is a bug in the caller.
  */
-import { VARINT_BYTES_MAX, writeU32, writeVarint } from '../codec/integers.js';
-import type { Platform } from '../seams/platform.js';
+
+import type { Platform } from '@quorate/store';
+import { VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/store/bytes/integers';
 
 /** Size of each shared output buffer (slab). A larger buffer is allocated if one frame's fields need more room. */
 const SLAB_BYTES = 16 * 1024;

@@ -8,8 +8,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Entry, HardState } from '@quorate/raft';
+import { rounds } from '@quorate/testkit/common/rounds';
 import * as fc from 'fast-check';
-import { rounds } from '../../src/testing/rounds.js';
 import type { LogPosition, Wal, WalBatch } from '../../src/wal/wal.js';
 import { hardState, makeBatch, ORIGIN, type Recovered, recover, show, World } from './support.js';
 

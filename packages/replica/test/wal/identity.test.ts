@@ -1,7 +1,7 @@
 /** Tests writing and replacing a data folder's identity file, and reading a damaged file. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { nodePlatform } from '../../src/adapters/platform.js';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { IDENTITY_FILE, type Identity, readIdentity, WalError, writeIdentity } from '../../src/wal/wal.js';
 import { World } from './support.js';
 

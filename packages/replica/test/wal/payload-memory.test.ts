@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { Entry } from '@quorate/raft';
-import { nodePlatform } from '../../src/adapters/platform.js';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { PayloadMemory } from '../../src/wal/payload-memory.js';
 import { recoverWal } from '../../src/wal/wal.js';
 import { entries, hardState, OPTIONS, ORIGIN, show, World } from './support.js';

@@ -9,7 +9,7 @@ import {
   SECTOR_DATA_BYTES,
   SECTOR_MARKER,
   SectorWriter,
-} from '../../src/wal/sectors.js';
+} from '../../src/wal/format/sectors.js';
 
 const piece = fc.oneof(
   fc.uint8Array({ minLength: 1, maxLength: 60 }),

@@ -1,7 +1,7 @@
 /** Tests recovery when the first write to a log segment is interrupted at any point, or is damaged later. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { MemoryDisk } from '../../src/testing/memory-disk.js';
+import { MemoryDisk } from '../../src/virtual/memory-disk.js';
 import { type Wal, WalError } from '../../src/wal/wal.js';
 import { entries, entry, hardState, makeBatch, type Recovered, show, World } from './support.js';
 

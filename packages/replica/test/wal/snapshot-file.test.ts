@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { SnapshotMetadata } from '@quorate/raft';
-import { nodePlatform } from '../../src/adapters/platform.js';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
 import {
   type FolderIds,
   listSnapshots,

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import type { ConfigState, Entry } from '@quorate/raft';
-import { spoilt } from '@quorate/replica/testing';
+import { spoilt } from '@quorate/testkit';
 import * as fc from 'fast-check';
 import {
   decodePeerMessage,

@@ -6,7 +6,9 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Caller, ServedDoor, StoreRights } from '@quorate/replica';
-import { ClientGate, type ClientGateOptions, hashPassword, isPassword, NO_AUTH } from '@quorate/replica/internal';
+import { hashPassword, isPassword } from '@quorate/replica/adapters/system/passwords';
+import { ClientGate, type ClientGateOptions } from '@quorate/replica/core/requests/client-gate';
+import { NO_AUTH } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
 import { Jwt, type JwtOptions } from './jwt.js';
 import { SignedTokens } from './signed-tokens.js';

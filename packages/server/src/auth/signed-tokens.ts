@@ -11,7 +11,7 @@
  * member that served the request.
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import type { AuthState } from '@quorate/replica/internal';
+import type { AuthState } from '@quorate/store';
 
 /** Maximum size of the cache of verified tokens. */
 const KNOWN_MAX = 10_000;

@@ -2,20 +2,20 @@
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
-import { audited } from './audited.js';
-import { AuthService } from './auth.js';
-import { ClusterService } from './cluster.js';
-import { ElectionService } from './election.js';
-import { guarded } from './guard.js';
-import { KvService } from './kv.js';
-import { LeaseService } from './lease.js';
-import { limited } from './limited.js';
-import { LockService } from './lock.js';
-import { MaintenanceService } from './maintenance.js';
-import type { EtcdOwner } from './owner.js';
-import type { Served } from './service.js';
-import { ServicesByCaller } from './services-by-caller.js';
-import { WatchService } from './watch.js';
+import { AuthService } from './auth/auth.js';
+import { ClusterService } from './cluster/cluster.js';
+import type { EtcdOwner } from './common/owner.js';
+import type { Served } from './common/service.js';
+import { ElectionService } from './concurrency/election.js';
+import { LockService } from './concurrency/lock.js';
+import { audited } from './guards/audited.js';
+import { limited } from './guards/limited.js';
+import { guarded } from './guards/require-leader.js';
+import { ServicesByCaller } from './guards/services-by-caller.js';
+import { KvService } from './kv/kv.js';
+import { LeaseService } from './lease/lease.js';
+import { MaintenanceService } from './maintenance/maintenance.js';
+import { WatchService } from './watch/watch.js';
 
 export interface ServicesOptions {
   /** The audit log, or undefined if auditing is disabled. */

@@ -11,8 +11,9 @@ import {
   type ServedDoor,
   type UserDoor,
 } from '@quorate/replica';
-import { clusterThrough } from '@quorate/replica/for-server';
-import { type ClientGate, PasswordsBusyError } from '@quorate/replica/internal';
+import { PasswordsBusyError } from '@quorate/replica/adapters/system/passwords';
+import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
+import { clusterThrough } from '@quorate/replica/member/member-cluster';
 import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
 import * as answers from '../listen/responses.js';

@@ -1,7 +1,7 @@
 /** Sends one HTTP request to another member, for joining and for the command line. */
 import { request as httpRequest } from 'node:http';
 import type { Socket } from 'node:net';
-import { asciiHost } from '@quorate/replica/internal';
+import { asciiHost } from '@quorate/replica/adapters/tcp/ascii-host';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { CallSecurity } from '../tls/call-security.js';

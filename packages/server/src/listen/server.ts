@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
-import { listenAtHost } from '@quorate/replica/internal';
+import { listenAtHost } from '@quorate/replica/adapters/tcp/listen';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { type Address, parseAddress } from '../config/address.js';
 import { Connections, type ConnectionsOwner } from './connections.js';

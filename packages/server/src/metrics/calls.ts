@@ -1,7 +1,7 @@
 /** Metrics of calls to etcd's services, under the names that etcd's dashboards use [E47]. */
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
-import { CALL_BOUNDS, CallTimes, together } from '../etcd/call-times.js';
-import type { CallCount, CallCounts } from '../etcd-transport/call-counts.js';
+import { CALL_BOUNDS, CallTimes, together } from '../etcd/common/call-times.js';
+import type { CallCount, CallCounts } from '../etcd/transport/call-counts.js';
 import type { Labels, MetricRow, Sample } from './scraped.js';
 
 export interface CallStats {

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, type HeapInfo } from 'node:v8';
-import { CALL_BOUNDS, CallTimes } from '../etcd/call-times.js';
+import { CALL_BOUNDS, CallTimes } from '../etcd/common/call-times.js';
 import { handleLimit } from '../runtime/handle-limit.js';
 import type { MetricRow, Sample } from './scraped.js';
 

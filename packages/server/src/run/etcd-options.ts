@@ -1,6 +1,6 @@
 /** Extra options for a server started with etcd's flags. */
 import type { OpenOptions } from '@quorate/replica';
-import type { EtcdSettings } from '../etcd/settings.js';
+import type { EtcdSettings } from '../etcd/common/settings.js';
 import type { TlsPlan } from '../tls/plan.js';
 
 export interface EtcdOptions {

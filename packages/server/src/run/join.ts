@@ -6,7 +6,13 @@
  * of @quorate/replica decides whether to create the cluster.
  */
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
-import { type BootstrapPlan, type Cofounder, type Finding, mayBootstrap, remembered } from '@quorate/replica/internal';
+import {
+  type BootstrapPlan,
+  type Cofounder,
+  type Finding,
+  mayBootstrap,
+  remembered,
+} from '@quorate/replica/core/boot/may-bootstrap';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { statusAt } from '../http-api/member-status.js';

@@ -21,7 +21,8 @@ import {
   rmSync,
 } from 'node:fs';
 import path from 'node:path';
-import { FORMER_IDENTITY_FILE, IDENTITY_FILE, MEMBER_DATA } from '@quorate/replica/internal';
+import { MEMBER_DATA } from '@quorate/replica/core/boot/boot';
+import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/replica/wal/identity';
 import { FOUNDERS_FILE } from './founders.js';
 import type { Log } from './log.js';
 

@@ -2,8 +2,8 @@
 import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Member } from '@quorate/replica';
-import { declareRoot } from '@quorate/replica/for-server';
-import type { ClientGate } from '@quorate/replica/internal';
+import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
+import { declareRoot } from '@quorate/replica/embedded/declared-auth';
 import { errorFields } from '../common/error-fields.js';
 import { parseAddress } from '../config/address.js';
 import { declaresRoot } from '../config/root-relations.js';

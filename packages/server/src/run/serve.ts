@@ -14,13 +14,13 @@ import type {
   PeerOptions,
   ServedDoor,
 } from '@quorate/replica';
-import type { Cofounder } from '@quorate/replica/internal';
+import type { Cofounder } from '@quorate/replica/core/boot/may-bootstrap';
 import { errorFields } from '../common/error-fields.js';
 import { VERSION_BODY } from '../common/version.js';
 import { type Address, formatAddress } from '../config/address.js';
 import { type Config, memberOptions } from '../config/settings.js';
-import { ETCD_DEFAULTS } from '../etcd/settings.js';
-import { EtcdEndpoint } from '../etcd-transport/endpoint.js';
+import { ETCD_DEFAULTS } from '../etcd/common/settings.js';
+import { EtcdEndpoint } from '../etcd/transport/endpoint.js';
 import { Admission } from '../http-api/admission.js';
 import { HttpApi } from '../http-api/api.js';
 import { auditedForeign } from '../http-api/audited.js';

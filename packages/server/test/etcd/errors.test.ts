@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { ClientError } from '@quorate/client';
 import { GRPC_CODES } from '@quorate/proto';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
-import { errorFailure } from '../../src/etcd/errors.js';
+import { errorFailure } from '../../src/etcd/common/errors.js';
 
 /** Expected status codes and messages, exactly as etcd 3.7 sends them. */
 const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_CODES, text: string]>> = {

@@ -4,8 +4,19 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
+import {
+  base64,
+  bytes,
+  call,
+  doorWith,
+  JsonStream,
+  postJson,
+  refuses,
+  runEtcd,
+  until,
+  Watching,
+} from '@quorate/testkit/servers/server';
 import { Metrics } from '../../src/metrics/metrics.js';
-import { base64, bytes, call, doorWith, JsonStream, postJson, refuses, runEtcd, until, Watching } from './support.js';
 
 const same = (message: Buffer): Buffer => message;
 

@@ -3,8 +3,19 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { decodeCommand, encodeCommand, nodePlatform } from '@quorate/replica/internal';
-import { bytes, call, doorWith, postJson, refuses, runEtcd, turns, until, Watching } from './support.js';
+import { nodePlatform } from '@quorate/replica/internal';
+import { decodeCommand, encodeCommand } from '@quorate/store';
+import {
+  bytes,
+  call,
+  doorWith,
+  postJson,
+  refuses,
+  runEtcd,
+  turns,
+  until,
+  Watching,
+} from '@quorate/testkit/servers/server';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const Lease = SERVICES['etcdserverpb.Lease'];

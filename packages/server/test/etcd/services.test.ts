@@ -15,11 +15,6 @@ import {
   TxnRequest,
 } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { Headers } from '../../src/etcd/header.js';
-import { LeaseService } from '../../src/etcd/lease.js';
-import type { Duplex } from '../../src/etcd/service.js';
-import { ETCD_DEFAULTS } from '../../src/etcd/settings.js';
-import { CallCounts } from '../../src/etcd-transport/call-counts.js';
 import {
   bytes,
   Conversation,
@@ -31,7 +26,12 @@ import {
   refuses,
   runEtcd,
   text,
-} from './support.js';
+} from '@quorate/testkit/servers/server';
+import { Headers } from '../../src/etcd/common/header.js';
+import type { Duplex } from '../../src/etcd/common/service.js';
+import { ETCD_DEFAULTS } from '../../src/etcd/common/settings.js';
+import { LeaseService } from '../../src/etcd/lease/lease.js';
+import { CallCounts } from '../../src/etcd/transport/call-counts.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];

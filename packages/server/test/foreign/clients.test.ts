@@ -10,7 +10,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { ClientStore } from '@quorate/client';
-import { type Issued, waitUntil } from '@quorate/replica/testing';
+import { type Issued, waitUntil } from '@quorate/testkit';
 import { Etcd3 } from 'etcd3';
 import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
 import { ClientProgram, GO, JAVA, type Language, PYTHON } from './support/languages.js';

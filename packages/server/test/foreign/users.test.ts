@@ -2,7 +2,7 @@
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
  * To compare the answers with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js`. The
- * comparison covers every combination of caller and request in rights-table.ts. Older etcd versions lack some permission checks, so CI
+ * comparison covers every combination of caller and request in servers/permission-table.ts. Older etcd versions lack some permission checks, so CI
  * builds 3.7.
  */
 import assert from 'node:assert/strict';
@@ -11,10 +11,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
-import { EtcdServers, QUORATE_ETCD } from '@quorate/replica/testing';
+import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/guarded-server';
+import { ROWS, type Row } from '@quorate/testkit/servers/permission-table';
 import { Etcd3 } from 'etcd3';
-import { PASSWORD, startWithCertificates, startWithPasswords } from '../etcd/guarded-server.js';
-import { ROWS, type Row } from '../etcd/rights-table.js';
 import { newEtcdTool, optionalTool } from './support/tools.js';
 
 function etcdctl(address: string, line: string): string {

@@ -8,24 +8,22 @@
  * The rule `denied answer` covers reads: no caller gets an answer that the committed permissions deny [P1].
  */
 import type { Entry, MemberId } from '@quorate/raft';
+import { containsCommand, raisedTo, type StateMachine } from '@quorate/replica/internal';
 import {
   type AuthOperation,
   type Command,
-  comparable,
-  containsCommand,
   decodeCommand,
   type KeyRange,
   type Operation,
   type Permission,
   type Platform,
   ROOT,
-  raisedTo,
   rangeOf,
-  type StateMachine,
-  StoreModel,
   SYSTEM,
   TXN_OPERATIONS_MAX,
-} from '@quorate/replica/internal';
+} from '@quorate/store';
+import { comparable } from '@quorate/store/reference/model-format';
+import { StoreModel } from '@quorate/store/reference/store-model';
 import { tell } from './questions.js';
 import { require } from './violation.js';
 

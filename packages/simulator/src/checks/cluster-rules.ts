@@ -24,14 +24,8 @@ import {
   type RaftSnapshot,
   snapshotState,
 } from '@quorate/raft';
-import {
-  containsCommand,
-  decodeCommand,
-  type Platform,
-  type RecoveredState,
-  type Replica,
-  type StateMachine,
-} from '@quorate/replica/internal';
+import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/replica/internal';
+import { decodeCommand, type Platform } from '@quorate/store';
 import { Claims, type Seen } from './claims.js';
 import { require, violated } from './violation.js';
 

@@ -6,10 +6,10 @@
  *   cluster time      the timestamps of commands A and B differ by at most the time from A's request to B's commit
  *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
- * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/lease-finale.ts checks that every lease
+ * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-finale.ts checks that every lease
  * eventually expires.
  */
-import type { Command, LeaseId } from '@quorate/replica/internal';
+import type { Command, LeaseId } from '@quorate/store';
 import { describe, type Question } from './questions.js';
 import { require } from './violation.js';
 

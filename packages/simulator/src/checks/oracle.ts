@@ -9,23 +9,20 @@
  * Lease timing is checked separately, in leases.ts.
  */
 import type { Entry, MemberId } from '@quorate/raft';
+import { containsCommand, raisedTo, type StateMachine } from '@quorate/replica/internal';
 import {
   type Command,
-  comparable,
-  containsCommand,
   decodeCommand,
   type KeyRange,
   type LeaseInfo,
-  type ModelEvent,
   type Platform,
   type RangeOperation,
   type RangeResponse,
   type Response,
-  raisedTo,
-  type StateMachine,
-  StoreModel,
   TXN_OPERATIONS_MAX,
-} from '@quorate/replica/internal';
+} from '@quorate/store';
+import { comparable, type ModelEvent } from '@quorate/store/reference/model-format';
+import { StoreModel } from '@quorate/store/reference/store-model';
 import { inOrderOfBeginnings, inOrderOfEnds } from './history.js';
 import { LeaseRules, type LeaseRulesOptions } from './leases.js';
 import { describe, type Question, Questions, tell } from './questions.js';

@@ -5,7 +5,7 @@
  * - Reads return only values that some client wrote.
  * - Repeated reads from one member never go back in time.
  */
-import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/replica/internal';
+import type { KeyValue, RangeResponse, Store, StoreErrorCode } from '@quorate/store';
 import { brief, type Operation } from './history.js';
 import type { Values } from './values.js';
 import { require, violated } from './violation.js';

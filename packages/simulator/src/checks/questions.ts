@@ -10,7 +10,7 @@
  * - A single client sends all requests for a lease, one at a time.
  * - After an unknown outcome, that client abandons the lease.
  */
-import type { Command, LeaseId, WriteLimits } from '@quorate/replica/internal';
+import type { Command, LeaseId, WriteLimits } from '@quorate/store';
 import { Violation } from './violation.js';
 
 export type Outcome = 'ok' | 'pending' | 'rejected' | 'unknown';

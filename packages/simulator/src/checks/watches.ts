@@ -2,13 +2,9 @@
  * Checks the events that one watcher receives, across reconnects. It must get every matching change since its start revision exactly once,
  * in order, with the changes of a revision in one batch. A member that reports progress must have sent all events up to that revision.
  */
-import {
-  type ModelEvent,
-  type StoreEvent,
-  showEvent,
-  showModelEvent,
-  type WatchOptions,
-} from '@quorate/replica/internal';
+
+import type { StoreEvent, WatchOptions } from '@quorate/store';
+import { type ModelEvent, showEvent, showModelEvent } from '@quorate/store/reference/model-format';
 import type { Oracle } from './oracle.js';
 import { require } from './violation.js';
 

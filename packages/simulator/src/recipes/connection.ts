@@ -6,19 +6,17 @@
  * the last revision that they reported.
  */
 import type { MemberDoor, PutWaiter, StoreRights } from '@quorate/replica';
+import type { Failure, Replica, Result } from '@quorate/replica/internal';
 import {
   decodeCommand,
   encodeCommand,
-  type Failure,
   NO_AUTH,
-  type Replica,
   type Response,
-  type Result,
   type Store,
   type Watcher,
   type WatchOptions,
   type WatchSink,
-} from '@quorate/replica/internal';
+} from '@quorate/store';
 import { tell } from '../checks/questions.js';
 import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';

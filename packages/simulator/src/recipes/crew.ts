@@ -3,11 +3,11 @@
  * processes long enough for their leases to expire, or kills and replaces them. It also injects faults into the cluster.
  */
 
-import { type Store, StoreError } from '@quorate/recipes';
+import { type Store, StoreError } from '@quorate/api';
 import type { MemberDoor } from '@quorate/replica';
-import type { Store as StoreState } from '@quorate/replica/internal';
 import { TestStore } from '@quorate/replica/test-store';
-import type { Guests } from '../swarm/guests.js';
+import type { Store as StoreState } from '@quorate/store';
+import type { Guests } from '../swarm/clients/guests.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { Connection } from './connection.js';

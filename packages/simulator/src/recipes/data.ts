@@ -1,5 +1,5 @@
 /** Workloads for the recipes that change and read data: counter, update, idempotent write, rate limit and cache. */
-import { op, type Store, StoreError } from '@quorate/recipes';
+import { op, type Store, StoreError } from '@quorate/api';
 import { require } from '../checks/violation.js';
 import type { Crew, Setting } from './crew.js';
 import { entriesOf } from './judges.js';

@@ -1,5 +1,5 @@
 /** Helpers for checking recipes. They count the simultaneous holders of a lock or semaphore, and list the keys left after a run. */
-import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/replica/internal';
+import { type KeyValue, rangeOf, type Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
 
 interface Held {

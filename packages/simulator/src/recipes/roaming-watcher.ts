@@ -1,5 +1,5 @@
 /** A watch that moves to another member when its current member dies. It also moves at random from time to time. */
-import type { Watcher, WatchOptions, WatchSink } from '@quorate/replica/internal';
+import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { Life } from '../world/life.js';
 import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';

@@ -1,5 +1,5 @@
 /** Workloads for the recipes in which processes wait for each other: lock, semaphore, election and barrier. */
-import { type Fence, type Lock, StoreError } from '@quorate/recipes';
+import { type Fence, type Lock, StoreError } from '@quorate/api';
 import { require } from '../checks/violation.js';
 import type { Crew, Setting } from './crew.js';
 import { entriesOf, Holders } from './judges.js';

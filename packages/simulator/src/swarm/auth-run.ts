@@ -6,9 +6,9 @@ import { AuthModel } from '../checks/auth-model.js';
 import { require } from '../checks/violation.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
-import { Administrator, Writer } from './auth-people.js';
-import { Reader } from './auth-reader.js';
-import { Nemesis } from './nemesis.js';
+import { Administrator, Writer } from './clients/auth-people.js';
+import { Reader } from './clients/auth-reader.js';
+import { Nemesis } from './faults/nemesis.js';
 import { failureOf, type RunResult, scenarioOf } from './run.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {

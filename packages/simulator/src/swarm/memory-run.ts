@@ -7,21 +7,15 @@
  * Some writes are small requests that store a whole value. A run with bursts sends many of them at once. A burst may rightly raise the
  * alarm, so such a run checks only the memory.
  */
-import {
-  type Command,
-  EVERY_KEY_FROM,
-  encodeCommand,
-  type Operation,
-  putOf,
-  type Replica,
-  rangeOf,
-} from '@quorate/replica/internal';
+
+import type { Replica } from '@quorate/replica/internal';
+import { type Command, EVERY_KEY_FROM, encodeCommand, type Operation, putOf, rangeOf } from '@quorate/store';
 import { require } from '../checks/violation.js';
 import type { Member } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
-import { Nemesis } from './nemesis.js';
+import { Nemesis } from './faults/nemesis.js';
 import { failureOf, type RunResult, scenarioOf } from './run.js';
 
 export interface MemoryRunResult extends Pick<RunResult, 'seed' | 'failure'> {

@@ -14,12 +14,12 @@ import { SeededRandom } from '../world/random.js';
 import { drawScenario, type Scenario } from '../world/scenario.js';
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
-import { Client } from './client.js';
-import type { Guests } from './guests.js';
-import { Lister } from './lister.js';
-import { Nemesis } from './nemesis.js';
-import { Prober } from './prober.js';
-import { StoreWork } from './store-work.js';
+import { Client } from './clients/client.js';
+import type { Guests } from './clients/guests.js';
+import { Lister } from './clients/lister.js';
+import { Prober } from './clients/prober.js';
+import { StoreWork } from './clients/store-work.js';
+import { Nemesis } from './faults/nemesis.js';
 
 export interface RunOptions {
   readonly seed: number;

@@ -21,25 +21,25 @@ import {
   type MemoryDisk,
   type NetworkInput,
   type Replica,
-  type Response,
   type Result,
   type TraceEventName,
   type Tracer,
   type WalError,
 } from '@quorate/replica/internal';
+import type { Response } from '@quorate/store';
 import { require, Violation } from '../checks/violation.js';
-import { type Damage, type DamageKind, damageDisk } from './damage.js';
-import { GatedDisk } from './gated-disk.js';
-import { gatedNetwork } from './gated-network.js';
+import { type Damage, type DamageKind, damageDisk } from './devices/damage.js';
+import { GatedDisk } from './devices/gated-disk.js';
+import { gatedNetwork } from './devices/gated-network.js';
+import { SharedFolder } from './devices/shared-folder.js';
+import { SkewedClock } from './devices/skewed-clock.js';
+import { Stall } from './devices/stall.js';
 import { Inbox } from './inbox.js';
 import { Life } from './life.js';
 import { MemberLoop } from './member-loop.js';
 import { replicaOptions } from './member-options.js';
 import type { SeededRandom, Stream } from './random.js';
 import type { CrashKind, Resident, Surroundings } from './resident.js';
-import { SharedFolder } from './shared-folder.js';
-import { SkewedClock } from './skewed-clock.js';
-import { Stall } from './stall.js';
 import { Start } from './start.js';
 import { findMoved } from './whereabouts.js';
 

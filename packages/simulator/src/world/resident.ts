@@ -8,10 +8,10 @@ import type {
   MemoryDisk,
   MemoryNetwork,
   PeerAddress,
-  Platform,
   Replica,
   WaitingStep,
 } from '@quorate/replica/internal';
+import type { Platform } from '@quorate/store';
 import type { ClusterRules } from '../checks/cluster-rules.js';
 import type { EventLog } from './event-log.js';
 import type { Life } from './life.js';

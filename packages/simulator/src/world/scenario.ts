@@ -25,8 +25,8 @@
  *   readdress            a member restarts under another address
  *   transfer, campaign   leadership is handed over; a member starts an election
  *
- * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/nemesis.ts. For a sequence of faults,
- * write a plan instead: a generator in swarm/plans.ts, with its name in PlanName.
+ * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/faults/nemesis.ts. For a sequence of faults,
+ * write a plan instead: a generator in swarm/faults/plans.ts, with its name in PlanName.
  */
 import type { ReplicaLimits } from '@quorate/replica/internal';
 import type { Stream } from './random.js';
@@ -82,7 +82,7 @@ export const FAULT_NAMES: readonly FaultName[] = [
   'stop',
 ];
 
-/** Names of the plans in swarm/plans.ts. */
+/** Names of the plans in swarm/faults/plans.ts. */
 export type PlanName =
   | 'lonely-leader'
   | 'cut-tail'
@@ -137,7 +137,7 @@ export const PLAN_NAMES: readonly PlanName[] = [
   'torn-write',
   'second-machine',
 ];
-/** Fault plans that simulate operator actions, mostly from swarm/operators.ts. */
+/** Fault plans that simulate operator actions, mostly from swarm/faults/operators.ts. */
 const OPERATORS_PLANS = ['forced-member', 'lost-volume', 'moving-day', 'two-joins', 'rolling-upgrade'] as const;
 /** Fault plans that work with any scenario. Other plans need a dedicated scenario. */
 const PLANS_BY_CHANCE = PLAN_NAMES.filter(
@@ -426,7 +426,7 @@ function withStoreWork(random: Stream, scenario: Scenario): Scenario {
 }
 
 /**
- * Returns a copy of `scenario` that runs `plan`, a scripted sequence of faults (swarm/plans.ts). The copy has enough time, members and
+ * Returns a copy of `scenario` that runs `plan`, a scripted sequence of faults (swarm/faults/plans.ts). The copy has enough time, members and
  * requests for the plan, and few random faults that could disturb the plan.
  */
 export function withPlan(random: Stream, scenario: Scenario, plan: PlanName = random.pick(PLANS_BY_CHANCE)): Scenario {

@@ -1,5 +1,5 @@
 /**
- * Runs a member's startup sequence, like start/start.ts of @quorate/replica, and simulates the operator's response if startup is refused.
+ * Runs a member's startup sequence, like member/start/start.ts of @quorate/replica, and simulates the operator's response if startup is refused.
  */
 import {
   type Beginning,

@@ -10,8 +10,8 @@ import {
   MemoryNetwork,
   nodePlatform,
   type PeerAddress,
-  type Platform,
 } from '@quorate/replica/internal';
+import type { Platform } from '@quorate/store';
 import { ClusterRules } from '../checks/cluster-rules.js';
 import { Oracle } from '../checks/oracle.js';
 import { Values } from '../checks/values.js';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { SERVICES, type WatchResponse } from '@quorate/proto';
-import { waitUntil } from '@quorate/replica/testing';
+import { waitUntil } from '@quorate/testkit';
 import type { ForeignMember, ForeignSystem } from '../support/systems.js';
 import { EtcdClient, isTimeout } from './etcd-client.js';
 import { Probe, type ProbeResult } from './probe.js';

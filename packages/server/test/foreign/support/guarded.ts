@@ -1,7 +1,7 @@
 /** Starts Quorate members with TLS and users, for testing third-party clients. */
 import type { TestContext } from 'node:test';
 import { Client, type ClientStore, connect } from '@quorate/client';
-import { type EtcdFlags, EtcdServers, type Issued, QUORATE_ETCD, TestCa } from '@quorate/replica/testing';
+import { type EtcdFlags, EtcdServers, type Issued, QUORATE_ETCD, TestCa } from '@quorate/testkit';
 
 /** Set the environment variable ETCD to the path of an etcd binary to run the same tests against etcd. */
 const { ETCD = '' } = process.env;

@@ -1,7 +1,7 @@
 /** Starts etcd and Quorate clusters with the same flags. */
 import { readFileSync } from 'node:fs';
 import { SERVICES, type StatusResponse } from '@quorate/proto';
-import { type EtcdFlags, EtcdServers, type ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/replica/testing';
+import { type EtcdFlags, EtcdServers, type ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { GrpcClient } from './grpc-client.js';
 
 export type SystemName = 'etcd' | 'quorate';

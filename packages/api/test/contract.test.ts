@@ -1,0 +1,268 @@
+/** Checks that every store implementation returns the same results and errors for the same calls, with and without users. */
+import assert from 'node:assert/strict';
+import { after, before, describe, test } from 'node:test';
+import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
+import type { MovableClock } from '@quorate/replica/test-store';
+import { waitUntil } from '@quorate/testkit';
+import { type Opened, STORES } from './stores.js';
+
+/** Awaits a call that must fail, and returns the `kind` and `outcome` fields of its error. */
+async function errorOf(call: Promise<unknown>): Promise<readonly [kind: string, outcome: string]> {
+  const error: unknown = await call.then(
+    () => assert.fail('the call succeeded'),
+    (reason: unknown) => reason,
+  );
+  assert.ok(error instanceof StoreError, String(error));
+  return [error.kind, error.outcome];
+}
+
+function names(keyValues: readonly { readonly key: Buffer }[]): string {
+  return keyValues.map(({ key }) => key.toString().slice('app/r/'.length)).join('');
+}
+
+/** Returns true if the store has a fake clock that the test advances. */
+function isMovable(clock: object): clock is MovableClock {
+  return 'advance' in clock;
+}
+
+/** Replaces the stored value only if it equals `expected`. */
+function replace(store: Store, expected: string): Promise<TxnResult> {
+  return store
+    .txn()
+    .when(when.value('app/t', '=', expected))
+    .do(op.put('app/t', 'new'), op.get('app/t'))
+    .otherwise(op.txn([when.absent('app/t')], [op.put('app/t', 'old')]), op.range({ prefix: 'app/t', countOnly: true }))
+    .commit();
+}
+
+for (const kind of STORES) {
+  describe(`the common interface on ${kind.name}`, { skip: kind.skip }, () => {
+    let opened: Opened;
+    let store: Store;
+    before(async () => {
+      opened = await kind.open();
+      ({ store } = opened);
+    });
+    after(() => opened.close());
+
+    test('puts and reads', async () => {
+      const first = await store.kv.put('app/a', 'one');
+      const second = await store.kv.put('app/a', new Uint8Array([255, 0]), { previous: true });
+      assert.deepEqual([first.created, second.created], [true, false]);
+      assert.equal(second.previous?.value.toString(), 'one');
+      const found = await store.kv.get('app/a', { deadlineMs: 5_000 });
+      assert.deepEqual([found?.value, found?.version, found?.lease], [Buffer.from([255, 0]), 2, 0n]);
+      assert.equal((await store.kv.get('app/a', { revision: first.revision }))?.value.toString(), 'one');
+      assert.equal(await store.kv.get('app/nothing', { consistency: 'serializable' }), undefined);
+    });
+
+    test('ranges and scans', async () => {
+      for (const digit of '31542') await store.kv.put(`app/r/${digit}`, digit);
+      const some = await store.kv.range({ prefix: 'app/r/', limit: 2 });
+      assert.deepEqual([names(some.keyValues), some.more, some.count], ['12', true, 5]);
+      const last = await store.kv.range({ prefix: 'app/r/', sort: { by: 'mod', descending: true }, keysOnly: true });
+      assert.equal(names(last.keyValues), '24513');
+      assert.equal((await store.kv.range({ from: 'app/r/2', to: 'app/r/4', countOnly: true })).count, 2);
+      assert.equal((await store.kv.range({ key: 'app/r/2' })).keyValues.length, 1);
+      const scanned: { readonly key: Buffer }[] = [];
+      for await (const found of store.kv.scan({ prefix: 'app/r/', pageKeys: 2 })) scanned.push(found);
+      assert.equal(names(scanned), '12345');
+    });
+
+    test('create, compareAndSet, delete and deleteRange', async () => {
+      const { revision, created } = await store.kv.create('app/c/1', 'a');
+      assert.ok(created);
+      assert.equal((await store.kv.create('app/c/1', 'b')).created, false);
+      assert.equal((await store.kv.compareAndSet('app/c/1', revision, 'c')).succeeded, true);
+      assert.equal((await store.kv.compareAndSet('app/c/1', revision, 'd')).succeeded, false);
+      await store.kv.put('app/c/2', '');
+      assert.equal((await store.kv.delete('app/c/1', { previous: true })).previous?.[0]?.value.toString(), 'c');
+      assert.equal((await store.kv.delete('app/c/1')).deleted, 0);
+      assert.equal((await store.kv.deleteRange({ prefix: 'app/c/' })).deleted, 1);
+    });
+
+    test('transactions', async () => {
+      const first = await replace(store, 'old');
+      assert.equal(first.succeeded, false);
+      assert.deepEqual(
+        first.results.map((result) =>
+          result.kind === 'txn' ? result.succeeded : result.kind === 'range' && result.count,
+        ),
+        [true, 1],
+      );
+      const { succeeded, results } = await replace(store, 'old');
+      assert.ok(succeeded && results[1]?.kind === 'range');
+      assert.equal(results[1].keyValues[0]?.value.toString(), 'new');
+    });
+
+    test('counts, also when many count at once', async () => {
+      const totals = await Promise.all(
+        Array.from({ length: 50 }, (_, index) => (index % 2 === 0 ? store : opened.other).kv.increment('app/n')),
+      );
+      assert.deepEqual(
+        totals.toSorted((a, b) => a - b),
+        Array.from({ length: 50 }, (_, index) => index + 1),
+      );
+      assert.equal(await store.kv.increment('app/n', { by: -20 }), 30);
+      assert.equal(await store.kv.increment('app/n', { once: 'visit-1' }), 31);
+      assert.equal(await store.kv.increment('app/n'), 32);
+      assert.equal(await store.kv.increment('app/n', { once: 'visit-1' }), 31);
+      await store.kv.put('app/n', 'no number');
+      assert.equal(
+        await store.kv.increment('app/n', { once: 'visit-1' }),
+        31,
+        'the repeated write was carried out before',
+      );
+      assert.deepEqual(await errorOf(store.kv.increment('app/n', { once: 'visit-2' })), ['invalid', 'invalid']);
+    });
+
+    test('appends and merges return the new value, and refuse what they cannot change', async () => {
+      assert.equal(String(await store.kv.append('app/u/log', 'a')), 'a');
+      assert.equal(String(await store.kv.append('app/u/log', 'b', { once: 'line-2' })), 'ab');
+      assert.equal(String(await store.kv.append('app/u/log', new Uint8Array([99]))), 'abc');
+      assert.equal(String(await store.kv.append('app/u/log', 'b', { once: 'line-2' })), 'ab');
+      assert.deepEqual(await store.kv.merge('app/u/user', { name: 'Ann', address: { city: 'Oslo' } }), {
+        name: 'Ann',
+        address: { city: 'Oslo' },
+      });
+      await store.kv.merge('app/u/user', '{"id": 12345678901234567890, "name": null}');
+      const { value } = (await store.kv.get('app/u/user')) ?? assert.fail();
+      assert.equal(value.toString(), '{"address":{"city":"Oslo"},"id":12345678901234567890}');
+      assert.deepEqual(await errorOf(store.kv.merge('app/u/log', { a: 1 })), ['invalid', 'invalid']);
+      await assert.rejects(store.kv.merge('app/u/user', [] as never), { kind: 'invalid', message: /the patch/ });
+      await assert.rejects(store.kv.merge('app/u/user', { id: 1n }), {
+        kind: 'invalid',
+        message: /patch cannot be JSON/,
+      });
+      assert.equal((await store.kv.get('app/u/log'))?.value.toString(), 'abc');
+    });
+
+    test('computed values are operations of transactions, which have no effect if one is refused', async () => {
+      const lease = await store.leases.grant({ ttlMs: 60_000 });
+      await store.kv.put('app/v/n', '5', { lease: lease.id });
+      const operations = [op.increment('app/v/n', 2), op.append('app/v/log', 'x'), op.put('app/v/plain', '1')];
+      const { succeeded, results } = await store
+        .txn()
+        .when(when.exists('app/v/n'))
+        .do(op.txn([when.absent('app/v/none')], operations), op.get('app/v/n'))
+        .otherwise(op.increment('app/v/other'))
+        .commit();
+      const [inner, read] = results;
+      assert.ok(succeeded && inner?.kind === 'txn' && read?.kind === 'range');
+      assert.deepEqual(
+        inner.results.map((result) => (result.kind === 'put' ? result.value?.toString() : result.kind)),
+        ['7', 'x', undefined],
+      );
+      assert.deepEqual([read.keyValues[0]?.value.toString(), read.keyValues[0]?.lease], ['7', lease.id]);
+      const { revision } = await store.kv.range({ prefix: 'app/', countOnly: true });
+      const refused = store
+        .txn()
+        .do(op.put('app/v/plain', '2', { ttlMs: 60_000 }), op.increment('app/v/log'))
+        .commit();
+      assert.deepEqual(await errorOf(refused), ['invalid', 'invalid']);
+      assert.equal((await store.kv.range({ prefix: 'app/', countOnly: true })).revision, revision);
+      await lease.revoke();
+    });
+
+    test('a key with a time to live is deleted, and leaves no lease if it is not written', async () => {
+      const before = new Set(await store.leases.list());
+      await store.kv.put('app/ttl/short', 'x', { ttlMs: 1_500 });
+      assert.equal((await store.kv.create('app/ttl/short', 'y', { ttlMs: 60_000 })).created, false);
+      const { lease } = (await store.kv.get('app/ttl/short')) ?? assert.fail();
+      if (isMovable(store.clock)) await store.clock.advance(2_000);
+      await waitUntil(async () => (await store.kv.get('app/ttl/short')) === undefined, 'the key is deleted');
+      const left = async (): Promise<readonly bigint[]> =>
+        (await store.leases.list()).filter((id) => !before.has(id) && id !== lease);
+      await waitUntil(async () => (await left()).length === 0, 'no other lease is left');
+    });
+
+    test('a write with an id is carried out once', async () => {
+      const first = await store.kv.put('app/once', 'a', { once: 'request-1' });
+      await store.kv.put('app/once', 'b');
+      assert.deepEqual(await store.kv.put('app/once', 'a', { once: 'request-1' }), first);
+      assert.equal((await store.kv.get('app/once'))?.value.toString(), 'b');
+      const txn = (): Promise<TxnResult> => store.txn().do(op.put('app/once', 'c')).commit({ once: 'request-2' });
+      assert.deepEqual([(await txn()).succeeded, (await txn()).succeeded], [true, true]);
+      assert.equal((await store.kv.get('app/once'))?.version, 3);
+    });
+
+    test('leases end with their keys', async () => {
+      const lease = await store.leases.grant({ ttlMs: 60_000 });
+      await store.kv.put('app/l/1', 'x', { lease: lease.id });
+      const { remainingSeconds, grantedSeconds, keys } = await lease.timeToLive({ keys: true });
+      assert.deepEqual([grantedSeconds, keys.map(String), remainingSeconds > 50], [60, ['app/l/1'], true]);
+      assert.ok((await store.leases.list()).includes(lease.id));
+      assert.equal(await store.leases.keepAliveOnce(lease.id), 60);
+      await lease[Symbol.asyncDispose]();
+      assert.equal(lease.signal.aborted, false);
+      assert.equal(await store.kv.get('app/l/1'), undefined);
+      assert.equal((await store.leases.timeToLive(lease.id)).remainingSeconds, -1);
+      assert.equal(await store.leases.keepAliveOnce(lease.id), 0);
+      await assert.rejects(store.kv.put('app/l/1', 'x', { lease: lease.id }), {
+        kind: 'invalid',
+        code: 'lease-not-found',
+      });
+      await store.kv.put('app/l/2', 'x', { ttlMs: 59_500 });
+      const kept = await store.kv.get('app/l/2');
+      assert.equal((await store.leases.timeToLive(kept?.lease ?? 0n)).grantedSeconds, 60);
+    });
+
+    test('watches report each change, from a revision on', async () => {
+      const { revision } = await store.kv.put('app/w/1', 'a');
+      await store.txn().do(op.put('app/w/1', 'b'), op.put('app/w/2', 'c')).commit();
+      await store.kv.delete('app/w/1');
+      const seen: string[] = [];
+      for await (const { type, keyValue, previous } of store.watch({
+        prefix: 'app/w/',
+        startRevision: revision,
+        previous: true,
+      })) {
+        seen.push([type, keyValue.key, keyValue.value, previous?.value ?? ''].map(String).join(' '));
+        if (type === 'delete') break;
+      }
+      assert.deepEqual(seen, ['put app/w/1 a ', 'put app/w/1 b a', 'put app/w/2 c ', 'delete app/w/1  b']);
+    });
+
+    test('a watch ends with its signal, and reports compacted changes', async () => {
+      const stop = new AbortController();
+      const watch = store.watch({ key: 'app/x', signal: stop.signal }).batches();
+      const begun = await watch.next();
+      assert.deepEqual(begun.value?.events, []);
+      const next = watch.next();
+      stop.abort();
+      assert.equal((await next).done, true);
+      const { revision } = await store.kv.put('app/x', '1');
+      // Compacting the same revision twice must succeed, because in real use an automatic compaction may get there first.
+      for (const _ of [1, 2]) await opened.root.kv.compact(revision);
+      const late = store.watch({ key: 'app/x', startRevision: 1 }).batches();
+      await assert.rejects(
+        async () => {
+          for await (const _ of late);
+        },
+        { code: 'compacted', kind: 'invalid' },
+      );
+      assert.deepEqual(await errorOf(store.kv.get('app/x', { revision: 1 })), ['invalid', 'invalid']);
+    });
+
+    test('wrong arguments are refused before anything is sent', async () => {
+      const wrong: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
+        [() => store.kv.put('', 'x'), /key/],
+        [() => store.kv.put('app/a', { b: 1 } as never, { previous: true }), /value.*JSON\.stringify/],
+        [() => store.kv.put('app/a', 'b', { ttl: 5 } as never), /ttl/],
+        [() => store.kv.put('app/a', 'b', { ttlMs: 5, lease: 1n } as never), /ttlMs/],
+        [() => store.kv.range({ prefix: undefined } as never), /prefix.* undefined, which names no key/],
+        [() => store.kv.deleteRange({} as never), /needs a key/],
+        [() => store.leases.grant(0), /ttlSeconds/],
+        [() => store.lock('a', { waitMs: -1 }), /waitMs/],
+      ];
+      for (const [call, message] of wrong) await assert.rejects(call, { kind: 'invalid', message });
+    });
+
+    test('signals and deadlines end calls', async () => {
+      const stopped = AbortSignal.abort();
+      assert.deepEqual(await errorOf(store.kv.get('app/a', { signal: stopped })), ['cancelled', 'rejected']);
+      assert.deepEqual(await errorOf(store.kv.put('app/a', 'b', { signal: stopped })), ['cancelled', 'rejected']);
+      assert.deepEqual(await errorOf(store.kv.get('app/a', { deadlineMs: 0 })), ['unavailable', 'rejected']);
+    });
+  });
+}

@@ -1,0 +1,160 @@
+/**
+ * Tests the programs in `examples/`, and the pages that show them.
+ *
+ * A program states each line of its output in a comment that begins with `=>`. A page shows a program as a link to its file, followed by a
+ * code block. With `REWRITE=1`, this test copies the files into those blocks.
+ */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { EtcdServers, freePorts, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { userFolder } from './user-folder.js';
+
+const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
+const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8');
+const filesIn = (folder: string): string[] => readdirSync(path.join(ROOT, folder)).map((name) => `${folder}/${name}`);
+
+const PAGES = ['README.md', 'docs/start.md', 'docs/concepts.md', ...filesIn('docs/guide')];
+/** A block of JavaScript on a page, with the link to its file if there is one. */
+const BLOCK = /(\[(examples\/[\w-]+\.mjs)\]\(\S+\):\n\n)?```js\n[^]*?```/g;
+const EXAMPLES = filesIn('examples').filter((file) => file.endsWith('.mjs'));
+/** Programs that run until they are stopped. example.test.ts runs them, and kills processes meanwhile. */
+const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs'];
+
+/** The line that the guide tells its readers to replace in order to use a cluster. */
+const OPENING = "const store = await open({ dir: './data' });";
+
+/** Requests and expected responses for the programs that are web servers. */
+const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
+  'examples/rate-limits.mjs': async (url) => {
+    const [first, second, third] = [await fetch(url), await fetch(url), await fetch(url)];
+    assert.deepEqual([await first.text(), await second.text(), third.status], ['visit 1', 'visit 2', 429]);
+    const retryAfter = Number(third.headers.get('retry-after'));
+    assert.ok(retryAfter > 30 && retryAfter <= 60, `retry-after is ${retryAfter}`);
+  },
+  'examples/sessions.mjs': async (url) => {
+    assert.equal((await fetch(`${url}/me`)).status, 401);
+    const login = await fetch(`${url}/login`, { method: 'POST' });
+    const [cookie = ''] = login.headers.getSetCookie();
+    const me = await fetch(`${url}/me`, { headers: { cookie: cookie.split(';')[0] ?? '' } });
+    assert.deepEqual(await me.json(), { user: 'ada' });
+  },
+};
+const SCRIPTS = EXAMPLES.filter((file) => !ENDLESS.includes(file) && WEB_SERVERS[file] === undefined);
+
+/**
+ * Runs the programs in the given folders one after the other, which is ten times faster than a process for each. The output of each ends
+ * with a form feed. With `STORE`, the runner empties that cluster after each program.
+ */
+const RUNNER = `
+  import { pathToFileURL } from 'node:url';
+  import { connect } from 'quorate/client';
+  const store = process.env.STORE && (await connect(process.env.STORE));
+  for (const folder of process.argv.slice(1)) {
+    process.chdir(folder);
+    await import(pathToFileURL('program.mjs').href);
+    process.stdout.write('\\f');
+    if (store) await store.kv.deleteRange({ prefix: '' });
+  }
+  if (store) await store.close();`;
+
+const folders: string[] = [];
+after(() => {
+  for (const folder of folders) rmSync(folder, { recursive: true, force: true });
+});
+
+/** Writes the program into a folder of its own, and returns the folder. */
+function installed(program: string): string {
+  const folder = userFolder(['express', 'zod']);
+  folders.push(folder);
+  writeFileSync(path.join(folder, 'program.mjs'), program);
+  return folder;
+}
+
+/** Changes a program as the guide says: the store comes from connect() instead of open(). */
+function connected(program: string, endpoint: string): string {
+  return program
+    .replace(OPENING, "const store = await connect('localhost:2379');")
+    .replace(/\bopen\b(.*) from 'quorate';/, "connect$1 from 'quorate/client';")
+    .replace('localhost:2379', endpoint);
+}
+
+/** Runs the programs, and compares their output with their comments. The process must end by itself. */
+async function checkOutput(files: readonly string[], adapt: (program: string) => string, store = ''): Promise<void> {
+  assert.ok(files.length >= 10);
+  const cwds = files.map((file) => installed(adapt(read(file))));
+  const { stdout, stderr } = await promisify(execFile)(
+    process.execPath,
+    ['--input-type=module', '-e', RUNNER, ...cwds],
+    { cwd: cwds[0], env: { ...process.env, STORE: store, FORCE_COLOR: '0' }, timeout: 120_000 },
+  );
+  const outputs = stdout.split('\f');
+  for (const [index, file] of files.entries()) {
+    const expected = Array.from(read(file).matchAll(/\/\/ => (.*\n)/g), ([, line]) => line);
+    assert.ok(expected.length > 0, `${file} states no output`);
+    assert.equal(outputs[index], expected.join(''), `${file} printed ${JSON.stringify(outputs[index])}`);
+  }
+  assert.equal(stderr, '');
+}
+
+function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host: 'localhost', port }, () => resolve(true));
+    socket.once('error', () => resolve(false)).once('connect', () => socket.destroy());
+  });
+}
+
+async function checkWebServers(adapt: (program: string) => string): Promise<void> {
+  for (const [file, request] of Object.entries(WEB_SERVERS)) {
+    const [port = 0] = await freePorts(1);
+    const cwd = installed(adapt(read(file)).replace('app.listen(3000)', `app.listen(${port})`));
+    const child = spawn(process.execPath, ['program.mjs'], { cwd, stdio: ['ignore', 'inherit', 'inherit'] });
+    const exited = once(child, 'exit');
+    try {
+      // An HTTP request would count against the rate limit.
+      await waitUntil(() => isListening(port));
+      await request(`http://localhost:${port}`);
+    } finally {
+      child.kill('SIGKILL');
+      await exited;
+    }
+  }
+}
+
+test('every program on a page equals its file in examples/, and every file is on a page', () => {
+  for (const page of PAGES) {
+    const wanted = read(page).replace(BLOCK, (block, link?: string, file?: string) => {
+      assert.ok(file !== undefined, `${page}: move this program to examples/, and link to it:\n${block}`);
+      return `${link}\`\`\`js\n${read(file)}\`\`\``;
+    });
+    if (process.env['REWRITE'] === '1') writeFileSync(path.join(ROOT, page), wanted);
+    assert.ok(read(page) === wanted, `${page} differs from examples/: run this test with REWRITE=1`);
+  }
+  const manual = PAGES.map(read).join('');
+  for (const file of EXAMPLES) assert.ok(manual.includes(`${file})`), `no page links to ${file}`);
+});
+
+test('the examples print what their comments say with an embedded member', async () => {
+  const ports = await freePorts(3);
+  const files = SCRIPTS.filter((file) => !read(file).includes('quorate/client'));
+  await checkOutput(files, (program) => program.replace(/:2100([123])\b/g, (_, n) => `:${ports[Number(n) - 1]}`));
+  await checkWebServers((program) => program);
+});
+
+test('the examples print the same through the client', async () => {
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+  try {
+    const [endpoint = ''] = servers.endpoints;
+    const files = SCRIPTS.filter((file) => read(file).includes(OPENING) || read(file).includes('quorate/client'));
+    await checkOutput(files, (program) => connected(program, endpoint), endpoint);
+    await checkWebServers((program) => connected(program, endpoint));
+  } finally {
+    await servers.stop();
+  }
+});

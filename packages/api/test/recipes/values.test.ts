@@ -1,0 +1,113 @@
+/** Tests typed values, including initial values, update() with schemas, and values that JSON cannot represent. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Schema } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+import { z } from 'zod';
+
+const INVALID = { kind: 'invalid' };
+const seconds = z.number().transform((count) => count * 1000);
+const n = z.number();
+
+/** Stores a value, updates it once through the schema, and returns the JSON that is then stored. */
+async function updated<Output>(
+  schema: Schema<unknown, Output>,
+  stored: unknown,
+  change: (old: Output) => unknown,
+): Promise<unknown> {
+  const store = testStore();
+  await store.value('v').json().put(stored);
+  await store.value('v', schema).update(change);
+  return await store.value('v').json().get();
+}
+
+test('callers cannot mutate an initial value or a default', async () => {
+  const store = testStore();
+  const initial = { deep: { n: 0 } };
+  const schema = z.object({ deep: z.object({ n }) });
+  for (const value of [store.value('a').json({ initial }), store.value('b', schema.default(initial))]) {
+    const count = (old: typeof initial): typeof initial => {
+      old.deep.n += 1;
+      return old;
+    };
+    await Promise.all([1, 2, 3].map(() => value.update(count)));
+    assert.deepEqual([(await value.get())?.deep.n, initial.deep.n], [3, 0]);
+  }
+});
+
+test('an initial value is an output of its schema', async () => {
+  const store = testStore();
+  const schema = z.object({ n: n.min(1), d: n.default(1) });
+  await assert.rejects(store.value('v', schema, { initial: { n: 0, d: 1 } }).get(), /initial value that does not fit/);
+  assert.equal(await store.value('v', z.string().transform(Number), { initial: 5 }).get(), 5);
+  const timed = store.value('v', z.object({ t: seconds, n }), { initial: { t: 5000, n: 0 } });
+  await assert.rejects(
+    timed.update((old) => ({ ...old, n: 1 })),
+    /transform t a second time/,
+  );
+  assert.deepEqual(await timed.update(({ t }) => ({ t: t / 1000, n: 1 })), { t: 5000, n: 1 });
+});
+
+test('update refuses to transform a copied field again, at any depth', async () => {
+  const schema = z.object({ list: z.array(z.object({ t: seconds })), n });
+  const stored = { list: [{ t: 5 }], n: 0 };
+  await assert.rejects(
+    updated(schema, stored, (old) => ({ ...old, n: 1 })),
+    /transform list\.0\.t a second time/,
+  );
+  await assert.rejects(
+    updated(schema, stored, (old) => Object.assign(old, { n: 1 })),
+    INVALID,
+  );
+  const converted = await updated(schema, stored, ({ list }) => ({
+    list: list.map(({ t }) => ({ t: t / 1000 })),
+    n: 1,
+  }));
+  assert.deepEqual(converted, { ...stored, n: 1 });
+});
+
+test('update stores what its callback returns, with schemas that fill in, derive or keep fields', async () => {
+  let reads = 0;
+  const cases: readonly (readonly [Schema<unknown, object>, object])[] = [
+    [z.object({ n, d: n.default(7) }), { d: 7 }],
+    [z.object({ n }).transform((old) => ({ ...old, twice: 2 * old.n })), { twice: 2 }],
+    [z.object({ n }).transform((old) => ({ ...old, read: reads++ })), { read: 0 }],
+    [z.looseObject({ n }), { newer: true }],
+  ];
+  for (const [schema, others] of cases) {
+    assert.deepEqual(await updated(schema, { n: 1, newer: true }, (old) => ({ ...old, n: 2 })), { n: 2, ...others });
+  }
+});
+
+test('a repeated update does not call its callback', async () => {
+  const balance = testStore().value('balance').json<number>();
+  await balance.put(10);
+  assert.equal(await balance.update((old) => old - 10, { once: 'pay' }), 0);
+  assert.equal(await balance.update(() => assert.fail(), { once: 'pay' }), 0);
+  await balance.delete();
+  assert.equal(await balance.update(() => assert.fail(), { once: 'pay' }), 0);
+});
+
+test('wrong options, schemas and JSON are invalid', async () => {
+  const store = testStore();
+  const value = store.value('v').json();
+  await assert.rejects(
+    value.update((old) => old, null as never),
+    INVALID,
+  );
+  await assert.rejects(store.cache({ prefix: 'a' }, {} as never), INVALID);
+  assert.throws(() => store.queue('q', { schema: {} as never }), INVALID);
+  for (const lost of [Number.NaN, Infinity, new Map([[1, 2]]), new Set([1]), Promise.resolve(), new Date(Number.NaN)]) {
+    await assert.rejects(value.put(lost), INVALID);
+    await assert.rejects(store.kv.merge('v', { lost }), INVALID);
+  }
+  await value.put({ date: new Date(0), omitted: undefined, empty: {}, none: null });
+});
+
+test('bytes whose memory was transferred are invalid, not empty', async () => {
+  const { kv } = testStore();
+  const gone = new Uint8Array(4);
+  structuredClone(gone, { transfer: [gone.buffer] });
+  await assert.rejects(kv.put('a', gone), INVALID);
+  await assert.rejects(kv.deleteRange({ prefix: gone }), INVALID);
+});

@@ -1,0 +1,209 @@
+/** Defines the backup and migration commands. Their implementations are loaded on demand. */
+
+import { parseDurationMs } from '@quorate/server/config/duration';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { CliIo } from './common/io.js';
+import { addUserOption, credentialsOf, type UserFlag } from './connection/credentials.js';
+import { endpointOption } from './connection/endpoint-option.js';
+import { endpointsFrom } from './connection/endpoints.js';
+import { addTlsOptions, commandTls, type TlsFlags } from './connection/tls-options.js';
+
+const SAVE_TIMEOUT_MS = 3_600_000;
+
+interface JsonOption {
+  readonly json?: boolean;
+}
+
+interface SaveFlags extends JsonOption, TlsFlags, UserFlag {
+  readonly endpoint: readonly string[];
+  readonly timeout: number;
+  readonly overwrite?: boolean;
+  readonly stale?: boolean;
+}
+
+interface StatusFlags extends JsonOption {
+  readonly skipHashCheck?: boolean;
+}
+
+interface RestoreFlags extends StatusFlags {
+  readonly dataDir: string;
+  readonly name: string;
+  readonly initialCluster?: string;
+  readonly initialClusterToken: string;
+  readonly initialAdvertisePeerUrls?: string;
+  readonly bumpRevision: number;
+  readonly markCompacted?: boolean;
+}
+
+export function addBackups(program: Command, io: CliIo): void {
+  const snapshot = program.command('snapshot').description('Save, verify and restore backups.');
+  addSave(snapshot, io);
+  addStatus(snapshot, io);
+  addRestore(snapshot, io);
+  addMigrate(program, io);
+}
+
+interface MigrateFlags extends JsonOption, TlsFlags {
+  readonly fromUser?: string;
+  readonly toUser?: string;
+  readonly users?: string;
+  readonly from: string;
+  readonly to: string;
+  readonly untilSynced?: boolean;
+  readonly allowLowerRevisions?: boolean;
+  readonly replaceTarget?: true | number;
+  readonly rate: number;
+}
+
+function addMigrate(program: Command, io: CliIo): void {
+  addTlsOptions(program.command('migrate'))
+    .description(
+      'Copy the keys and leases of a running etcd, follow its changes, and cut over on an interrupt (Ctrl-C).',
+    )
+    .requiredOption('--from <list>', 'host:port,... of the etcd')
+    .requiredOption('--to <list>', 'host:port,... of the Quorate cluster')
+    .option('--from-user <name:password>', 'user root of the etcd')
+    .option('--to-user <name:password>', 'user root of the Quorate cluster')
+    .option('--users <file>', 'copy users and roles too, and write the new passwords of the users to this file')
+    .option('--until-synced', 'cut over as soon as everything is copied, without waiting for an interrupt')
+    .addOption(
+      new Option(
+        '--replace-target [keys]',
+        'delete keys that only the target has, at most this many (default: as many as the source has keys)',
+      ).argParser(parseCount),
+    )
+    .option(
+      '--allow-lower-revisions',
+      "copy even if the target cannot raise its revision above the source's; all clients must restart then",
+    )
+    .addOption(new Option('--rate <n>', 'keys copied per second (0: no limit)').argParser(parseCount).default(0))
+    .option('--json', 'answer as JSON')
+    .addHelpText(
+      'after',
+      '\nAfter an interruption, the same command continues. At the end, both clusters are compared.\n' +
+        '\nExample:\n  quorate migrate --from 10.0.0.1:2379,10.0.0.2:2379 --to 10.0.1.1:8888,10.0.1.2:8888',
+    )
+    .action(
+      async ({ from, to, untilSynced, replaceTarget, rate: keysPerSecond, json, users, ...flags }: MigrateFlags) => {
+        const { migrate } = await import('./migrate/command.js');
+        await migrate(io, {
+          from: endpointsFrom([from], undefined),
+          fromTls: commandTls(flags, io, [from]),
+          to: endpointsFrom([to], undefined),
+          toTls: commandTls(flags, io, [to]),
+          fromUser: credentialsOf({ user: flags.fromUser ?? '' }, io),
+          toUser: credentialsOf({ user: flags.toUser ?? '' }, io),
+          usersFile: users,
+          untilSynced: untilSynced === true,
+          replaceTarget: replaceTarget ?? false,
+          allowLowerRevisions: flags.allowLowerRevisions === true,
+          keysPerSecond,
+          json: json === true,
+        });
+      },
+    );
+}
+
+function addSave(snapshot: Command, io: CliIo): void {
+  addUserOption(addTlsOptions(snapshot.command('save')))
+    .description('Save the current state of a cluster to a file.')
+    .argument('<file>', '- is standard output; pipes and devices are written directly')
+    .addOption(endpointOption('member to ask; may be repeated: the first one that is current is taken'))
+    .addOption(durationOption('--timeout <duration>', 'time limit', SAVE_TIMEOUT_MS, '1h'))
+    .option('--overwrite', 'replace an existing file')
+    .option(
+      '--stale',
+      'save what the member has, even without a leader: for a lost majority (docs/operating/lost-majority.md)',
+    )
+    .option('--json', 'answer as JSON')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  quorate snapshot save - | gzip > backup.db.gz',
+    )
+    .action(async (file: string, { endpoint, timeout: timeoutMs, overwrite, stale, json, ...flags }: SaveFlags) => {
+      const { snapshotSave } = await import('./backup/snapshot.js');
+      const variable = io.env['QUORATE_ENDPOINTS'];
+      const endpoints = endpointsFrom(endpoint, variable);
+      const tls = commandTls(flags, io, endpoint.length > 0 ? endpoint : [variable ?? '']);
+      const credentials = credentialsOf(flags, io);
+      const choices = { overwrite: overwrite === true, stale: stale === true, json: json === true };
+      await snapshotSave(io, file, { endpoints, tls, credentials, timeoutMs, ...choices });
+    });
+}
+
+function addStatus(snapshot: Command, io: CliIo): void {
+  skipOption(snapshot.command('status').description('Verify a whole backup and show what it contains.'))
+    .argument('<file>')
+    .option('--json', 'answer as JSON')
+    .addHelpText('after', '\nExample:\n  quorate snapshot status backup.db')
+    .action(async (file: string, { skipHashCheck, json }: StatusFlags) => {
+      const { snapshotStatus } = await import('./backup/snapshot.js');
+      await snapshotStatus(io, file, { skipHashCheck: skipHashCheck === true, json: json === true });
+    });
+}
+
+function addRestore(snapshot: Command, io: CliIo): void {
+  skipOption(
+    snapshot.command('restore').description('Create the data folder of one member of a new cluster from a backup.'),
+  )
+    .argument('<file>')
+    .requiredOption('--data-dir <folder>', 'folder to create; an existing one must be empty')
+    .option('--name <name>', 'name of the member, which must start under this name', 'default')
+    .option(
+      '--initial-cluster <list>',
+      'all members of the new cluster, name=http://host:port,...; use the same list and file for each member (default: this member alone)',
+    )
+    .option(
+      '--initial-cluster-token <token>',
+      'distinguishes clusters that are restored from the same file',
+      'etcd-cluster',
+    )
+    .option('--initial-advertise-peer-urls <list>', "this member's peer URLs (default: those in --initial-cluster)")
+    .addOption(
+      new Option('--bump-revision <n>', 'raise revisions by this number; needs --mark-compacted')
+        .argParser(parseCount)
+        .default(0),
+    )
+    .option('--mark-compacted', 'mark all revisions up to the raised one as compacted, so that watches start again')
+    .option('--json', 'answer as JSON')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  quorate snapshot restore backup.db --data-dir ./node1\n' +
+        '  quorate snapshot restore backup.db --data-dir ./a.etcd --name a \\\n' +
+        '    --initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380 \\\n' +
+        '    --bump-revision 1000000000 --mark-compacted',
+    )
+    .action(async (file: string, flags: RestoreFlags) => {
+      const { snapshotRestore } = await import('./backup/snapshot.js');
+      const { initialCluster, initialAdvertisePeerUrls, skipHashCheck, markCompacted, json, ...given } = flags;
+      await snapshotRestore(io, file, {
+        ...given,
+        initialCluster,
+        initialAdvertisePeerUrls,
+        skipHashCheck: skipHashCheck === true,
+        markCompacted: markCompacted === true,
+        json: json === true,
+      });
+    });
+}
+
+function skipOption(command: Command): Command {
+  return command.option('--skip-hash-check', "accept a file without a SHA-256 at its end: a member's own snapshot");
+}
+
+function durationOption(flags: string, description: string, defaultMs: number, shown: string): Option {
+  return new Option(flags, description)
+    .argParser((value: string) => {
+      const durationMs = parseDurationMs(value);
+      if (durationMs === undefined || durationMs < 1) throw new InvalidArgumentError('A duration such as 500ms or 5s.');
+      return durationMs;
+    })
+    .default(defaultMs, shown);
+}
+
+function parseCount(value: string): number {
+  const count = Number(value);
+  if (!/^\d+$/.test(value) || !Number.isSafeInteger(count))
+    throw new InvalidArgumentError('A whole number, at least 0.');
+  return count;
+}

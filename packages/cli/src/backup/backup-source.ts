@@ -1,0 +1,116 @@
+/**
+ * Chooses the member that a backup is taken from.
+ *
+ * A member streams whatever it has applied, as in etcd, even if it has been cut off for days. A linearizable read before the stream proves
+ * that the member has every acknowledged write.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { Client, ClientError, type Credentials } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
+import { plainMessage } from '../common/advice.js';
+import { CliFailure, EXIT } from '../common/io.js';
+import { authorizationOf } from '../connection/credentials.js';
+import { Endpoints, failureOf } from '../connection/endpoints.js';
+import { type CommandTls, clientOptions } from '../connection/tls-options.js';
+
+export interface SourceOptions {
+  readonly endpoints: readonly string[];
+  readonly tls?: CommandTls;
+  readonly credentials?: Credentials | undefined;
+  /** Time limit for the whole backup. */
+  readonly timeoutMs: number;
+  /** Whether any member that answers will do, also one without a leader. */
+  readonly stale: boolean;
+}
+
+export interface BackupSource {
+  readonly address: string;
+  /** A client of this member alone. The caller closes it. */
+  readonly client: Client;
+  /** The same member, for the HTTP API. */
+  readonly http: Endpoints;
+  /** Revision that a current backup has at least, or 0 if unknown. */
+  readonly revision: number;
+}
+
+/** Time for a member to prove that it is current. It is long enough for an election. */
+const PROOF_TIMEOUT_MS = 10_000;
+/** Head start of each endpoint over the next one. */
+const HEAD_START_MS = 1_000;
+
+const STALE_ADVICE =
+  'no member could confirm that its data is current. If most members are lost for good, --stale saves what a remaining one has (docs/operating/lost-majority.md)';
+
+/** Advice for a member that answers `no leader` despite --stale. */
+export const REFUSAL_ADVICE =
+  'without a leader, a member gives a backup only to root with the right password; one that has restarted and knows no users, only on its own machine. --force-new-cluster needs neither (docs/operating/lost-majority.md)';
+
+export function isNoLeader(error: unknown): boolean {
+  return error instanceof ClientError && error.etcdName === 'NoLeader';
+}
+
+/** Resolves with the first endpoint that is current. Rejects with a CliFailure that gives each endpoint's reason. */
+export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
+  const { endpoints, tls, credentials, stale } = options;
+  const callTimeoutMs = Math.min(options.timeoutMs, PROOF_TIMEOUT_MS);
+  const members = endpoints.map((address) => ({
+    address,
+    client: new Client({ ...clientOptions([address], tls), callTimeoutMs, ...(credentials && { auth: credentials }) }),
+    http: new Endpoints([address], callTimeoutMs, tls, authorizationOf(credentials)),
+  }));
+  const decided = new AbortController();
+  let chosen: BackupSource | undefined;
+  try {
+    chosen = await Promise.any(
+      members.map(async (member, index) => {
+        await delay(index * HEAD_START_MS, undefined, { signal: decided.signal });
+        if (!stale) return { ...member, revision: await currentRevision(member) };
+        await member.client.maintenance.status();
+        return { ...member, revision: 0 };
+      }),
+    );
+    return chosen;
+  } catch (error) {
+    throw noSource((error as AggregateError).errors, options);
+  } finally {
+    decided.abort();
+    await Promise.all(members.filter(({ client }) => client !== chosen?.client).map(({ client }) => client.close()));
+  }
+}
+
+async function currentRevision({ client, http }: Pick<BackupSource, 'client' | 'http'>): Promise<number> {
+  try {
+    // The list of alarms is the linearizable read that needs no permission on a key, and that no alarm forbids.
+    const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
+    return header?.revision ?? 0;
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
+  }
+  // A learner serves backups, but linearizable reads only through the HTTP API. The status fails if the learner has refused the login.
+  await client.maintenance.status();
+  const call = { method: 'GET', path: '/cluster/members' } as const;
+  const answer = await http.call(call);
+  if (answer.status !== 200) throw failureOf(call, answer);
+  return 0;
+}
+
+/** A member waits for a leader before it refuses a login, so the deadline may pass first. */
+function isLate(error: unknown): boolean {
+  return error instanceof ClientError && error.grpcName === 'DEADLINE_EXCEEDED';
+}
+
+function noSource(errors: readonly unknown[], { endpoints, stale }: SourceOptions): unknown {
+  const bug = errors.find((error) => !(error instanceof ClientError || error instanceof CliFailure));
+  if (bug !== undefined) return bug;
+  const failures = errors as readonly (ClientError | CliFailure)[];
+  const reasons = failures.map(({ message }, index) => `${endpoints[index]}: ${plainMessage(message)}`);
+  const isUnavailable = failures.every((failure) =>
+    failure instanceof CliFailure
+      ? failure.exitCode === EXIT.unavailable
+      : failure.grpcName === 'UNAVAILABLE' || isLate(failure),
+  );
+  if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
+  else if (stale && failures.some((failure) => isNoLeader(failure) || isLate(failure))) reasons.push(REFUSAL_ADVICE);
+  const message = reasons.join('; ');
+  return new CliFailure(isUnavailable ? EXIT.unavailable : EXIT.failed, message, { cause: failures[0] });
+}

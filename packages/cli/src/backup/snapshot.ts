@@ -1,0 +1,133 @@
+/** `quorate snapshot save`, `status` and `restore`. */
+import { fstatSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { ClientError } from '@quorate/client';
+import { restore, type SnapshotSummary } from '@quorate/replica';
+import { memberIdText } from '@quorate/server/common/member-id';
+import { printable } from '@quorate/server/common/printable';
+import { askStatus } from '../cluster/status.js';
+import { backupWarning } from '../cluster/survivor.js';
+import { CliFailure, type CliIo, EXIT, type ExitCode, table } from '../common/io.js';
+import type { Endpoints } from '../connection/endpoints.js';
+import { chooseSource, isNoLeader, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
+import { planRestore, type RestoreFlags } from './restore-plan.js';
+import {
+  inspectFile,
+  passOn,
+  readFileStream,
+  readPosition,
+  refuseForeign,
+  saveStream,
+  understood,
+} from './snapshot-file.js';
+
+export interface SaveOptions extends SourceOptions {
+  readonly overwrite: boolean;
+  readonly json: boolean;
+}
+
+export async function snapshotSave(io: CliIo, file: string, options: SaveOptions): Promise<void> {
+  const { timeoutMs, overwrite, json, stale } = options;
+  const { address, client, http, revision } = await chooseSource(options);
+  // A proxy at the endpoint may send the proof and the backup to different members.
+  const check = (summary: SnapshotSummary): void => {
+    if (summary.revision >= revision) return;
+    const message = `${address}: the backup has revision ${summary.revision}, but the cluster has ${revision}: try again, or name a member as the endpoint`;
+    throw new CliFailure(EXIT.unavailable, message);
+  };
+  try {
+    const pieces = client.maintenance.snapshot({ deadlineMs: timeoutMs });
+    const isOutput = isStandardOutput(file);
+    const summary = isOutput
+      ? await passOn(pieces, 'standard output', (piece) => outputOf(io)(piece), check)
+      : await saveStream(pieces, file, { overwrite, check });
+    const text = json ? `${JSON.stringify({ path: file, ...summary })}\n` : `saved ${file}\n${summaryTable(summary)}`;
+    // Print the summary to standard error if standard output carries the backup.
+    if (isOutput) io.err(text);
+    else io.out(text);
+    if (stale) await warnOfLog(io, http, address, summary);
+  } catch (error) {
+    if (stale && isNoLeader(error)) {
+      throw new CliFailure(EXIT.unavailable, `${address}: no leader; ${REFUSAL_ADVICE}`, { cause: error });
+    }
+    throw clientFailure(error);
+  } finally {
+    await client.close();
+  }
+}
+
+async function warnOfLog(io: CliIo, http: Endpoints, address: string, summary: SnapshotSummary): Promise<void> {
+  const view = await askStatus(http, address);
+  const warning = backupWarning(summary, 'id' in view && view.id === summary.memberId ? view : undefined);
+  if (warning !== undefined) io.err(`quorate: warning: ${printable(warning)}\n`);
+}
+
+function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
+  if (outBytes === undefined) throw new CliFailure(EXIT.failed, 'standard output takes only text here');
+  return outBytes;
+}
+
+/** Whether `file` is `-` or a path to standard output, such as /dev/stdout. */
+function isStandardOutput(file: string): boolean {
+  if (file === '-') return true;
+  if (!/^\/(?:dev|proc)\//.test(path.resolve(file))) return false;
+  const named = statSync(file, { throwIfNoEntry: false });
+  const output = fstatSync(1);
+  return named?.dev === output.dev && named.ino === output.ino;
+}
+
+export async function snapshotStatus(
+  io: CliIo,
+  file: string,
+  options: { readonly skipHashCheck: boolean; readonly json: boolean },
+): Promise<void> {
+  const summary = await inspectFile(file, options.skipHashCheck);
+  io.out(options.json ? `${JSON.stringify({ path: file, ...summary })}\n` : summaryTable(summary));
+}
+
+export interface RestoreOptions extends RestoreFlags {
+  readonly dataDir: string;
+  readonly skipHashCheck: boolean;
+  readonly json: boolean;
+}
+
+export async function snapshotRestore(io: CliIo, file: string, options: RestoreOptions): Promise<void> {
+  await refuseForeign(file);
+  const plan = planRestore(options, await understood(file, readPosition(file)));
+  const { dataDir: dir, skipHashCheck } = options;
+  const source = readFileStream(file);
+  const result = await understood(file, restore({ source, dir, requireDigest: !skipHashCheck, ...plan }));
+  const { clusterId, memberId, revision, keys } = result;
+  const text = `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
+  io.out(options.json ? `${JSON.stringify({ dataDir: dir, name: plan.name, ...result })}\n` : text);
+}
+
+function summaryTable(summary: SnapshotSummary): string {
+  const { clusterId, memberId, revision, compactRevision, keys, leases, hash, bytes, hasDigest } = summary;
+  return table([
+    ['revision', String(revision)],
+    ['compacted', String(compactRevision)],
+    ['keys', String(keys)],
+    ['leases', String(leases)],
+    ['hash', hash.toString(16).padStart(8, '0')],
+    ['bytes', String(bytes)],
+    ['cluster', memberIdText(clusterId)],
+    ['member', memberIdText(memberId)],
+    ['sha-256', hasDigest ? 'matches' : 'missing'],
+  ]);
+}
+
+/** Converts a client error into a message and an exit code. */
+export function clientFailure(error: unknown): unknown {
+  if (!(error instanceof ClientError)) return error;
+  const code: ExitCode =
+    error.outcome === 'invalid'
+      ? EXIT.usage
+      : error.grpcName === 'UNAVAILABLE'
+        ? error.outcome === 'unknown'
+          ? EXIT.unknown
+          : EXIT.unavailable
+        : EXIT.failed;
+  const prefix = error.endpoint === undefined ? '' : `${error.endpoint}: `;
+  return new CliFailure(code, `${prefix}${error.message}`, { cause: error });
+}

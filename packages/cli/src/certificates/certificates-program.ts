@@ -1,0 +1,84 @@
+/** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
+
+import { meaningOf } from '@quorate/server/config/readings';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+
+const DIR = 'certificates';
+const DAYS_MAX = 36_500;
+
+interface Flags {
+  readonly dir?: string;
+  readonly host: readonly string[];
+  readonly client: readonly string[];
+  readonly revoke?: readonly string[];
+  readonly days?: number;
+  readonly json?: boolean;
+}
+
+export function addCertificates(program: Command, io: CliIo): void {
+  program
+    .command('certificates')
+    .description('Make a CA, and certificates for members and clients. Run it again to renew, add or revoke them.')
+    .argument('[members...]', 'SERVICE_RAFT_NODE_ID of each member (default: those in the folder, or node1 to node3)')
+    .option(
+      '--dir <folder>',
+      'folder for the files, which QUORATE_TLS_DIR then names (default: certificates; with --revoke, QUORATE_TLS_DIR if set)',
+    )
+    .addOption(
+      new Option('--host <name>', 'host name, wildcard or IP address at which members are reached; may be repeated')
+        .argParser(gather)
+        .default([], "this machine's, and localhost"),
+    )
+    .addOption(
+      new Option('--client <user>', 'a further client, by the name of its user; may be repeated')
+        .argParser(gather)
+        .default([], 'only client.crt, for the user root'),
+    )
+    .addOption(
+      new Option('--days <n>', 'validity, except that of the CA (default: as before, or 365)').argParser(parseDays),
+    )
+    .addOption(
+      new Option('--revoke <name>', 'revoke all certificates of a member or a user; may be repeated')
+        .argParser(gather)
+        .conflicts(['host', 'client', 'days']),
+    )
+    .option('--json', 'answer as JSON')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  quorate certificates\n  quorate certificates kv1 kv2 kv3 --host kv1.example.org --host kv2.example.org --host kv3.example.org\n' +
+        '  quorate certificates --client alice --dir /etc/quorate/tls\n  quorate certificates --revoke alice',
+    )
+    .action(async (members: readonly string[], flags: Flags) => {
+      const json = flags.json === true;
+      if (flags.revoke !== undefined) {
+        if (members.length > 0) throw new CliFailure(EXIT.usage, `give each name its own flag: --revoke ${members[0]}`);
+        const { revoke } = await import('./revoke.js');
+        // A revocation must reach the folder that the members read.
+        const dir = flags.dir ?? (meaningOf(io.env['QUORATE_TLS_DIR'] ?? '') || DIR);
+        await revoke(io, { dir, names: flags.revoke, json });
+        return;
+      }
+      const { certificates } = await import('./certificates.js');
+      await certificates(io, {
+        ...flags,
+        dir: flags.dir ?? DIR,
+        members,
+        hosts: flags.host,
+        clients: flags.client,
+        json,
+      });
+    });
+}
+
+function gather(value: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, ...value.split(',')];
+}
+
+function parseDays(value: string): number {
+  const days = Number(value);
+  if (!/^\d+$/.test(value) || days < 1 || days > DAYS_MAX) {
+    throw new InvalidArgumentError(`A whole number from 1 to ${DAYS_MAX}.`);
+  }
+  return days;
+}

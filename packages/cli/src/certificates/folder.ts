@@ -1,0 +1,87 @@
+/** Reads and writes the files in the folder of `quorate certificates`. */
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { certificatesIn, privateKeyIn } from '@quorate/api/tls-files';
+import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
+import { FOLDER_FILES, USERS_CA } from '@quorate/server/tls/plan';
+
+/** One of the folder's two CAs: its common name and its files. */
+export interface AuthorityFiles {
+  readonly commonName: string;
+  readonly certFile: string;
+  readonly keyFile: string;
+  readonly listFile: string;
+}
+
+export const CLIENT_CA: AuthorityFiles = {
+  commonName: USERS_CA,
+  certFile: FOLDER_FILES.ca,
+  keyFile: FOLDER_FILES.caKey,
+  listFile: FOLDER_FILES.revoked,
+};
+
+export const MEMBER_CA: AuthorityFiles = {
+  commonName: 'Quorate members CA',
+  certFile: FOLDER_FILES.memberCa,
+  keyFile: FOLDER_FILES.memberCaKey,
+  listFile: FOLDER_FILES.revokedMembers,
+};
+
+/** User name in the CLI's default client certificate. */
+export const ROOT = 'root';
+
+/** The first field of a certificate that has extensions. */
+const VERSION_3 = Buffer.from('a003020102', 'hex');
+
+/** Loads a CA. Returns undefined only if both files are missing, because a new CA invalidates all existing certificates. */
+export async function authorityIn(dir: string, { certFile, keyFile }: AuthorityFiles): Promise<KeyPair | undefined> {
+  const [cert, key] = await Promise.all([bytesIn(dir, certFile), bytesIn(dir, keyFile)]);
+  if (cert === undefined && key === undefined) return undefined;
+  if (cert === undefined || key === undefined) {
+    const [there, missing] = cert === undefined ? [keyFile, certFile] : [certFile, keyFile];
+    throw new Error(`${dir} has ${there} without ${missing}: run this where the CA was made, or name another --dir`);
+  }
+  const [certPath, keyPath] = [path.join(dir, certFile), path.join(dir, keyFile)];
+  const privateKey = privateKeyIn({ name: keyPath, content: key });
+  const { asymmetricKeyType = '' } = privateKey;
+  if (!CA_KEY_TYPES.includes(asymmetricKeyType)) {
+    throw new Error(`${keyPath} is a key of type ${asymmetricKeyType}; allowed: ${CA_KEY_TYPES.join(', ')}`);
+  }
+  // During CA rotation the file contains several CAs. Pick the one that matches the private key and lasts longest.
+  const [own] = certificatesIn({ name: certPath, content: cert })
+    .filter((one) => one.checkPrivateKey(privateKey))
+    .toSorted((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
+  if (own === undefined) throw new Error(`${keyFile} does not belong to ${certFile} in ${dir}`);
+  // Node.js also reports `ca: false` for a root of X.509 version 1, which has no extensions but may sign.
+  if (!own.ca && own.raw.subarray(0, 16).includes(VERSION_3)) {
+    throw new Error(`${certPath} is no CA: it needs the constraint CA:TRUE and the key usage keyCertSign`);
+  }
+  return { cert: own.toString(), key: key.toString() };
+}
+
+/** Returns the entries of a revocation list, keyed as by revocationIdOf(); none if the file does not exist. */
+export async function revokedIn(dir: string, listFile: string): Promise<ReadonlyMap<string, Revocation>> {
+  const list = await bytesIn(dir, listFile);
+  try {
+    return list === undefined ? new Map() : readRevocations(list).revoked;
+  } catch (cause) {
+    throw new Error(`${path.resolve(dir, listFile)} cannot be used: ${(cause as Error).message}`, { cause });
+  }
+}
+
+/** Returns undefined if the file does not exist. */
+export async function bytesIn(dir: string, name: string): Promise<Buffer | undefined> {
+  try {
+    return await readFile(path.resolve(dir, name));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** Replaces a file atomically, because running members may reload it at any time. */
+export async function replace(dir: string, name: string, content: string): Promise<void> {
+  const file = path.join(dir, name);
+  await writeFile(`${file}.new`, content, { mode: name.endsWith('.key') ? 0o600 : 0o644, flush: true });
+  await rename(`${file}.new`, file);
+}

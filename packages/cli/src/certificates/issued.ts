@@ -1,0 +1,98 @@
+/** Reads a folder's existing certificates, so that `quorate certificates` can renew them with the same hosts and validity period. */
+import { X509Certificate } from 'node:crypto';
+import { readdir, readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { type KeyPair, revocationIdOf, serialOf } from '@quorate/replica/tls';
+import { FOLDER_FILES } from '@quorate/server/tls/plan';
+import { CLIENT_CA, revokedIn } from './folder.js';
+import { normalHost } from './hosts.js';
+import type { Recorded } from './record.js';
+
+const DAY_MS = 86_400_000;
+/** The extended key usage of a TLS server. */
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+/** The names of the clients' CA in this release and in 0.3.0. */
+const OWN_ISSUERS: ReadonlySet<string> = new Set([`CN=${CLIENT_CA.commonName}`, 'CN=Quorate CA']);
+
+export interface Issued {
+  readonly kind: 'member' | 'client' | 'authority' | 'other';
+  readonly issuer: string;
+  /** True if `quorate certificates` renews this certificate when the user gives no names. */
+  readonly isRenewable: boolean;
+  readonly isRevoked: boolean;
+  /** Serial number in hexadecimal. */
+  readonly serial: string;
+  /** True if only a list of the certificate's own CA can revoke it. */
+  readonly hasShortSerial: boolean;
+  readonly hosts: readonly string[];
+  readonly days: number;
+}
+
+/**
+ * Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them.
+ * `otherLists` are the absolute paths of revocation lists outside the folder.
+ */
+export async function issuedIn(
+  dir: string,
+  record: readonly Recorded[],
+  otherLists: readonly string[] = [],
+): Promise<ReadonlyMap<string, Issued>> {
+  const files = (await readdir(dir)).toSorted();
+  const lists = await Promise.all(
+    [...files.filter((one) => one.endsWith('.crl')), ...otherLists].map((list) => revokedIn(dir, list)),
+  );
+  const issued = new Map<string, Issued>();
+  for (const file of files.filter((one) => one.endsWith('.crt'))) {
+    const name = path.basename(file, '.crt');
+    const certificate = parsed(await readFile(path.join(dir, file)));
+    if (certificate === undefined) continue;
+    const { ca, issuer, keyUsage, raw, subject, subjectAltName, validFrom, validTo } = certificate;
+    const hosts =
+      subjectAltName
+        ?.split(', ')
+        .filter((one) => /^(?:DNS|IP Address):/u.test(one))
+        .map((one) => normalHost(one.slice(one.indexOf(':') + 1))) ?? [];
+    const isOwn = subject.replaceAll('\\', '') === `CN=${name}` || name === FOLDER_FILES.client;
+    const isMember = files.includes(FOLDER_FILES.memberCertificate(name));
+    // A member is normally recognized by its peer certificate file. In case that file is missing, also check the key usage, so that a
+    // member's server certificate is not mistaken for a client certificate.
+    const kind = isMember || keyUsage?.includes(SERVER_AUTH) ? 'member' : 'client';
+    const isRenewable = OWN_ISSUERS.has(issuer) && (isMember || kind === 'client');
+    const [serial, id] = [serialOf(raw), revocationIdOf(raw)];
+    // The record has the requested validity, which the CA's own expiry may have cut short.
+    const days =
+      record.find((one) => one.serial === serial)?.days ??
+      Math.max(1, Math.round((Date.parse(validTo) - Date.parse(validFrom)) / DAY_MS));
+    issued.set(name, {
+      kind: ca ? 'authority' : isOwn ? kind : 'other',
+      issuer,
+      isRenewable,
+      isRevoked: lists.some((list) => list.has(id)),
+      serial,
+      hasShortSerial: id.includes(' '),
+      hosts,
+      days,
+    });
+  }
+  return issued;
+}
+
+/** Returns the folder's certificates that its record lacks: those made by an earlier release, or by hand. */
+export function unrecorded(issued: ReadonlyMap<string, Issued>, record: readonly Recorded[]): readonly Recorded[] {
+  return [...issued]
+    .filter(([name, { kind }]) => kind !== 'authority' && !/\s/u.test(name))
+    .map(([name, { serial, days }]) => ({ file: FOLDER_FILES.certificate(name), serial, days }))
+    .filter(({ file, serial }) => !record.some((one) => one.file === file && one.serial === serial));
+}
+
+export function subjectOf({ cert }: KeyPair): string {
+  return new X509Certificate(cert).subject;
+}
+
+function parsed(bytes: Buffer): X509Certificate | undefined {
+  try {
+    return new X509Certificate(bytes);
+  } catch {
+    return undefined;
+  }
+}

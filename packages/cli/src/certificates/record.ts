@@ -1,0 +1,32 @@
+/**
+ * The record of the certificates that a folder has held. A renewal overwrites a file but leaves its old certificate valid, so a revocation
+ * needs the serial numbers of all of them. Each line has a file name, a serial number and the requested validity in days.
+ */
+import { appendFile } from 'node:fs/promises';
+import path from 'node:path';
+import { FOLDER_FILES } from '@quorate/server/tls/plan';
+import { bytesIn } from './folder.js';
+
+export interface Recorded {
+  readonly file: string;
+  /** Serial number in hexadecimal. */
+  readonly serial: string;
+  readonly days: number;
+}
+
+export async function recordIn(dir: string): Promise<readonly Recorded[]> {
+  const lines = ((await bytesIn(dir, FOLDER_FILES.issued))?.toString() ?? '').split(/\r?\n/);
+  return lines.flatMap((line, index) => {
+    if (line === '') return [];
+    const [, file, serial, days] = /^(\S+) ((?:[0-9a-f]{2})+) (\d+)$/u.exec(line) ?? [];
+    if (file !== undefined && serial !== undefined) return [{ file, serial, days: Number(days) }];
+    throw new Error(
+      `line ${index + 1} of ${path.join(dir, FOLDER_FILES.issued)} is damaged: repair or delete that line`,
+    );
+  });
+}
+
+export async function addToRecord(dir: string, added: readonly Recorded[]): Promise<void> {
+  const lines = added.map(({ file, serial, days }) => `${file} ${serial} ${days}\n`);
+  await appendFile(path.join(dir, FOLDER_FILES.issued), lines.join(''), { flush: true });
+}

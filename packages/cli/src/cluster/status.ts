@@ -1,0 +1,193 @@
+/** `quorate status`: shows the status that each member reports, and which members do not answer. */
+import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import { memberIdText } from '@quorate/server/common/member-id';
+import { printable } from '@quorate/server/common/printable';
+import { RequestFailure } from '@quorate/server/http-api/client';
+import { withAdvice } from '../common/advice.js';
+import { CliFailure, EXIT, table } from '../common/io.js';
+import type { Context } from '../connection/commands.js';
+import type { Endpoints } from '../connection/endpoints.js';
+import { bestSurvivor, survivorRemark } from './survivor.js';
+
+/** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
+const MEMBER_TIMEOUT_MS = 2000;
+/** Timeout of the second round. A member that has just started waits for a leader before it answers, and must not be taken for lost. */
+const PATIENT_TIMEOUT_MS = 10_000;
+
+export interface MemberRow {
+  readonly id: number;
+  readonly name: string;
+  /** The member's address, or '' if it has not reported one. */
+  readonly address: string;
+  /** Undefined if the member did not respond, in which case `problem` gives the reason. */
+  readonly status: MemberStatus | undefined;
+  readonly problem: string | undefined;
+  /** Whether the member responded with an error, which shows that it is not lost. */
+  readonly isRefusing?: boolean;
+}
+
+/** The reason why an address gave no status. */
+interface NoStatus {
+  readonly problem: string;
+  readonly isRefusing: boolean;
+}
+
+/** The status table's rows, and the problem descriptions to print below the table. */
+interface Report {
+  readonly rows: readonly MemberRow[];
+  readonly remarks: readonly string[];
+  /** Whether a member has a leader, or a majority has answered. */
+  readonly isAlive: boolean;
+  /** Whether any endpoint has answered. */
+  readonly isAnswered: boolean;
+  /** Name of the member to keep, if the cluster is not alive. */
+  readonly survivor?: string | undefined;
+}
+
+type Ask = (address: string) => Promise<MemberStatus | NoStatus>;
+
+/** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
+export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
+  const within = (timeoutMs: number): Promise<Report> =>
+    collect((address) => askStatus(context.endpoints, address, timeoutMs), context.endpoints.addresses, neighbours);
+  const quick = await within(MEMBER_TIMEOUT_MS);
+  const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no answer in time'));
+  const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
+  if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
+  if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor })}\n`);
+  else context.io.out(statusTable(rows) + remarks.map((remark) => `${printable(remark)}\n`).join(''));
+}
+
+/** Fetches the member list from the endpoints, then queries each member directly for its status. */
+async function collect(ask: Ask, addresses: readonly string[], neighbours: readonly string[]): Promise<Report> {
+  const asked = await askAll(ask, addresses);
+  const answers = asked.views.length > 0 ? asked : await askAll(ask, neighbours);
+  const [first] = answers.views;
+  if (first === undefined) return { rows: [], remarks: asked.problems, isAlive: false, isAnswered: false };
+  const views = answers.views.filter(({ clusterId }) => clusterId === first.clusterId);
+  // Use the member list from the member with the highest applied index, which is the most recent.
+  const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
+  const rows = await Promise.all(newest.members.map((member) => row(ask, member, views)));
+  const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);
+  const remarks = [
+    ...(answers === asked ? [] : asked.problems),
+    ...strangers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
+    ...problemsOf(rows),
+  ];
+  const answering = rows.flatMap(({ status: view }) => view ?? []);
+  const voters = newest.members.filter(({ voter }) => voter);
+  // A follower's word counts, because the leader may only be out of this command's reach, as behind a forwarded port. A learner's does
+  // not: it never starts an election, so it goes on naming a dead leader.
+  const isLed = answering.some(
+    ({ id, role, leaderId }) => role === 'leader' || (leaderId !== 0 && voters.some((voter) => voter.id === id)),
+  );
+  const hasMajority = 2 * voters.filter(({ id }) => answering.some((view) => view.id === id)).length > voters.length;
+  const isAlive = isLed || hasMajority;
+  if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
+  const refusing = rows.find(({ isRefusing }) => isRefusing === true);
+  const best = refusing === undefined ? bestSurvivor(answering) : undefined;
+  return {
+    rows,
+    remarks: [...remarks, survivorRemark(best, refusing?.name)],
+    isAlive,
+    isAnswered: true,
+    survivor: best?.name,
+  };
+}
+
+async function askAll(
+  ask: Ask,
+  addresses: readonly string[],
+): Promise<{ readonly views: readonly MemberStatus[]; readonly problems: readonly string[] }> {
+  const answers = await Promise.all(addresses.map(ask));
+  return {
+    views: answers.flatMap((answer) => ('problem' in answer ? [] : [answer])),
+    problems: answers.flatMap((answer) => ('problem' in answer ? [answer.problem] : [])),
+  };
+}
+
+/** One line per problem, with advice. */
+function problemsOf(rows: readonly MemberRow[]): readonly string[] {
+  const views = rows.flatMap(({ status: view }) => (view === undefined ? [] : [view]));
+  const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
+  const alarms = new Map(views.flatMap((view) => view.alarms).map((one) => [`${one.alarm} ${one.member}`, one]));
+  const remarks = [...alarms.values()].map(({ alarm, member }) =>
+    alarm === 'corrupt'
+      ? `alarm CORRUPT: ${nameOf(member)} has other data than the other members; requests for data are refused until the alarm is cleared`
+      : `alarm NOSPACE at ${nameOf(member)}: ${withAdvice('mvcc: database space exceeded')}`,
+  );
+  for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
+  if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(withAdvice('no leader'));
+  return remarks;
+}
+
+async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[]): Promise<MemberRow> {
+  const { id, name, clientAddress: address } = member;
+  const known = views.find((view) => view.id === id);
+  if (known !== undefined) return { id, name, address, status: known, problem: undefined };
+  if (address === '') return { id, name, address, status: undefined, problem: 'its address is not known' };
+  const answer = await ask(address);
+  if ('problem' in answer) return { id, name, address, status: undefined, ...answer };
+  if (answer.id !== id)
+    return { id, name, address, status: undefined, problem: `${address}: member ${memberIdText(answer.id)} is there` };
+  return { id, name, address, status: answer, problem: undefined };
+}
+
+/** Resolves with a member's status, or with the reason why there is none. */
+export async function askStatus(
+  endpoints: Endpoints,
+  address: string,
+  timeoutMs: number = PATIENT_TIMEOUT_MS,
+): Promise<MemberStatus | NoStatus> {
+  try {
+    const answer = await endpoints.ask(address, '/cluster/status', timeoutMs);
+    const value = JSON.parse(answer.body) as MemberStatus & { readonly message?: string };
+    if (answer.status === 200 && Array.isArray(value.members)) return value;
+    return { problem: `${address}: ${value.message ?? `HTTP ${answer.status}`}`, isRefusing: true };
+  } catch (error) {
+    if (error instanceof RequestFailure) return { problem: error.message, isRefusing: false };
+    if (error instanceof SyntaxError) return { problem: `${address}: this is not a Quorate member`, isRefusing: false };
+    throw error;
+  }
+}
+
+/** Number of entries between this member's applied index and the highest commit index of any member. */
+function lag(rows: readonly MemberRow[], status: MemberStatus): number {
+  const committed = Math.max(...rows.map((one) => one.status?.commitIndex ?? 0));
+  return Math.max(0, committed - status.appliedIndex);
+}
+
+function statusTable(rows: readonly MemberRow[]): string {
+  const nameOf = (id: number): string =>
+    id === 0 ? 'none' : (rows.find((one) => one.id === id)?.name ?? memberIdText(id));
+  const lines = rows.map((one) => {
+    const { status: view } = one;
+    const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
+    if (view === undefined) return [...head, 'unreachable', '-', '-', '-', '-', '-'];
+    const numbers = [view.term, view.commitIndex, view.appliedIndex, lag(rows, view)].map(String);
+    return [...head, view.role, ...numbers, nameOf(view.leaderId)];
+  });
+  const header = ['ID', 'NAME', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'LEADER'];
+  return table([header, ...lines]);
+}
+
+function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): unknown {
+  const { id, name, address, status: view, problem } = one;
+  if (view === undefined) return { id, name, address, reachable: false, problem };
+  const { role, term, commitIndex, appliedIndex, leaderId, storeBytes, quotaBytes, alarms, clusterVersion } = view;
+  const shown = {
+    role,
+    term,
+    commitIndex,
+    appliedIndex,
+    lastTerm: view.lastTerm,
+    lastIndex: view.lastIndex,
+    lag: lag(rows, view),
+    leaderId,
+    storeBytes,
+    quotaBytes,
+    alarms,
+    clusterVersion,
+  };
+  return { id, name, address, reachable: true, ...shown };
+}

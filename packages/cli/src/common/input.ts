@@ -1,0 +1,61 @@
+/** Reads the files and the standard input of commands. Every failure names the source. */
+import { createReadStream, openSync, readFileSync, statSync } from 'node:fs';
+import { decodeLines, decodeSecret, TextFileError } from '@quorate/server/config/text-file';
+import { CliFailure, EXIT } from './io.js';
+
+/** Stops a command whose input never ends. */
+const SECRET_BYTES_MAX = 64 * 1024;
+
+/** Opens the file at once, so that a wrong name is reported before the command connects. */
+export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
+  try {
+    if (statSync(file).isDirectory()) throw new Error('it is a directory');
+    return createReadStream(file, { fd: openSync(file, 'r') });
+  } catch (cause) {
+    throw unreadable(file, cause);
+  }
+}
+
+/** Resolves with the file's lines, each ended by a line feed. The caller adds the file's name to an error. */
+export async function textOfFile(file: string): Promise<string> {
+  let text = '';
+  for await (const line of decodeLines(createReadStream(file))) text += `${line}\n`;
+  return text;
+}
+
+function unreadable(source: string, cause: unknown): CliFailure {
+  return new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
+}
+
+/** Returns the secret in the file that the variable `origin` names. */
+export function secretOfFile(file: string, origin: string): string {
+  const source = `${file} (${origin})`;
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(file);
+  } catch (cause) {
+    throw unreadable(source, cause);
+  }
+  return secretOf(bytes, source);
+}
+
+export async function secretOfInput(input: AsyncIterable<Uint8Array>): Promise<string> {
+  const source = 'the password on standard input';
+  let bytes = Buffer.alloc(0);
+  for await (const piece of input) {
+    bytes = Buffer.concat([bytes, piece]);
+    if (bytes.length > SECRET_BYTES_MAX) {
+      throw new CliFailure(EXIT.usage, `${source} has more than ${SECRET_BYTES_MAX} bytes`);
+    }
+  }
+  return secretOf(bytes, source);
+}
+
+function secretOf(bytes: Buffer, source: string): string {
+  try {
+    return decodeSecret(bytes);
+  } catch (cause) {
+    if (!(cause instanceof TextFileError)) throw cause;
+    throw new CliFailure(EXIT.usage, `${source} ${cause.message}`, { cause });
+  }
+}

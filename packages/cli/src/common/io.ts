@@ -1,0 +1,56 @@
+/** I/O interface of the CLI commands. Tests supply their own implementation. */
+import { printable } from '@quorate/server/common/printable';
+
+export interface CliIo {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  out(text: string): void;
+  err(text: string): void;
+  /** Writes raw bytes to standard output. Resolves once the bytes are written, and rejects if the write fails. */
+  readonly outBytes?: (bytes: Uint8Array) => Promise<void>;
+  /** Standard input, or undefined if it is not redirected. */
+  input?(): AsyncIterable<Uint8Array> | undefined;
+}
+
+/** Exit codes. `quorate --help` documents them, and scripts rely on them. */
+export const EXIT = {
+  ok: 0,
+  /** The operation failed, or a server stopped itself. */
+  failed: 1,
+  /** Wrong arguments or configuration. */
+  usage: 2,
+  notFound: 3,
+  /** No leader, or no endpoint answered. Nothing was changed. */
+  unavailable: 4,
+  /** The outcome is unknown: the change may or may not have been made. */
+  unknown: 5,
+} as const;
+
+export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+
+/** Ends a command with one line on standard error and an exit code. */
+export class CliFailure extends Error {
+  readonly exitCode: ExitCode;
+  constructor(exitCode: ExitCode, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = 'CliFailure';
+    this.exitCode = exitCode;
+  }
+}
+
+/** Aligns columns, two spaces apart. Escapes control characters, which would break the layout. */
+export function table(cells: readonly (readonly string[])[]): string {
+  const rows = cells.map((row) => row.map(printable));
+  const widths: number[] = [];
+  for (const row of rows) {
+    for (const [index, cell] of row.entries()) widths[index] = Math.max(widths[index] ?? 0, cell.length);
+  }
+  return rows
+    .map(
+      (row) =>
+        `${row
+          .map((cell, index) => cell.padEnd(widths[index] ?? 0))
+          .join('  ')
+          .trimEnd()}\n`,
+    )
+    .join('');
+}

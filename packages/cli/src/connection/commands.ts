@@ -1,0 +1,98 @@
+/** Commands for members, leadership and the key of tokens. */
+import type { JoinResult, MemberInfo } from '@quorate/replica';
+import { memberIdText } from '@quorate/server/common/member-id';
+import { printable } from '@quorate/server/common/printable';
+import { settings } from '@quorate/server/config/settings';
+import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
+import { type Call, type Endpoints, failureOf } from './endpoints.js';
+
+/** Context shared by all cluster commands. */
+export interface Context {
+  readonly io: CliIo;
+  readonly endpoints: Endpoints;
+  readonly json: boolean;
+}
+
+async function succeed(context: Context, call: Call): Promise<{ readonly status: number; readonly body: string }> {
+  const answer = await context.endpoints.call(call);
+  if (answer.status < 200 || answer.status > 299) throw failureOf(call, answer);
+  return answer;
+}
+
+function named({ name, id }: MemberInfo): string {
+  return `${printable(name)} (${memberIdText(id)})`;
+}
+
+function print(context: Context, value: unknown, text: string): void {
+  context.io.out(context.json ? `${JSON.stringify(value)}\n` : text);
+}
+
+export async function rotateKey(context: Context): Promise<void> {
+  await succeed(context, { method: 'POST', path: '/cluster/rotate-token-key' });
+  print(context, { rotated: true }, 'tokens are signed with a new key: every client must log in again\n');
+}
+
+export async function memberList(context: Context): Promise<void> {
+  const { body } = await succeed(context, { method: 'GET', path: '/cluster/members' });
+  const { members } = JSON.parse(body) as { readonly members: readonly MemberInfo[] };
+  print(context, { members }, memberTable(members));
+}
+
+function memberTable(members: readonly MemberInfo[]): string {
+  const rows = members.map((member) => [
+    memberIdText(member.id),
+    member.name,
+    member.peerAddress,
+    member.clientAddress === '' ? '-' : member.clientAddress,
+    member.voter ? 'voter' : member.promoteWhenCaughtUp ? 'learner (to be promoted)' : 'learner',
+  ]);
+  return table([['ID', 'NAME', 'PEER ADDRESS', 'CLIENT ADDRESS', 'KIND'], ...rows]);
+}
+
+export interface AddOptions {
+  readonly clientAddress?: string;
+  readonly promote: boolean;
+}
+
+export async function memberAdd(
+  context: Context,
+  name: string,
+  peerAddress: string,
+  options: AddOptions,
+): Promise<void> {
+  const { kind } = settings.raftNodeId;
+  if (kind.parse(name) === undefined) {
+    const message = `${JSON.stringify(name)} is not a valid member name; allowed: ${kind.allowed}`;
+    throw new CliFailure(EXIT.usage, message);
+  }
+  const { clientAddress, promote: promoteWhenCaughtUp } = options;
+  const body = { name, peerAddress, promoteWhenCaughtUp, ...(clientAddress === undefined ? {} : { clientAddress }) };
+  const answer = await succeed(context, { method: 'POST', path: '/cluster/members', body });
+  const result = JSON.parse(answer.body) as JoinResult;
+  print(context, result, `added ${printable(name)} as ${memberIdText(result.memberId)}\n`);
+}
+
+export async function memberPromote(context: Context, idOrName: string): Promise<void> {
+  const path = `/cluster/members/${encodeURIComponent(idOrName)}/promote`;
+  const { body } = await succeed(context, { method: 'POST', path, body: {} });
+  const { promoted } = JSON.parse(body) as { readonly promoted: MemberInfo };
+  print(context, { promoted }, `promoted ${named(promoted)}\n`);
+}
+
+export async function memberRemove(context: Context, idOrName: string, mayRejoin = false): Promise<void> {
+  const path = `/cluster/members/${encodeURIComponent(idOrName)}${mayRejoin ? '?rejoin=true' : ''}`;
+  const { body } = await succeed(context, { method: 'DELETE', path });
+  const { removed } = JSON.parse(body) as { readonly removed: MemberInfo };
+  print(context, { removed }, `removed ${named(removed)}\n`);
+}
+
+export async function transferLeadership(context: Context, target: string | undefined): Promise<void> {
+  const body = target === undefined ? {} : { target };
+  const answer = await succeed(context, { method: 'POST', path: '/cluster/transfer-leadership', body });
+  const { leaderId } = JSON.parse(answer.body) as { readonly leaderId: number };
+  const members = await succeed(context, { method: 'GET', path: '/cluster/members?consistency=serializable' });
+  const { members: all } = JSON.parse(members.body) as { readonly members: readonly MemberInfo[] };
+  const leader = all.find((member) => member.id === leaderId);
+  const text = leader === undefined ? 'leadership was handed over\n' : `the leader is ${named(leader)}\n`;
+  print(context, { leaderId }, text);
+}

@@ -1,0 +1,43 @@
+/** The `--endpoint` option: after the subcommand, or before it, where etcdctl users tend to put it. */
+import { type Command, Option } from 'commander';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { devAddress } from './dev-address.js';
+import { DEFAULT_ENDPOINT } from './endpoints.js';
+
+export function endpointOption(description = 'member to ask; may be repeated'): Option {
+  return new Option('-e, --endpoint <host:port>', `${description} [QUORATE_ENDPOINTS]`)
+    .argParser((value: string, previous: readonly string[]) => [...previous, value])
+    .default([], DEFAULT_ENDPOINT);
+}
+
+/** Lets --endpoint precede any subcommand that supports the option. */
+export function takeEndpointsInFront(program: Command): void {
+  program
+    .enablePositionalOptions()
+    .addOption(endpointOption('member to ask, before or after the command'))
+    .hook('preAction', (_program, command) => {
+      const inFront = endpointsOf(program) ?? [];
+      if (inFront.length === 0) return;
+      const behind = endpointsOf(command);
+      if (behind === undefined) throw new CliFailure(EXIT.usage, `${command.name()} takes no --endpoint`);
+      command.setOptionValue('endpoint', [...inFront, ...behind]);
+    });
+}
+
+/** Sends a command without an endpoint to a running `quorate dev`, if no member listens at the default endpoint. */
+export function fallBackToDev(program: Command, io: CliIo): void {
+  program.hook('preAction', async (_program, command) => {
+    if (endpointsOf(command)?.length !== 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '') return;
+    // A backup of dev would pass for the member's, and could replace it.
+    if (command.parent?.name() === 'snapshot') return;
+    const address = await devAddress();
+    if (address === undefined) return;
+    io.err(`quorate: using \`quorate dev\` at ${address}\n`);
+    command.setOptionValue('endpoint', [address]);
+  });
+}
+
+/** The command's --endpoint values, or undefined if it has no such option. */
+function endpointsOf(command: Command): readonly string[] | undefined {
+  return command.opts<{ readonly endpoint?: readonly string[] }>().endpoint;
+}

@@ -1,0 +1,60 @@
+/**
+ * Chooses a command's credentials, once and before the command runs: the password file may be a pipe, which can be read only once.
+ *
+ * A password in a variable may have a line end or quotes that do or do not belong to it. Only the cluster knows, so the cluster is asked.
+ */
+import type { Credentials } from '@quorate/client';
+import type { Command } from 'commander';
+import type { CliIo } from '../common/io.js';
+import { type ClientOptions, reachOf } from './client-command.js';
+import { possibleCredentials } from './credentials.js';
+import { clientOptions } from './tls-options.js';
+
+const LOGIN_TIMEOUT_MS = 5_000;
+
+export function chooseLoginFirst(program: Command, io: CliIo): void {
+  program.hook('preAction', async (_program, command) => {
+    if (!command.options.some(({ long }) => long === '--user')) return;
+    const options = command.opts<ClientOptions>();
+    const possible = possibleCredentials(options, io);
+    const chosen = possible.length > 1 ? await firstAccepted(io, options, possible) : possible[0];
+    if (chosen !== possible[0]) {
+      const other = 'trying it with its line end, or without its quotes and spaces';
+      io.err(`quorate: warning: the password was refused at first, which counts as a failed login; ${other}\n`);
+    }
+    command.setOptionValue('login', chosen);
+  });
+}
+
+/**
+ * Resolves with the first credentials that the cluster does not refuse. The last ones are left to the command itself, because every
+ * refusal counts towards the throttle of failed logins.
+ */
+async function firstAccepted(
+  io: CliIo,
+  options: ClientOptions,
+  possible: readonly Credentials[],
+): Promise<Credentials | undefined> {
+  const [{ Client, ClientError }, { SERVICES }] = await Promise.all([
+    import('@quorate/client'),
+    import('@quorate/proto'),
+  ]);
+  const { addresses, tls } = reachOf(io, options);
+  const callTimeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
+  const client = new Client({ ...clientOptions(addresses, tls), callTimeoutMs });
+  try {
+    for (const credentials of possible.slice(0, -1)) {
+      const { user: name, password } = credentials;
+      try {
+        await client.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name, password });
+        return credentials;
+      } catch (error) {
+        if (!(error instanceof ClientError)) throw error;
+        if (error.etcdName !== 'AuthFailed') return credentials;
+      }
+    }
+    return possible.at(-1);
+  } finally {
+    await client.close();
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * TLS options for commands that connect to a cluster, named as in etcdctl. Certificate paths come from flags, environment variables or a
+ * folder created by `quorate certificates`.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import type * as nodeTls from 'node:tls';
+import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
+import type { TlsOptions } from '@quorate/client';
+import { readRevocations, revocationIdOf } from '@quorate/replica/adapters/tls/revocations';
+import { meaningOf } from '@quorate/server/config/readings';
+import type { CallSecurity } from '@quorate/server/tls/call-security';
+import { FOLDER_FILES } from '@quorate/server/tls/plan';
+import { type Command, Option } from 'commander';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+
+export interface TlsFlags {
+  readonly cacert?: string;
+  readonly cert?: string;
+  readonly key?: string;
+  readonly insecureSkipTlsVerify?: boolean;
+}
+
+/** TLS options, or undefined for plaintext. */
+export type CommandTls = TlsOptions | undefined;
+
+export function addTlsOptions(command: Command): Command {
+  return command
+    .addOption(new Option('--cacert <file>', 'CA of the cluster, in PEM [QUORATE_CACERT]'))
+    .addOption(new Option('--cert <file>', 'certificate to show, in PEM [QUORATE_CERT]'))
+    .addOption(new Option('--key <file>', 'its private key [QUORATE_KEY]'))
+    .addOption(new Option('--insecure-skip-tls-verify', "accept any certificate of the cluster's members"));
+}
+
+/**
+ * Determines a command's TLS options. `endpoints` must still include their schemes, because `https://` enables TLS. If certificate files
+ * are configured, endpoints without a scheme also use TLS.
+ */
+export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endpoints: readonly string[]): CommandTls {
+  const variable = (name: string): string | undefined => meaningOf(io.env[name] ?? '') || undefined;
+  const dir = variable('QUORATE_TLS_DIR');
+  const inFolder = (file: string): string | undefined => {
+    const full = dir === undefined ? undefined : path.join(dir, file);
+    return full !== undefined && existsSync(full) ? full : undefined;
+  };
+  const given = endpoints.join(',');
+  const ca = flags.cacert ?? variable('QUORATE_CACERT') ?? inFolder(FOLDER_FILES.ca);
+  const cert = flags.cert ?? variable('QUORATE_CERT') ?? inFolder(FOLDER_FILES.certificate(FOLDER_FILES.client));
+  const key = flags.key ?? variable('QUORATE_KEY') ?? inFolder(FOLDER_FILES.key(FOLDER_FILES.client));
+  const isInsecure = flags.insecureSkipTlsVerify === true;
+  const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
+  if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
+  if ((cert === undefined) !== (key === undefined))
+    throw new CliFailure(EXIT.usage, '--cert and --key need each other');
+  const list = inFolder(FOLDER_FILES.revoked);
+  try {
+    return {
+      ...(ca !== undefined && { ca: anchorsIn(read(ca)) }),
+      ...(cert !== undefined && key !== undefined && pairIn(read(cert), read(key), io)),
+      ...(list !== undefined && { checkServerIdentity: refusingRevoked(read(list)) }),
+      ...(isInsecure && { rejectUnauthorized: false }),
+    };
+  } catch (cause) {
+    throw new CliFailure(EXIT.usage, (cause as Error).message, { cause });
+  }
+}
+
+interface ReadFile extends TlsFile {
+  readonly content: Buffer;
+}
+
+function read(name: string): ReadFile {
+  try {
+    return { name, content: readFileSync(name) };
+  } catch (cause) {
+    throw new Error(`${name} cannot be read: ${(cause as Error).message}`, { cause });
+  }
+}
+
+function pairIn(cert: ReadFile, key: ReadFile, io: Pick<CliIo, 'err'>): Pick<TlsOptions, 'cert' | 'key'> {
+  // An unfit certificate is only a warning, because a server may not ask for any.
+  const warning = unfitness(cert.name, checkPair(cert, key)[0], 'clientAuth');
+  if (warning !== undefined) io.err(`warning: ${warning}\n`);
+  return { cert: cert.content, key: key.content };
+}
+
+/** Adds the folder's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
+function refusingRevoked({ name, content }: ReadFile): typeof nodeTls.checkServerIdentity {
+  // Loaded here, because node:tls would add several milliseconds to every command.
+  const { checkServerIdentity } = createRequire(import.meta.url)('node:tls') as typeof nodeTls;
+  try {
+    const { revoked } = readRevocations(content);
+    return (host, certificate) =>
+      revoked.has(revocationIdOf(certificate.raw))
+        ? new Error('its certificate is revoked')
+        : checkServerIdentity(host, certificate);
+  } catch (cause) {
+    throw new Error(`${name} cannot be used: ${(cause as Error).message}`, { cause });
+  }
+}
+
+/** Returns the TLS settings for HTTP calls. Loads the TLS code only when it is needed. */
+export async function callSecurity(tls: CommandTls): Promise<CallSecurity | undefined> {
+  if (tls === undefined) return undefined;
+  const { secureCalls } = await import('@quorate/server/tls/call-security');
+  return secureCalls(() => ({ ...tls, allowPartialTrustChain: true }));
+}
+
+/** Builds client options from host:port endpoints, adding `https://` if TLS is enabled. */
+export function clientOptions(
+  endpoints: readonly string[],
+  tls: CommandTls,
+): { readonly endpoints: readonly string[]; readonly tls?: TlsOptions } {
+  return tls === undefined ? { endpoints } : { endpoints: endpoints.map((endpoint) => `https://${endpoint}`), tls };
+}

@@ -1,0 +1,61 @@
+/** `quorate-etcd`: starts a member from etcd's flags and ETCD_* variables. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { ETCD_VERSION, QUORATE_VERSION } from '@quorate/server/common/version';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { runServer, type ServeModules } from '../serve/serve.js';
+import { readArguments } from './arguments.js';
+import { helpText } from './help.js';
+import { notifyReady } from './notify.js';
+import { planServer, type UrlDoubt } from './plan.js';
+import { haveSameAddresses } from './same-addresses.js';
+
+/** A folder contains member data if this file exists in it. */
+const IDENTITY_FILE = 'identity.json';
+
+/**
+ * Resolves with the exit code. The code is 0 on success, 2 if the flags cannot be parsed, and 1 for other failures, such as a flag value
+ * that etcd would refuse.
+ */
+export async function runEtcdCommand(
+  argv: readonly string[],
+  io: CliIo,
+  load: () => Promise<ServeModules>,
+): Promise<number> {
+  const read = readArguments(argv, io.env);
+  if (read.kind === 'help') {
+    io.out(helpText());
+    return EXIT.ok;
+  }
+  if (read.kind === 'wrong') {
+    for (const error of read.errors) io.err(`quorate-etcd: ${error}\n`);
+    io.err('quorate-etcd: --help lists the flags\n');
+    return EXIT.usage;
+  }
+  if (read.values.get('version') !== undefined && read.values.get('version') !== 'false') {
+    io.out(`etcd Version: ${ETCD_VERSION}\nQuorate Version: ${QUORATE_VERSION}\nNode Version: ${process.version}\n`);
+    return EXIT.ok;
+  }
+  const plan = planServer(read.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env);
+  for (const warning of [...read.warnings, ...plan.warnings]) io.err(`quorate-etcd: warning: ${warning}\n`);
+  const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
+  if (!plan.ok || errors.length > 0) {
+    for (const error of errors) io.err(`quorate-etcd: ${error}\n`);
+    return EXIT.failed;
+  }
+  try {
+    await runServer(plan.config, load, {
+      etcdOptions: plan.etcdOptions,
+      onReady: (log) => notifyReady(io.env, (reason) => log.warn({ reason }, 'systemd could not be notified')),
+    });
+    return EXIT.ok;
+  } catch (error) {
+    if (!(error instanceof CliFailure)) throw error;
+    io.err(`quorate-etcd: ${error.message}\n`);
+    return error.exitCode;
+  }
+}
+
+async function doubtful(doubt: UrlDoubt | undefined): Promise<readonly string[]> {
+  return doubt === undefined || (await haveSameAddresses(doubt.listed, doubt.advertised)) ? [] : [doubt.problem];
+}

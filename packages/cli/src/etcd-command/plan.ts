@@ -1,0 +1,376 @@
+/** Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where they exist. */
+
+import type { OpenOptions } from '@quorate/replica';
+import { printable } from '@quorate/server/common/printable';
+import { parseAddress } from '@quorate/server/config/address';
+import { formatDurationMs, parseDurationMs } from '@quorate/server/config/duration';
+import { boolean, hostList, originList } from '@quorate/server/config/kinds';
+import { meaningOf } from '@quorate/server/config/readings';
+import type { Setting } from '@quorate/server/config/setting';
+import {
+  type Config,
+  KEY_BYTES_CEILING,
+  type LogLevel,
+  settings,
+  VALUE_BYTES_CEILING,
+} from '@quorate/server/config/settings';
+import { type ListedMember, parseInitialCluster, type Url } from '@quorate/server/config/urls';
+import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '@quorate/server/etcd/common/settings';
+import type { EtcdOptions } from '@quorate/server/run/etcd-options';
+import type { FlagValues } from './arguments.js';
+import { etcdFlags } from './flags.js';
+import { Reader, type UrlDoubt } from './reader.js';
+import { haveSamePorts } from './same-addresses.js';
+import { readTls } from './tls-flags.js';
+
+export type { UrlDoubt } from './reader.js';
+
+export type Plan =
+  | {
+      readonly ok: true;
+      readonly config: Config;
+      readonly etcdOptions: EtcdOptions;
+      readonly warnings: readonly string[];
+      /**
+       * Set if two flags give different peer URLs for this member. The caller must then check by DNS that the URLs point to the same
+       * addresses.
+       */
+      readonly doubt: UrlDoubt | undefined;
+    }
+  | { readonly ok: false; readonly errors: readonly string[]; readonly warnings: readonly string[] };
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const BYTES_PER_ENTRY = 1024;
+const ELECTION_MAX_MS = 50_000;
+const HEARTBEAT_MIN_MS = 10;
+const HOUR_MS = 3_600_000;
+const REQUEST_MS = 5_000;
+
+const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
+  ['debug', 'debug'],
+  ['info', 'info'],
+  ['warn', 'warn'],
+  ['error', 'error'],
+  ['dpanic', 'fatal'],
+  ['panic', 'fatal'],
+  ['fatal', 'fatal'],
+]);
+
+/** Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing member data. */
+export function planServer(values: FlagValues, hasData: (dir: string) => boolean, env: Environment = {}): Plan {
+  const reader = new Reader(values);
+  judgeStandings(reader);
+  refuseSecureStart(reader, env);
+  const name = reader.text('name');
+  const dir = reader.text('data-dir') === '' ? `${name}.etcd` : reader.text('data-dir');
+  requireMeaning(reader, hasData(dir));
+  const urls = readUrls(reader);
+  const cluster = readCluster(reader, name, urls.advertisedPeers, hasData(dir));
+  const times = readTimes(reader);
+  const tls = readTls(reader, urls);
+  const member: EtcdOptions['member'] = {
+    clientUrls: urls.advertisedClients.map(({ text }) => text),
+    cluster,
+    forceNewCluster: reader.boolean('force-new-cluster'),
+    learnersMax: reader.number(values.has('max-learners') ? 'max-learners' : 'experimental-max-learners'),
+    quotaBytes: reader.number('quota-backend-bytes'),
+    ...readRetention(reader),
+  };
+  if (member.forceNewCluster === true) {
+    reader.warnings.push(
+      '--force-new-cluster: all other members are removed for good; remove the flag before the next start',
+    );
+  }
+  const limits = readLimits(reader);
+  const origins = readOrigins(reader);
+  const authToken = readTokens(reader);
+  const awaitDisk = readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk;
+  const userLeasesMax = readVariable(reader, env, settings.userLeasesMax);
+  const level = LOG_LEVELS.get(reader.text('log-level'));
+  if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
+  const format = reader.text('log-format');
+  if (format !== 'json' && format !== 'console') reader.errors.push(`unknown log format ${JSON.stringify(format)}`);
+  const { errors, warnings } = reader;
+  const [client, ...moreClients] = addressesOf(urls.clients);
+  const [peer, ...morePeers] = addressesOf(urls.peers);
+  if (errors.length > 0 || client === undefined || peer === undefined) return { ok: false, errors, warnings };
+  const config: Config = {
+    ...keyApiDefaults(),
+    ...times,
+    serverAddress: client,
+    advertiseAddress: advertisedClient(urls),
+    raftStoreDir: dir,
+    raftNodeId: name,
+    raftAddress: peer,
+    raftAdvertiseAddress: urls.advertisedPeers[0]?.address ?? peer,
+    snapshotLogBytesMin: Math.max(1, reader.number('snapshot-count')) * BYTES_PER_ENTRY,
+    origins,
+    hosts: readHosts(reader),
+    awaitDisk,
+    userLeasesMax,
+    authToken,
+    authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
+    // Accept short passwords, as etcd does.
+    passwordBytesMin: 1,
+    logLevel: level ?? 'info',
+    logFormat: format === 'json' ? 'json' : 'text',
+  };
+  const etcdOptions: EtcdOptions = {
+    clientAddresses: moreClients,
+    metricsAddresses: addressesOf(urls.metrics),
+    peerAddresses: morePeers,
+    tls,
+    settings: limits,
+    member,
+  };
+  return { ok: true, config, etcdOptions, warnings, doubt: reader.doubt };
+}
+
+/** Deduplicates addresses, so that an address with both an http and an https URL gets one listener. */
+function addressesOf(urls: readonly Url[]): readonly string[] {
+  return [...new Set(urls.map(({ address }) => address))];
+}
+
+function readTokens(reader: Reader): string {
+  const text = reader.text('auth-token');
+  const { kind } = settings.authToken;
+  if (kind.parse(text) === undefined) reader.errors.push(`--auth-token=${text}: allowed is ${kind.allowed}`);
+  return text;
+}
+
+/** Reads a QUORATE_* variable for which etcd has no flag. */
+function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setting<T>): T | undefined {
+  const text = env[name] ?? '';
+  const value = kind.parse(text);
+  if (text !== '' && value === undefined) reader.errors.push(`${name}=${printable(text)}: allowed is ${kind.allowed}`);
+  return value;
+}
+
+/** Other QUORATE_* variables are ignored. Ignoring these would serve everybody, while the operator believes that a user is needed. */
+function refuseSecureStart(reader: Reader, env: Environment): void {
+  const { rootPassword, rootCertificate } = settings;
+  const given = [rootPassword.name, `${rootPassword.name}_FILE`].filter((name) => env[name] !== undefined);
+  if (readVariable(reader, env, rootCertificate) === true) given.push(rootCertificate.name);
+  for (const name of given) {
+    reader.errors.push(
+      `${name} is refused: it needs \`quorate serve\`; here, add root and run \`etcdctl auth enable\``,
+    );
+  }
+}
+
+/** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */
+function readHosts(reader: Reader): readonly string[] | undefined {
+  const list = reader.given('host-whitelist') ?? '';
+  const hosts = list === '' ? undefined : hostList.parse(list);
+  if (list !== '' && hosts === undefined)
+    reader.errors.push(`--host-whitelist=${list}: ${hostList.allowed} are allowed`);
+  return hosts;
+}
+
+/** Returns the advertised client address. Returns '' if there is none, or if its port is 0 (to be chosen by the operating system). */
+function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
+  return first === undefined || parseAddress(first.address)?.port === 0 ? '' : first.address;
+}
+
+/** Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default. */
+function judgeStandings(reader: Reader): void {
+  for (const { name, kind, standing, remark, default: normal } of etcdFlags) {
+    const value = reader.given(name);
+    if (standing === 'supported' || value === undefined || isSame(kind, value, normal)) continue;
+    const shown = `--${name}=${value}`;
+    if (standing === 'refused') reader.errors.push(`${shown} is refused: ${remark}`);
+    else reader.warnings.push(`${shown} is ignored: ${remark}`);
+  }
+  if (reader.given('snapshot-count') !== undefined) {
+    const entries = reader.number('snapshot-count');
+    reader.warnings.push(
+      `--snapshot-count=${entries}: snapshots depend on bytes here: used as ${entries * BYTES_PER_ENTRY} bytes of log, 1 KiB per entry`,
+    );
+  }
+}
+
+function isSame(kind: string, value: string, normal: string): boolean {
+  if (value === normal || value === '') return true;
+  if (kind === 'boolean') return boolean.parse(value) === boolean.parse(normal);
+  if (kind === 'duration') return parseDurationMs(value) === parseDurationMs(normal);
+  return false;
+}
+
+/**
+ * Rejects names and paths that contain quotes, comments or carriage returns. `docker run --env-file` does not strip these from values.
+ *
+ * A member that already has data is not checked, so that it can still start with such a name or path.
+ */
+function requireMeaning(reader: Reader, hasData: boolean): void {
+  if (hasData) return;
+  const ownName = reader.text('name');
+  if (meaningOf(ownName) === ownName && printable(ownName) !== ownName) {
+    reader.errors.push(`--name is ${JSON.stringify(ownName)}: a member's name has no control characters`);
+  }
+  for (const name of ['name', 'data-dir', 'initial-cluster-token']) {
+    const text = reader.text(name);
+    const meaning = meaningOf(text);
+    if (meaning === text) continue;
+    reader.errors.push(
+      `--${name} is ${JSON.stringify(text)}, and ${JSON.stringify(meaning)} seems to be meant: quotes, comments and spaces around a value become part of it here`,
+    );
+  }
+}
+
+export interface GivenUrls {
+  readonly clients: readonly Url[];
+  readonly metrics: readonly Url[];
+  readonly peers: readonly Url[];
+  readonly advertisedClients: readonly Url[];
+  readonly advertisedPeers: readonly Url[];
+}
+
+function readUrls(reader: Reader): GivenUrls {
+  const clients = [...reader.bindUrls('listen-client-urls'), ...reader.bindUrls('listen-client-http-urls')];
+  const peers = reader.bindUrls('listen-peer-urls');
+  const metrics = reader.bindUrls('listen-metrics-urls');
+  if (reader.given('listen-client-urls') !== undefined && reader.given('advertise-client-urls') === undefined) {
+    reader.errors.push('--advertise-client-urls is required when --listen-client-urls is set explicitly');
+  }
+  const advertisedPeers = reader.urls('initial-advertise-peer-urls');
+  const advertisedClients = reader.urls('advertise-client-urls');
+  for (const { text, address } of advertisedPeers) {
+    if (parseAddress(address)?.port === 0) reader.errors.push(`${text}: port 0 cannot be advertised`);
+  }
+  return { clients, metrics, peers, advertisedClients, advertisedPeers };
+}
+
+function readCluster(
+  reader: Reader,
+  name: string,
+  advertised: readonly Url[],
+  hasData: boolean,
+): NonNullable<OpenOptions['cluster']> {
+  const token = reader.text('initial-cluster-token');
+  const state = reader.text('initial-cluster-state');
+  if (state !== 'new' && state !== 'existing') {
+    reader.errors.push(
+      `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: new or existing is allowed`,
+    );
+  }
+  const own: ListedMember = { name, peerUrls: advertised.map(({ text }) => text) };
+  const list = reader.text('initial-cluster');
+  const members = list === '' ? [own] : parseInitialCluster(list);
+  if (typeof members === 'string') {
+    reader.errors.push(members);
+    return { token, members: [own], state: 'new' };
+  }
+  if (!hasData) {
+    const problem = membershipProblem(members, own, reader);
+    if (problem !== undefined) reader.errors.push(problem);
+  }
+  return { token, members, state: state === 'existing' ? 'existing' : 'new' };
+}
+
+/** Runs the checks that etcd performs before bootstrapping or joining a cluster. */
+function membershipProblem(members: readonly ListedMember[], own: ListedMember, reader: Reader): string | undefined {
+  const self = members.find(({ name }) => name === own.name);
+  if (self === undefined) return `couldn't find local name "${own.name}" in the initial cluster configuration`;
+  const [listed, advertised] = [self.peerUrls.join(','), own.peerUrls.join(',')];
+  if (listed !== advertised) {
+    const problem = `--initial-cluster has ${own.name}=${listed} but missing from --initial-advertise-peer-urls=${advertised}`;
+    if (!haveSamePorts(self.peerUrls, own.peerUrls)) return problem;
+    reader.doubt = { listed: self.peerUrls, advertised: own.peerUrls, problem };
+  }
+  const all = members.flatMap(({ peerUrls }) => peerUrls);
+  return new Set(all).size === all.length
+    ? undefined
+    : 'initial cluster has duplicate URLs: every peer URL belongs to one member';
+}
+
+function readTimes(reader: Reader): Pick<Config, 'heartbeatIntervalMs' | 'electionTimeoutMs' | 'raftTimeoutMs'> {
+  const heartbeatIntervalMs = reader.number('heartbeat-interval');
+  const electionTimeoutMs = reader.number('election-timeout');
+  const [heartbeat, election] = [formatDurationMs(heartbeatIntervalMs), formatDurationMs(electionTimeoutMs)];
+  if (heartbeatIntervalMs < HEARTBEAT_MIN_MS) {
+    reader.errors.push(`--heartbeat-interval must be >=${HEARTBEAT_MIN_MS}ms (set to ${heartbeat})`);
+  }
+  if (5 * heartbeatIntervalMs > electionTimeoutMs) {
+    reader.errors.push(
+      `--election-timeout[${election}] should be at least as 5 times as --heartbeat-interval[${heartbeat}]`,
+    );
+  }
+  if (electionTimeoutMs > ELECTION_MAX_MS) {
+    reader.errors.push(`--election-timeout[${election}] is too long, and should be set less than ${ELECTION_MAX_MS}ms`);
+  }
+  // Compute the request timeout with etcd's formula [E15].
+  return { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs: REQUEST_MS + 2 * electionTimeoutMs };
+}
+
+type Retention = Pick<
+  OpenOptions,
+  'historyMode' | 'historyRetentionMs' | 'historyRetentionRevisions' | 'historyBytesMax'
+>;
+
+/** Removes the size limit on history. As in etcd, history is then limited only by the retention flags and the quota. */
+const WITHIN_QUOTA = { historyBytesMax: Number.MAX_SAFE_INTEGER } as const;
+
+function readRetention(reader: Reader): Retention {
+  const mode = reader.text('auto-compaction-mode');
+  const retention = reader.text('auto-compaction-retention');
+  if (mode !== 'periodic' && mode !== 'revision') {
+    reader.errors.push(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
+    return {};
+  }
+  // If no retention is given, Quorate still compacts automatically, unlike etcd. Only an explicit retention of 0 disables compaction.
+  if (retention === '') return { historyMode: mode };
+  const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
+  const amount = mode === 'revision' ? count : count === undefined ? parseDurationMs(retention) : count * HOUR_MS;
+  if (amount === undefined || amount < 0) {
+    reader.errors.push(`error parsing CompactionRetention: ${JSON.stringify(retention)}`);
+    return {};
+  }
+  if (amount === 0) return { historyMode: 'off', ...WITHIN_QUOTA };
+  return mode === 'revision'
+    ? { historyMode: mode, historyRetentionRevisions: amount, ...WITHIN_QUOTA }
+    : { historyMode: mode, historyRetentionMs: Math.max(1, amount), ...WITHIN_QUOTA };
+}
+
+/**
+ * Parses --cors. By default, no origin is allowed. This differs from etcd, whose default of `*` would let any web page in a user's browser
+ * write to the store.
+ */
+function readOrigins(reader: Reader): readonly string[] {
+  const list = reader.given('cors') ?? '';
+  const origins = list === '' ? [] : originList.parse(list);
+  if (origins === undefined) reader.errors.push(`--cors=${list}: ${originList.allowed} is allowed`);
+  return origins ?? [];
+}
+
+function readLimits(reader: Reader): EtcdOptions['settings'] {
+  const wanted = reader.number('max-request-bytes');
+  const requestBytesMax = Math.min(wanted, ETCD_DEFAULTS.requestBytesMax);
+  if (wanted > requestBytesMax) {
+    reader.warnings.push(`--max-request-bytes=${wanted}: a request has at most ${requestBytesMax} bytes`);
+  }
+  const txnOperationsMax = reader.number('max-txn-ops');
+  if (txnOperationsMax > TXN_OPERATIONS_CEILING) {
+    reader.errors.push(`--max-txn-ops=${txnOperationsMax} is too large: at most ${TXN_OPERATIONS_CEILING} is allowed`);
+  }
+  const former = 'experimental-watch-progress-notify-interval';
+  const interval = 'watch-progress-notify-interval';
+  const progressIntervalMs =
+    parseDurationMs(reader.text(reader.given(interval) === undefined ? former : interval)) ?? 0;
+  return {
+    txnOperationsMax,
+    requestBytesMax,
+    progressIntervalMs: progressIntervalMs > 0 ? progressIntervalMs : ETCD_DEFAULTS.progressIntervalMs,
+  };
+}
+
+/** Defaults for the settings that have no etcd flag. The limits of the HTTP API at /key are raised to fit etcd's keys and values. */
+function keyApiDefaults(): Config {
+  const defaults = Object.fromEntries(Object.entries(settings).map(([key, setting]) => [key, setting.default]));
+  return {
+    ...(defaults as unknown as Config),
+    keyBytesMax: KEY_BYTES_CEILING,
+    valueBytesMax: VALUE_BYTES_CEILING,
+    keysMax: 1_000_000_000,
+  };
+}

@@ -1,0 +1,136 @@
+/**
+ * `quorate lock` and `quorate elect`: run a command while this process holds a lock or is the leader of an election. Both commands use the
+ * same wait queue as etcdctl.
+ */
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { constants } from 'node:os';
+import type { Lock } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { onStopSignals } from '../common/signals.js';
+import type { ClientOptions } from '../connection/client-command.js';
+import { withStore } from '../connection/with-store.js';
+import { CommandProcesses } from './holding-processes.js';
+
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+
+export interface HoldOptions extends ClientOptions {
+  readonly ttl: number;
+  readonly wait?: number;
+}
+
+/** Returns the exit code of the command. */
+export async function lock(io: CliIo, name: string, command: readonly string[], options: HoldOptions): Promise<number> {
+  return await withStore(io, options, async (store) => {
+    const stopping = new AbortController();
+    const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
+    try {
+      const waiting = { ttlMs: options.ttl, ...(options.wait === undefined ? {} : { waitMs: options.wait }) };
+      const held = await store.lock(name, { ...waiting, signal: stopping.signal });
+      try {
+        return await whileHeld(io, held, command, stopping.signal, options);
+      } finally {
+        await held.release();
+      }
+    } finally {
+      remove();
+    }
+  });
+}
+
+export interface ElectOptions extends HoldOptions {
+  readonly as?: string;
+  readonly listen?: boolean;
+}
+
+/**
+ * Campaigns in the election, and returns the exit code of the command that runs while this process leads. With the `listen` option, instead
+ * prints each new leader until the program is stopped.
+ */
+export async function elect(
+  io: CliIo,
+  name: string,
+  command: readonly string[],
+  options: ElectOptions,
+): Promise<number> {
+  return await withStore(io, options, async (store) => {
+    if (options.listen === true) {
+      for await (const leader of store.leader(name)) {
+        const text = leader === undefined ? 'nobody leads' : printable(leader.name);
+        io.out(options.json === true ? `${JSON.stringify({ leader: leader?.name ?? null })}\n` : `${text}\n`);
+      }
+      return EXIT.ok;
+    }
+    const stopping = new AbortController();
+    const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
+    let code: number = EXIT.ok;
+    try {
+      const settings = {
+        ttlMs: options.ttl,
+        signal: stopping.signal,
+        ...(options.as === undefined ? {} : { as: options.as }),
+      };
+      await store.lead(
+        name,
+        async (leadership) => {
+          code = await whileHeld(io, leadership, command, stopping.signal, options);
+        },
+        settings,
+      );
+      return code;
+    } finally {
+      remove();
+    }
+  });
+}
+
+/**
+ * Runs the command while the lock is held, or waits for a signal if no command is given. If the lock is lost, terminates the command and
+ * its descendants and waits for them to exit.
+ */
+async function whileHeld(
+  io: CliIo,
+  held: Lock,
+  [program, ...words]: readonly string[],
+  stopping: AbortSignal,
+  { json }: ClientOptions,
+): Promise<number> {
+  const { key, revision, signal } = held;
+  const interrupted = Promise.race(
+    [signal, stopping].map((end) => (end.aborted ? Promise.resolve() : once(end, 'abort'))),
+  );
+  if (program === undefined) {
+    io.out(json === true ? `${JSON.stringify({ key, revision })}\n` : `${printable(key)}\n`);
+    await interrupted;
+    if (!stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
+    return EXIT.ok;
+  }
+  // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.
+  const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
+  const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
+  const child = spawn(program, words, { stdio: 'inherit', env });
+  const exited = new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
+    child.once('error', (error) => reject(new CliFailure(EXIT.usage, `${printable(program)}: ${error.message}`)));
+    child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
+  });
+  const processes = new CommandProcesses(child, marker);
+  // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another Ctrl-C, makes this
+  // process exit immediately.
+  const kill = (): void => processes.kill();
+  process.once('exit', kill);
+  try {
+    await Promise.race([exited, interrupted]);
+    // If the command exited on its own, leave its children running: it may have started a daemon on purpose.
+    const hasFinished = !signal.aborted && !stopping.aborted && child.signalCode === null;
+    if (!hasFinished) await processes.end();
+  } finally {
+    process.off('exit', kill);
+  }
+  const [code, name] = await exited;
+  if (signal.aborted && !stopping.aborted)
+    throw new CliFailure(EXIT.failed, 'the lock was lost, so the command was ended');
+  // Follow the shell convention for a process killed by a signal: 128 + the signal number.
+  return code ?? 128 + (name === null ? 0 : constants.signals[name]);
+}

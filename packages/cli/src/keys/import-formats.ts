@@ -1,0 +1,193 @@
+/**
+ * Reads the input of `quorate import`: a sequence of JSON values, each of which may span lines. Their fields tell the formats apart:
+ *
+ * - `quorate export`: one object for each key, with text in `key` and `value`, or bytes in `keyBase64` and `valueBase64`.
+ * - `etcdctl get -w json`: an object with `header` and `kvs`. An entry has revisions, and its key and value are base64.
+ * - `consul kv export` and Consul's HTTP API: an array. An entry has `flags`, and its value is base64.
+ *
+ * Entries of the last two are also read one by one, as `jq` prints them. An array of the first is read unless all its values may be base64.
+ */
+import { endOfString } from '@quorate/proto';
+import { TextFileError } from '@quorate/server/config/text-file';
+import type { Entry } from './batches.js';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Counts of what the store cannot take over from another system's export. */
+export interface Omissions {
+  /** Keys that belong to a lease or a session. The export lacks their remaining time, and without it a lock would be held for ever. */
+  leased: number;
+  /** Keys that were imported without Consul's flags. */
+  flagged: number;
+}
+
+const FORMATS =
+  '{"key":"…","value":"…"} as `quorate export` writes it, nor JSON of `etcdctl get` or `consul kv export`';
+/** Longest JSON value, in characters. It is parsed in one piece. */
+const VALUE_CHARS_MAX = 400_000_000;
+
+/** Yields the entries, and throws a TextFileError at the first one that is not understood. */
+export async function* entriesOf(lines: AsyncIterable<string>, omissions: Omissions): AsyncGenerator<Entry> {
+  const values = new JsonValues();
+  for await (const text of lines) {
+    for (const { value, line } of values.add(text)) {
+      // Check a whole document before any of its keys is written.
+      yield* partsOf(value, `line ${line}`).flatMap(([part, place]) => entryOf(part, place, omissions) ?? []);
+    }
+  }
+  values.end();
+}
+
+function wrong(place: string, problem: string): TextFileError {
+  return new TextFileError(`cannot be imported: ${place} ${problem}`);
+}
+
+/** Finds the JSON objects and arrays in a sequence of lines. */
+class JsonValues {
+  #line = 0;
+  #firstLine = 0;
+  #depth = 0;
+  #text = '';
+
+  /** Returns the values that end in this line, each with the line in which it begins. */
+  add(text: string): readonly { readonly value: unknown; readonly line: number }[] {
+    this.#line += 1;
+    const values = [];
+    let from = 0;
+    for (let at = 0; at < text.length; at += 1) {
+      const char = text[at] as string;
+      if (char === '{' || char === '[') {
+        if (this.#depth === 0) [from, this.#firstLine] = [at, this.#line];
+        this.#depth += 1;
+      } else if (this.#depth === 0) {
+        if (char.trim() !== '') throw wrong(`line ${this.#line}`, `is not ${FORMATS}`);
+      } else if (char === '"') {
+        at = endOfString(text, at);
+      } else if (char === '}' || char === ']') {
+        this.#depth -= 1;
+        if (this.#depth === 0) values.push({ value: this.#parse(text.slice(from, at + 1)), line: this.#firstLine });
+      }
+    }
+    if (this.#depth > 0) this.#keep(`${text.slice(from)}\n`);
+    return values;
+  }
+
+  end(): void {
+    if (this.#depth > 0) throw wrong(`line ${this.#firstLine}`, 'is not complete: its JSON has no end');
+  }
+
+  #keep(text: string): void {
+    if (this.#text.length + text.length > VALUE_CHARS_MAX) {
+      throw wrong(`line ${this.#firstLine}`, 'begins too large a JSON value: export one prefix at a time');
+    }
+    this.#text += text;
+  }
+
+  #parse(end: string): unknown {
+    this.#keep(end);
+    try {
+      return JSON.parse(this.#text);
+    } catch (error) {
+      const place =
+        this.#firstLine === this.#line ? `line ${this.#line}` : `the text of lines ${this.#firstLine} to ${this.#line}`;
+      throw wrong(place, `is not valid JSON: ${(error as Error).message}`);
+    } finally {
+      this.#text = '';
+    }
+  }
+}
+
+function fieldsOf(value: unknown): Fields {
+  return Object(value) as Fields;
+}
+
+function isOfEtcd(fields: Fields): boolean {
+  return 'mod_revision' in fields && 'create_revision' in fields;
+}
+
+function isOfConsul(fields: Fields): boolean {
+  const flags = fields['flags'] ?? fields['Flags'];
+  return typeof flags === 'number' || (typeof flags === 'string' && /^\d+$/.test(flags));
+}
+
+/** Whether Consul cannot have written the entry. Consul also imports entries without flags, so their absence proves nothing. */
+function isOwn({ value }: Fields): boolean {
+  return typeof value !== 'string' || value.length % 4 !== 0 || /[^A-Za-z\d+/=]/.test(value);
+}
+
+/** Splits a document into its entries, each with its place for messages. */
+function partsOf(value: unknown, place: string): readonly (readonly [Fields, string])[] {
+  const whole = fieldsOf(value);
+  const isAnswer = !('key' in whole || 'keyBase64' in whole) && ('header' in whole || 'kvs' in whole);
+  const list = isAnswer ? (whole['kvs'] ?? []) : value;
+  if (!Array.isArray(list)) return [[whole, place]];
+  const parts = list.map((one, index) => [fieldsOf(one), `entry ${index + 1} of the JSON in ${place}`] as const);
+  if (isAnswer && (whole['more'] === true || (parts.length === 0 && Number(whole['count']) > 0))) {
+    throw wrong(place, 'lacks keys: export without --limit and --count-only');
+  }
+  if (isAnswer && parts.length > 0 && parts.every(([fields]) => !('value' in fields))) {
+    throw wrong(place, 'has no values: export without --keys-only');
+  }
+  const unmarked = parts.filter(([fields]) => !isOfEtcd(fields) && !isOfConsul(fields));
+  const [first] = unmarked;
+  if (first === undefined || (unmarked.length === parts.length && parts.some(([fields]) => isOwn(fields))))
+    return parts;
+  const advice = `give it Consul's "flags":0 if it is base64, or write one object a line if it is text (jq -c '.[]')`;
+  throw wrong(first[1], `does not show how its value is encoded: ${advice}`);
+}
+
+/** Returns undefined for an entry that is left out. */
+function entryOf(fields: Fields, place: string, omissions: Omissions): Entry | undefined {
+  const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
+    bytesOf(fields[name] ?? absent, name, isBase64, place);
+  // Both systems write base64 in one way only. Any other text was decoded by a script, or belongs to an entry with similar fields.
+  const foreign = (name: string, absent?: string): Buffer => {
+    const text = read(name, false, absent).toString();
+    const bytes = Buffer.from(text, 'base64');
+    if (bytes.toString('base64') === text.replace(/[\r\n]/g, '')) return bytes;
+    const advice = `if the entries are text, drop their other fields (jq -c '{key, value}')`;
+    throw wrong(place, `needs base64 as "${name}", because it has the fields of etcd or Consul: ${advice}`);
+  };
+  const own = (name: string): Buffer =>
+    typeof fields[name] !== 'string' && `${name}Base64` in fields ? read(`${name}Base64`, true) : read(name, false);
+  let entry: Entry;
+  let holder: unknown;
+  if (isOfEtcd(fields)) {
+    entry = { key: foreign('key'), value: foreign('value', '') };
+    holder = Number(fields['lease'] ?? 0) || undefined;
+  } else if (isOfConsul(fields)) {
+    const [key, value, flags] =
+      'Flags' in fields ? (['Key', 'Value', 'Flags'] as const) : (['key', 'value', 'flags'] as const);
+    entry = { key: read(key, false), value: foreign(value, '') };
+    holder = fields['Session'] || undefined;
+    if (holder === undefined && Number(fields[flags]) !== 0) omissions.flagged += 1;
+  } else {
+    entry = { key: own('key'), value: own('value'), ...expiryOf(fields, place) };
+  }
+  if (entry.key.length === 0) throw wrong(place, 'has an empty key');
+  if (holder === undefined) return entry;
+  omissions.leased += 1;
+  return undefined;
+}
+
+function bytesOf(text: unknown, name: string, isBase64: boolean, place: string): Buffer {
+  if (text === undefined) throw wrong(place, `is not ${FORMATS}: it has no "${name}"`);
+  if (typeof text !== 'string') throw wrong(place, `needs a string as "${name}"`);
+  if (!isBase64) {
+    if (/\p{Surrogate}/u.test(text)) throw wrong(place, `has half of a surrogate pair in "${name}"`);
+    return Buffer.from(text);
+  }
+  // Buffer.from() skips what is not base64, and would make other bytes of a damaged text.
+  const digits = text.replace(/[\r\n]/g, '').replace(/==?$/, '');
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw wrong(place, `needs base64 as "${name}"`);
+  return Buffer.from(digits, 'base64');
+}
+
+function expiryOf({ ttlMs, lease }: Fields, place: string): Pick<Entry, 'ttlMs' | 'lease'> {
+  if (ttlMs === undefined && lease === undefined) return {};
+  if (typeof ttlMs === 'number' && Number.isSafeInteger(ttlMs) && ttlMs > 0) {
+    if (lease === undefined) return { ttlMs };
+    if (typeof lease === 'string' && /^-?[1-9]\d{0,19}$/.test(lease)) return { ttlMs, lease: BigInt(lease) };
+  }
+  throw wrong(place, 'needs a positive whole number as "ttlMs", and a decimal string as "lease" if it has one');
+}

@@ -1,0 +1,43 @@
+/** `quorate import`: writes the keys of a file or of standard input. */
+import { printable } from '@quorate/server/common/printable';
+import { decodeLines, TextFileError } from '@quorate/server/config/text-file';
+import { streamOfFile } from '../common/input.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import type { ClientOptions } from '../connection/client-command.js';
+import { withStore } from '../connection/with-store.js';
+import { Batches } from './batches.js';
+import { entriesOf, type Omissions } from './import-formats.js';
+
+export async function importKeys(io: CliIo, file: string | undefined, options: ClientOptions): Promise<void> {
+  const isPiped = file === undefined || file === '-';
+  const input = isPiped ? io.input?.() : streamOfFile(file);
+  if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');
+  await withStore(io, options, async (store) => {
+    const batches = new Batches(store);
+    const omissions: Omissions = { leased: 0, flagged: 0 };
+    let isBegun = false;
+    try {
+      for await (const entry of entriesOf(decodeLines(input), omissions)) {
+        isBegun = true;
+        await batches.add(entry);
+      }
+    } catch (cause) {
+      if (!(cause instanceof TextFileError)) throw cause;
+      const outcome = isBegun ? 'keys before it may have been imported' : 'nothing was imported';
+      const message = `${isPiped ? 'standard input' : file} ${cause.message}; ${outcome}`;
+      throw new CliFailure(EXIT.failed, printable(message), { cause });
+    }
+    const count = await batches.end();
+    io.out(options.json === true ? `${JSON.stringify({ imported: count })}\n` : `imported ${count} keys\n`);
+    warnOf(io, omissions);
+  });
+}
+
+function warnOf(io: CliIo, { leased, flagged }: Omissions): void {
+  if (leased > 0) {
+    io.err(
+      `quorate: warning: left out ${leased} keys of leases or sessions, whose remaining time is not in the export; \`quorate migrate\` copies an etcd with its leases\n`,
+    );
+  }
+  if (flagged > 0) io.err(`quorate: warning: ${flagged} keys were imported without their flags\n`);
+}

@@ -1,0 +1,129 @@
+/** `quorate ls`, `get --prefix`, `watch` and `export`: many keys at once. */
+import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { bytesOfArgument } from '../common/argument-bytes.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import type { ClientOptions } from '../connection/client-command.js';
+import { withStore } from '../connection/with-store.js';
+import type { Entry } from './batches.js';
+import { named } from './keys.js';
+
+/** Prints the names of all keys with the prefix. */
+export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+  await withStore(io, options, async (store) => {
+    const found = store.kv.scan({ prefix: bytesOfArgument(prefix), keysOnly: true });
+    await printLines(io, found, ({ key }) =>
+      options.json === true ? JSON.stringify(named('key', key)) : printable(key.toString()),
+    );
+  });
+}
+
+/** Prints the key and value of every key that starts with the prefix. */
+export async function getAll(
+  io: CliIo,
+  prefix: string,
+  options: ClientOptions & { consistency: string },
+): Promise<void> {
+  const consistency = options.consistency === 'serializable' ? 'serializable' : 'linearizable';
+  await withStore(io, options, async (store) => {
+    const found = store.kv.scan({ prefix: bytesOfArgument(prefix), consistency });
+    const count = await printLines(io, found, ({ key, value }) =>
+      options.json === true ? JSON.stringify(pair(key, value)) : shown(key, value),
+    );
+    if (count === 0) throw new CliFailure(EXIT.notFound, 'no key has this prefix');
+  });
+}
+
+export interface WatchCommandOptions extends ClientOptions {
+  readonly prefix?: boolean;
+  readonly revision?: number;
+}
+
+/** Prints changes until the program is stopped. */
+export async function watch(io: CliIo, name: string, options: WatchCommandOptions): Promise<void> {
+  const key = bytesOfArgument(name);
+  const start = options.revision === undefined ? {} : { startRevision: options.revision };
+  await withStore(io, options, async (store) => {
+    const changes = options.prefix === true ? store.watch({ prefix: key, ...start }) : store.watch({ key, ...start });
+    for await (const { type, keyValue } of changes) {
+      const { key: changed, value, modRevision: revision } = keyValue;
+      const isPut = type === 'put';
+      const fields = { type, ...(isPut ? pair(changed, value) : named('key', changed)), revision };
+      const text = `${type} ${isPut ? shown(changed, value) : printable(changed.toString())}`;
+      io.out(`${options.json === true ? JSON.stringify(fields) : text}\n`);
+    }
+  });
+}
+
+/** Prints one JSON object for each key that starts with the prefix. All keys are read at the same revision. */
+export async function exportKeys(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+  await withStore(io, options, async (store) => {
+    const found = store.kv.scan({ prefix: bytesOfArgument(prefix) });
+    const count = await printLines(io, withExpiry(store, found), ({ key, value, ttlMs, lease }) =>
+      JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString() }),
+    );
+    io.err(`exported ${count} keys\n`);
+  });
+}
+
+/** Number of keys whose leases are looked up concurrently. */
+const LOOKUPS_MAX = 64;
+
+/** Annotates each leased key with its remaining TTL. Skips keys whose lease has ended since the keys were read. */
+async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): AsyncGenerator<Entry> {
+  const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly Entry[]> => {
+    const ids = [...new Set(keyValues.map(({ lease }) => lease))].filter((id) => id !== 0n);
+    const times = new Map(await Promise.all(ids.map(async (id) => [id, await store.leases.timeToLive(id)] as const)));
+    return keyValues.flatMap(({ key, value, lease }): Entry | [] => {
+      const time = times.get(lease);
+      if (time === undefined) return { key, value };
+      // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
+      const seconds = Math.min(time.remainingSeconds + 1, time.grantedSeconds);
+      return seconds > 0 ? { key, value, lease, ttlMs: 1000 * seconds } : [];
+    });
+  };
+  const group: KeyValue[] = [];
+  for await (const keyValue of found) {
+    if (group.push(keyValue) === LOOKUPS_MAX) yield* await lookUp(group.splice(0));
+  }
+  yield* await lookUp(group);
+}
+
+/** Output is buffered and written in chunks of about this many characters. */
+const WRITE_CHARS = 64 * 1024;
+
+/** Prints one line per key, with backpressure from standard output. Returns the number of keys. */
+async function printLines<Item>(
+  io: CliIo,
+  found: AsyncIterable<Item>,
+  lineOf: (keyValue: Item) => string,
+): Promise<number> {
+  let text = '';
+  let count = 0;
+  const write = async (): Promise<void> => {
+    const bytes = Buffer.from(text);
+    text = '';
+    if (io.outBytes === undefined) io.out(bytes.toString());
+    else await io.outBytes(bytes);
+  };
+  try {
+    for await (const keyValue of found) {
+      text += `${lineOf(keyValue)}\n`;
+      count += 1;
+      if (text.length >= WRITE_CHARS) await write();
+    }
+    if (text !== '') await write();
+  } catch (error) {
+    // Ignore write errors, such as a closed pipe: run-program.ts handles them at exit.
+    if (error instanceof StoreError) throw error;
+  }
+  return count;
+}
+
+function pair(key: Buffer, value: Buffer): Readonly<Record<string, string>> {
+  return { ...named('key', key), ...named('value', value) };
+}
+
+function shown(key: Buffer, value: Buffer): string {
+  return `${printable(key.toString())} ${printable(value.toString())}`;
+}

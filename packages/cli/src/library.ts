@@ -1,0 +1,3 @@
+/** Entry point of the `quorate` package. Exports the member, the server and the command line. */
+export * from '@quorate/replica';
+export * from '@quorate/server';

@@ -1,0 +1,164 @@
+/**
+ * `quorate migrate`: copies a running etcd's data and then follows its changes. Progress is printed on standard error.
+ *
+ * - The first SIGINT starts the cut-over to the target cluster. From then on, clients must not write to the source.
+ * - A second SIGINT aborts the migration. Running the command again resumes it.
+ */
+import { appendFileSync } from 'node:fs';
+import { Client, type Credentials } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import type { ClientResponse } from '@quorate/server/http-api/client';
+import { clientFailure } from '../backup/snapshot.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { onStopSignals } from '../common/signals.js';
+import { authorizationOf } from '../connection/credentials.js';
+import { DEFAULT_TIMEOUT_MS, Endpoints, messageOf, type Verdict } from '../connection/endpoints.js';
+import { type CommandTls, clientOptions } from '../connection/tls-options.js';
+import { MigrationFailure } from './failure.js';
+import { Migration, type Progress } from './migration.js';
+import type { Replacement } from './replacement.js';
+import { MARK_KEY, persistently } from './target.js';
+import { copyUsers } from './users.js';
+
+export interface MigrateOptions {
+  readonly from: readonly string[];
+  readonly to: readonly string[];
+  readonly fromTls?: CommandTls;
+  readonly toTls?: CommandTls;
+  readonly fromUser?: Credentials | undefined;
+  readonly toUser?: Credentials | undefined;
+  /** Output file for the generated passwords. If undefined, users and roles are not copied. */
+  readonly usersFile?: string | undefined;
+  readonly untilSynced: boolean;
+  readonly replaceTarget: boolean | number;
+  /** Whether to copy the keys even if the target cannot raise its revision. */
+  readonly allowLowerRevisions: boolean;
+  readonly keysPerSecond: number;
+  readonly json: boolean;
+}
+
+const REPORT_MS = 1_000;
+/** A target has no HTTP API if it responds this many times over gRPC, and never over HTTP. Fewer could be a restart between the two. */
+const SILENCES_MAX = 3;
+/** Statuses of a target that can raise its revision, but does not. */
+const DENIALS: ReadonlySet<number> = new Set([401, 403]);
+const RESTART =
+  'restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed';
+
+export async function migrate(io: CliIo, options: MigrateOptions): Promise<void> {
+  const { from, to, fromTls, toTls, fromUser, toUser, usersFile, json, allowLowerRevisions, ...settings } = options;
+  const source = new Client({ ...clientOptions(from, fromTls), ...(fromUser && { auth: fromUser }) });
+  const target = new Client({ ...clientOptions(to, toTls), ...(toUser && { auth: toUser }) });
+  const cutOver = new AbortController();
+  const removeHandler = onStopSignals(['SIGINT'], () => {
+    io.err(
+      'cutting over: no client may write to the source from now on; repeat the signal after a second to give up\n',
+    );
+    cutOver.abort();
+  });
+  if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
+  try {
+    const onAccepted = async (): Promise<void> => {
+      if (usersFile !== undefined) await migrateUsers(io, source, target, usersFile);
+    };
+    const onProgress = reporter(io);
+    const onReplace = ({ deleted, targetKeys }: Replacement): void =>
+      io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
+    const raise = raiser(target, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
+    const raiseRevision = async (above: number): Promise<boolean> => {
+      const obstacle = await raise(above);
+      if (obstacle === undefined) return true;
+      const problem = `the target's revision cannot be raised above the source's (${obstacle})`;
+      if (!allowLowerRevisions)
+        throw new MigrationFailure(`${problem}: --allow-lower-revisions copies anyway; then ${RESTART}`);
+      io.err(`${problem}: ${RESTART}\n`);
+      return false;
+    };
+    const callbacks = { onAccepted, onProgress, onReplace, raiseRevision };
+    const result = await Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
+    const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
+    const text = `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); source revision ${sourceRevision}, target revision ${targetRevision}\n`;
+    io.out(json ? `${JSON.stringify(result)}\n` : text);
+    if (writtenSince) {
+      throw new CliFailure(
+        EXIT.failed,
+        'clients wrote to the source after that revision: the target lacks those writes',
+      );
+    }
+  } catch (error) {
+    if (error instanceof MigrationFailure) throw new CliFailure(EXIT.failed, error.message, { cause: error });
+    throw clientFailure(error);
+  } finally {
+    removeHandler();
+    await Promise.all([source.close(), target.close()]);
+  }
+}
+
+async function migrateUsers(io: CliIo, source: Client, target: Client, file: string): Promise<void> {
+  const keep = (text: string): void => {
+    try {
+      appendFileSync(file, text, { mode: 0o600 });
+    } catch (cause) {
+      const message = `${file} cannot take the new passwords: ${(cause as Error).message}`;
+      throw new CliFailure(EXIT.failed, message, { cause });
+    }
+  };
+  // Check that the password file is writable before adding any user, so that no generated password is lost.
+  keep('');
+  const copied = await copyUsers(source, target, (user, password) => keep(`${user}:${password}\n`));
+  const { added, withoutPassword, roles, isEnabled } = copied;
+  const where = added.length === withoutPassword.length ? '' : `; the new passwords are in ${file}`;
+  io.err(`copied ${roles} roles and ${added.length} new users${where}\n`);
+  if (withoutPassword.length > 0) {
+    const names = withoutPassword.map((name) => printable(name)).join(', ');
+    io.err(`users without a password need QUORATE_TLS_CLIENT_CERT_AUTH at the target: ${names}\n`);
+  }
+  if (isEnabled) io.err('the source asks for users: run `quorate auth enable` at the target after the cut-over\n');
+}
+
+/** Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with undefined. */
+function raiser(target: Client, http: Endpoints): (above: number) => Promise<string | undefined> {
+  let hasHttp = false;
+  let silences = 0;
+  const judge = ({ status }: ClientResponse): Verdict => {
+    hasHttp = true;
+    return status >= 500 || status === 429 ? 'elsewhere' : 'final';
+  };
+  const ask = async (above: number): Promise<ClientResponse | undefined> => {
+    try {
+      // The request is safe to repeat, so it can be retried like a read.
+      return await http.call({ method: 'POST', path: '/cluster/raise-revision', body: { above }, isRead: true, judge });
+    } catch (error) {
+      if (!hasHttp && (await target.maintenance.status().catch(() => undefined)) !== undefined) silences += 1;
+      if (hasHttp || silences < SILENCES_MAX) throw error;
+      return undefined;
+    }
+  };
+  return async (above) => {
+    const answer = await persistently(
+      () => ask(above),
+      (error) => error instanceof CliFailure && error.exitCode === EXIT.unavailable,
+    ).catch((error: unknown) => {
+      if (error instanceof CliFailure) return error;
+      throw error;
+    });
+    if (answer === undefined) return 'it has no HTTP API';
+    if (answer instanceof CliFailure) return answer.message;
+    if (DENIALS.has(answer.status)) return `${messageOf(answer)}; it needs a --to-user who has the role root`;
+    if (answer.status !== 200) return messageOf(answer);
+    // A proxy may send HTTP and gRPC to different servers.
+    const { revision } = await persistently(() => target.kv.range({ key: MARK_KEY, countOnly: true }));
+    return revision > above ? undefined : 'its HTTP API accepted the request without effect';
+  };
+}
+
+function reporter(io: CliIo): (progress: Progress) => void {
+  let saidMs = -Infinity;
+  return ({ phase, revision, sourceRevision, changes, keysLeft, leases }) => {
+    const nowMs = performance.now();
+    if (phase !== 'verify' && nowMs - saidMs < REPORT_MS) return;
+    saidMs = nowMs;
+    const lag = phase === 'copy' ? `${keysLeft} keys left` : `lag ${Math.max(0, sourceRevision - revision)} revisions`;
+    io.err(`${phase}: ${changes} changes, ${leases} leases, revision ${revision} of ${sourceRevision}, ${lag}\n`);
+  };
+}

@@ -1,0 +1,356 @@
+/** Defines the CLI's options and help text. Each command is implemented in a separate file that is loaded on demand. */
+
+import { QUORATE_VERSION } from '@quorate/server/common/version';
+import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config/settings';
+import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
+import { addBackups } from './backup-program.js';
+import { addCertificates } from './certificates/certificates-program.js';
+import { status } from './cluster/status.js';
+import { isText } from './common/argument-bytes.js';
+import { textOfFile } from './common/input.js';
+import { CliFailure, type CliIo, EXIT } from './common/io.js';
+import { type ClientOptions, clientCommand, contextOf, examples } from './connection/client-command.js';
+import * as commands from './connection/commands.js';
+import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-option.js';
+import { neighbours } from './connection/endpoints.js';
+import { chooseLoginFirst } from './connection/login.js';
+import { addStoreCommands } from './keys/store-program.js';
+import type { ServeModules } from './serve/serve.js';
+import { addUsers } from './users/users-program.js';
+
+/** Commands whose arguments may contain arbitrary bytes, including invalid UTF-8. */
+const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'history', 'export']);
+
+const EXIT_CODES = `
+Exit codes: 0 done; 1 the operation failed; 2 wrong arguments or configuration; 3 not found;
+4 no leader, or no endpoint could be reached: nothing was changed; 5 outcome unknown: a change may or may not have been made.`;
+
+/** Printed if no command is given. */
+const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replicated key-value store that etcd's clients can use.
+
+  quorate dev       try it: one member in a temporary folder, and lines to copy
+  quorate serve     run a member of a cluster
+  quorate --help    everything else
+`;
+
+/**
+ * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` loads the functions that a server
+ * command needs to open a member.
+ */
+export async function runCli(
+  argv: readonly string[],
+  io: CliIo,
+  loadServe: () => Promise<ServeModules>,
+): Promise<number> {
+  if (argv.length === 0) {
+    io.err(INTRODUCTION);
+    return EXIT.usage;
+  }
+  let exitCode: number = EXIT.ok;
+  const exit = (code: number): void => {
+    exitCode = code;
+  };
+  const program = buildProgram(io, loadServe);
+  addStoreCommands(program, io, exit);
+  addSimulate(program, io, exit);
+  addHelp(program);
+  pointToHelp(program, program.name());
+  try {
+    await program.parseAsync([...argv], { from: 'user' });
+    return exitCode;
+  } catch (error) {
+    // Print nothing: the argument parser (Commander) has already printed its error. Commander also throws after printing the help or the
+    // version, but with exit code 0.
+    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
+    if (!(error instanceof CliFailure)) throw error;
+    io.err(`quorate: ${error.message}\n`);
+    return error.exitCode;
+  }
+}
+
+function buildProgram(io: CliIo, loadServe: () => Promise<ServeModules>): Command {
+  const program = new Command('quorate')
+    .description('A strongly consistent, Raft-replicated key-value store: server and command line.')
+    .version(QUORATE_VERSION, '--version', 'print the version')
+    .helpOption('-h, --help', 'print this help')
+    .exitOverride()
+    .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.err(text) })
+    .addHelpText('after', EXIT_CODES)
+    .addHelpText(
+      'after',
+      '\nExamples:\n  quorate serve --env-file .env1\n  quorate put colour blue\n  quorate get colour\n  quorate status',
+    );
+  takeEndpointsInFront(program);
+  fallBackToDev(program, io);
+  program.hook('preAction', (_program, command) => {
+    if (!TAKES_BYTES.has(command.name())) requireText(command);
+  });
+  chooseLoginFirst(program, io);
+  addDev(program, io, loadServe);
+  addServe(program, io, loadServe);
+  addKeys(program, io);
+  addCluster(program, io);
+  addBackups(program, io);
+  addCertificates(program, io);
+  addUsers(program, io);
+  return program;
+}
+
+/** Replaces Commander's help command, which supports neither nested subcommands nor the simulator's own help. */
+function addHelp(program: Command): void {
+  program
+    .helpCommand(false)
+    .command('help')
+    .description('Print the help of a command.')
+    .argument('[command...]', 'such as put, or member add')
+    .action(async (names: readonly string[]) => {
+      let command: Command = program;
+      for (const name of names) {
+        const next = command.commands.find((one) => one.name() === name);
+        if (next === undefined) command.error(`error: unknown command '${name}'`);
+        command = next;
+      }
+      await program.parseAsync([...names, '--help'], { from: 'user' });
+    });
+}
+
+/** Adds a hint about --help to each command's usage errors. */
+function pointToHelp(command: Command, path: string): void {
+  command.showHelpAfterError(`(see ${path} --help)`);
+  for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`);
+}
+
+/** Adds `quorate simulate`, which loads the simulator on demand. The simulator parses its own arguments and prints its own help. */
+function addSimulate(program: Command, io: CliIo, exit: (code: number) => void): void {
+  program
+    .command('simulate')
+    .description('Simulate clusters with faults in virtual time. A seed repeats a run.')
+    .helpOption(false)
+    .allowUnknownOption()
+    .argument('[options...]')
+    .action(async (args: readonly string[]) => {
+      const { main } = await import('@quorate/simulator/cli');
+      const streams = { out: (text: string) => io.out(text), err: (text: string) => io.err(text) };
+      exit(await main(args, { command: 'quorate simulate', ...streams, readText: textOfFile }));
+    });
+}
+
+function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModules>): void {
+  const command = program
+    .command('dev')
+    .description(
+      'Run a member in a temporary folder and print commands to try. Ctrl-C stops it and deletes the folder.',
+    )
+    .option('--port <number>', "port for clients (default: etcd's 2379, or a free one if that is in use)", parsePort)
+    .action(async ({ port }: { readonly port?: string }) => {
+      const { dev } = await import('./serve/dev.js');
+      await dev(io, port, loadServe);
+    });
+  examples(command, 'quorate dev', 'quorate dev --port 8888');
+}
+
+function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeModules>): void {
+  const command = program
+    .command('serve')
+    .description('Run a member.')
+    .option('--env-file <path>', 'read settings from this file (default: .env in the working directory, if it exists)')
+    .option('--print-config', 'print each setting with its source, and exit')
+    .option('--json', 'with --print-config: as JSON')
+    .option(
+      '--force-new-cluster',
+      'continue as the only member, with all data, after most of the others were lost for good (docs/operating/lost-majority.md)',
+    );
+  for (const key of settingKeys) command.addOption(settingOption(settings[key]));
+  examples(
+    command,
+    'quorate serve --env-file .env1',
+    'SERVER_ADDRESS=localhost:8888 quorate serve --service-debug',
+    'quorate serve --env-file .env2 --quorate-log-level debug --print-config',
+  );
+  command.addHelpText('after', '\nFlags have priority over the environment, then come the file and the defaults.');
+  command.action(async (options: Readonly<Record<string, unknown>>) => {
+    const { serve } = await import('./serve/serve.js');
+    const flags: Partial<Record<SettingKey, string>> = {};
+    for (const key of settingKeys) {
+      const value = options[attributeOf(settings[key].name)];
+      if (value !== undefined) flags[key] = typeof value === 'string' ? value : 'true';
+    }
+    const { envFile, printConfig, json, forceNewCluster } = options;
+    await serve(
+      io,
+      {
+        flags,
+        envFile: typeof envFile === 'string' ? envFile : undefined,
+        printConfig: printConfig === true,
+        json: json === true,
+        forceNewCluster: forceNewCluster === true,
+      },
+      loadServe,
+    );
+  });
+}
+
+/** Builds the CLI option for a setting, with its default in the help text. A boolean flag without a value means true. */
+function settingOption(setting: Setting<unknown>): Option {
+  const isBoolean = setting.kind.parse('true') === true;
+  const flag = `--${flagName(setting.name)} ${isBoolean ? '[boolean]' : '<value>'}`;
+  const unset = setting.default === undefined || setting.kind.format(setting.default) === '';
+  const remark =
+    setting.required !== 'no' ? ' (required)' : unset ? '' : ` (default: ${setting.kind.format(setting.default)})`;
+  return new Option(flag, `${setting.doc}${remark} [${setting.name}]`);
+}
+
+function attributeOf(name: string): string {
+  return flagName(name).replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase());
+}
+
+function parsePort(value: string): string {
+  if (!/^\d{1,5}$/.test(value) || Number(value) > 65_535) throw new InvalidArgumentError('A number from 0 to 65535.');
+  return value;
+}
+
+interface GetCommandOptions extends ClientOptions {
+  readonly consistency: string;
+  readonly raw?: boolean;
+  readonly prefix?: boolean;
+}
+
+function addKeys(program: Command, io: CliIo): void {
+  const put = clientCommand(program, 'put', 'Create or overwrite a key. Values may be any bytes.')
+    .argument('<key>')
+    .argument('[value]', 'default, and for -: standard input')
+    .option('--file <path>', 'take the value from this file')
+    .option('--create', 'only if the key does not exist')
+    .action(
+      async (
+        key: string,
+        value: string | undefined,
+        options: ClientOptions & { readonly create?: boolean; readonly file?: string },
+        self: Command,
+      ) => {
+        const { put: store, valueOfFile } = await import('./keys/keys.js');
+        const { file } = options;
+        if (file !== undefined && value !== undefined) self.error('error: give a value or --file, not both');
+        const isHere = value !== undefined && value !== '-';
+        const given = file === undefined ? (isHere ? value : await valueFromInput(io, self)) : valueOfFile(file);
+        await store(contextOf(io, options), key, given, options.create === true);
+      },
+    );
+  examples(
+    put,
+    'quorate put colour blue',
+    'quorate put --create colour blue -e localhost:8889 -e localhost:8890',
+    'quorate put logo < logo.png',
+    'quorate put logo --file logo.png',
+  );
+  const get = clientCommand(program, 'get', "Print a key's value.")
+    .argument('<key>')
+    .addOption(
+      new Option('--consistency <kind>', "serializable: the asked member's own data, which may be stale")
+        .choices(['linearizable', 'serializable'])
+        .default('linearizable'),
+    )
+    .addOption(new Option('--raw', "print only the value's bytes, without a line break").conflicts('prefix'))
+    .option('--prefix', 'print all keys that begin with it, and their values')
+    .action(async (key: string, options: GetCommandOptions) => {
+      if (options.prefix === true) {
+        const { getAll } = await import('./keys/listing.js');
+        await getAll(io, key, options);
+        return;
+      }
+      const keys = await import('./keys/keys.js');
+      await keys.get(contextOf(io, options), key, { consistency: options.consistency, raw: options.raw === true });
+    });
+  examples(
+    get,
+    'quorate get colour',
+    'quorate get --json --consistency serializable colour',
+    'quorate get --raw logo > logo.png',
+  );
+  get.addHelpText('after', '\nWith --json, a key or value that is not UTF-8 is printed as keyBase64 or valueBase64.');
+  const history = clientCommand(program, 'history', 'Show when a key was changed, and by which user.')
+    .argument('<key>')
+    .action(async (key: string, options: ClientOptions) => {
+      const { history: show } = await import('./keys/history.js');
+      await show(contextOf(io, options), key);
+    });
+  examples(history, 'quorate history colour');
+  const del = clientCommand(program, 'del', 'Delete a key.')
+    .argument('<key>')
+    .action(async (key: string, options: ClientOptions) => {
+      const keys = await import('./keys/keys.js');
+      await keys.del(contextOf(io, options), key);
+    });
+  examples(del, 'quorate del colour');
+}
+
+async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {
+  const input = io.input?.() ?? command.error("error: missing required argument 'value'");
+  const { valueFrom } = await import('./keys/keys.js');
+  return valueFrom(io, input);
+}
+
+/**
+ * Rejects arguments that are not valid UTF-8. Decoding replaces the invalid bytes, so the command could act on the wrong file or member.
+ */
+function requireText(command: Command): void {
+  const given = [...command.args, ...Object.values(command.opts())].flat();
+  const foreign = given.find((value) => typeof value === 'string' && !isText(value));
+  if (foreign !== undefined) throw new CliFailure(EXIT.usage, `${JSON.stringify(foreign)} is not UTF-8`);
+}
+
+function addCluster(program: Command, io: CliIo): void {
+  const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.').action(
+    (options: ClientOptions) => {
+      const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';
+      return status(contextOf(io, options), isTold ? [] : neighbours(io.env));
+    },
+  );
+  examples(show, 'quorate status', 'quorate status --json -e localhost:8889');
+  const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
+    .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
+    .action((target: string | undefined, options: ClientOptions) =>
+      commands.transferLeadership(contextOf(io, options), target),
+    );
+  examples(transfer, 'quorate transfer-leadership', 'quorate transfer-leadership node2');
+  addMember(program.command('member').description('List, add, promote and remove members.'), io);
+}
+
+function addMember(member: Command, io: CliIo): void {
+  examples(
+    clientCommand(member, 'list', 'List the members.').action((options: ClientOptions) =>
+      commands.memberList(contextOf(io, options)),
+    ),
+    'quorate member list',
+  );
+  const add = clientCommand(member, 'add', 'Add a member as a learner. It need not run yet.')
+    .argument('<name>', 'its SERVICE_RAFT_NODE_ID')
+    .argument('<peer-address>', 'host:port of its Raft transport')
+    .option('--client-address <host:port>', 'host:port of its HTTP interface')
+    .option('--promote', 'promote it to a voter as soon as it has caught up')
+    .action(
+      (
+        name: string,
+        peerAddress: string,
+        options: ClientOptions & { readonly clientAddress?: string; readonly promote?: boolean },
+      ) => {
+        const { clientAddress, promote } = options;
+        return commands.memberAdd(contextOf(io, options), name, peerAddress, {
+          promote: promote === true,
+          ...(clientAddress === undefined ? {} : { clientAddress }),
+        });
+      },
+    );
+  examples(add, 'quorate member add node4 localhost:21004 --promote');
+  const promote = clientCommand(member, 'promote', 'Make a learner a voter.')
+    .argument('<member>', 'id or name')
+    .action((idOrName: string, options: ClientOptions) => commands.memberPromote(contextOf(io, options), idOrName));
+  examples(promote, 'quorate member promote node4');
+  const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
+    .argument('<member>', 'id or name')
+    .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')
+    .action((idOrName: string, options: ClientOptions & { readonly rejoin?: boolean }) =>
+      commands.memberRemove(contextOf(io, options), idOrName, options.rejoin),
+    );
+  examples(remove, 'quorate member remove node3');
+}

@@ -1,0 +1,72 @@
+/** `quorate dev`: runs a member for experiments. Its data is in a temporary folder that is deleted at the end. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { holdByKernel } from '@quorate/replica/adapters/system/kernel-lock';
+import { withPort } from '@quorate/replica/adapters/tcp/listen';
+import { parseConfig } from '@quorate/server/config/parse';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { DEV_DIRECTORY_PREFIX, DEV_LOCK, isDefaultVacant, noteDevAddress } from '../connection/dev-address.js';
+import { runServer, type ServeModules } from './serve.js';
+
+/** etcd's default client port. */
+const ETCD_PORT = 2379;
+
+export async function dev(io: CliIo, port: string | undefined, load: () => Promise<ServeModules>): Promise<void> {
+  const clientPort = port ?? `${(await isFree(ETCD_PORT)) ? ETCD_PORT : 0}`;
+  const mayStandIn = await isDefaultVacant();
+  const dir = mkdtempSync(path.join(tmpdir(), DEV_DIRECTORY_PREFIX));
+  const lock = await holdByKernel(dir, DEV_LOCK);
+  try {
+    const result = parseConfig({
+      flags: {
+        serverAddress: `localhost:${clientPort}`,
+        raftNodeId: 'dev',
+        raftAddress: await withPort('localhost:0'),
+        raftStoreDir: path.join(dir, 'data'),
+        raftLeader: 'true',
+        logLevel: 'warn',
+        logFormat: 'text',
+      },
+      env: {},
+      readFile: () => undefined,
+    });
+    if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
+    const onServing = (address: string): void => {
+      if (mayStandIn) noteDevAddress(dir, address);
+      io.out(linesFor(address));
+    };
+    await runServer(result.config, load, { onServing });
+  } finally {
+    lock?.release();
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+function isFree(port: number): Promise<boolean> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once('error', () => resolve(false));
+    server.listen(port, 'localhost', () => server.close(() => resolve(true)));
+  });
+}
+
+function linesFor(address: string): string {
+  return `Quorate serves at ${address}. Its data is gone when you press Ctrl-C.
+
+In a shell:
+  etcdctl --endpoints ${address} put greeting hello
+  npx quorate get greeting --endpoint ${address}
+
+In Node.js:
+  await fetch('http://${address}/key/greeting', { method: 'PUT', body: '{"value":"hello"}' });
+
+In a file such as try.mjs, after npm install of this package:
+  import { Client } from 'quorate/client';
+  const client = new Client({ endpoints: ['${address}'] });
+  await client.kv.put('greeting', 'hello');
+  console.log((await client.kv.get('greeting'))?.value.toString());
+  await client.close();
+`;
+}

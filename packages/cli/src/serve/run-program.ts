@@ -1,0 +1,46 @@
+/** Process setup and exit handling, shared by `quorate` and `quorate-etcd`. */
+import { closeSync } from 'node:fs';
+import { isatty } from 'node:tty';
+import { promisify } from 'node:util';
+import { programArguments } from '../common/argument-bytes.js';
+import { type CliIo, EXIT } from '../common/io.js';
+import { loadMemberModules } from './open-member.js';
+import type { ServeModules } from './serve.js';
+
+const STANDARD_STREAMS = [0, 1, 2] as const;
+
+/** Runs the command with this process's arguments, environment and output. The command's result becomes the exit code. */
+export async function runProgram(
+  command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
+): Promise<void> {
+  leaveClosedTerminals();
+  // Ignore stream errors here. Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
+  process.stdout.on('error', () => {});
+  process.stderr.on('error', () => {});
+  const io: CliIo = {
+    env: process.env,
+    out: (text) => void process.stdout.write(text),
+    outBytes: promisify((bytes: Uint8Array, done: (error?: Error | null) => void) => {
+      process.stdout.write(bytes, done);
+    }),
+    err: (text) => void process.stderr.write(text),
+    input: () => (isatty(0) ? undefined : process.stdin),
+  };
+  const exitCode = await command(programArguments(), io, loadMemberModules);
+  // Exit after all output is written, even if a stopped server left handles open.
+  process.stdout.write('', () => {
+    const { errored: failure } = process.stdout;
+    // A reader such as `head` may close the pipe early. Do not treat that as an error.
+    if (failure === null || ('code' in failure && failure.code === 'EPIPE')) process.exit(exitCode);
+    process.stderr.write(`standard output cannot be written: ${failure.message}\n`);
+    process.exit(exitCode === EXIT.ok ? EXIT.failed : exitCode);
+  });
+}
+
+/** Closes the descriptors of disconnected terminals at exit. Otherwise Node.js aborts when it tries to restore their modes. */
+function leaveClosedTerminals(): void {
+  const terminals = STANDARD_STREAMS.filter((descriptor) => isatty(descriptor));
+  process.on('exit', () => {
+    for (const descriptor of terminals) if (!isatty(descriptor)) closeSync(descriptor);
+  });
+}

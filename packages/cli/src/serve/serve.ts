@@ -1,0 +1,203 @@
+/** `quorate serve`: reads the configuration, runs the server and handles signals. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { isatty } from 'node:tty';
+import { errorFields } from '@quorate/server/common/error-fields';
+import { parseConfig } from '@quorate/server/config/parse';
+import { configJson, configTable } from '@quorate/server/config/print';
+import type { Config, SettingKey } from '@quorate/server/config/settings';
+import { decodeTextFile } from '@quorate/server/config/text-file';
+import { removeAbsentMembers } from '@quorate/server/run/absent-members';
+import type { EtcdOptions } from '@quorate/server/run/etcd-options';
+import { createLog, type Log } from '@quorate/server/run/log';
+import { watchOver } from '@quorate/server/run/member-watch';
+import { completeSettingAside, type Ending, foundItselfRemoved, setAside } from '@quorate/server/run/rejoin';
+import {
+  accessOf,
+  type OpenMember,
+  type OpenStandalone,
+  type ServerModules,
+  startServer,
+} from '@quorate/server/run/serve';
+import { connectionsWithin, handleLimit } from '@quorate/server/runtime/handle-limit';
+import { serverProblem } from '@quorate/server/runtime/node-version';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { onStopSignals, type StopSignal } from '../common/signals.js';
+
+export interface ServeOptions {
+  readonly flags: Readonly<Partial<Record<SettingKey, string>>>;
+  readonly envFile: string | undefined;
+  readonly printConfig: boolean;
+  readonly json: boolean;
+  /** Available only as a command-line flag. In a config file, the option could stay set and force a new cluster at every restart. */
+  readonly forceNewCluster: boolean;
+}
+
+/** Functions that open a member. Tests pass their own. */
+export interface ServeModules {
+  readonly openMember: OpenMember;
+  readonly openStandalone: OpenStandalone;
+}
+
+/** Runs the server and resolves after a requested shutdown. Rejects with a CliFailure if the server stops for any other reason. */
+export async function serve(io: CliIo, options: ServeOptions, load: () => Promise<ServeModules>): Promise<void> {
+  const { flags, envFile } = options;
+  const result = parseConfig({ flags, env: io.env, envFile, readFile, memberIn, isTerminal: isatty(2) });
+  for (const warning of result.warnings) io.err(`quorate: warning: ${warning}\n`);
+  if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
+  if (options.printConfig) {
+    io.out(options.json ? configJson(result.entries) : configTable(result.entries));
+    return;
+  }
+  if (!options.forceNewCluster) await runServer(result.config, load);
+  else {
+    io.err(
+      'quorate: warning: --force-new-cluster: all other members are removed for good; start without it next time\n',
+    );
+    await runServer(result.config, () => load().then(forcing));
+  }
+}
+
+/** Returns a copy of the modules in which openMember() sets `forceNewCluster`. That option removes all other members from the cluster. */
+function forcing(modules: ServeModules): ServeModules {
+  const openMember: OpenMember = (options) => {
+    const forced = { forceNewCluster: true };
+    return modules.openMember({ ...options, ...forced, place: { ...options.place, ...forced } });
+  };
+  return { ...modules, openMember };
+}
+
+export interface RunOptions {
+  readonly etcdOptions?: EtcdOptions;
+  /** Called once the member is ready to serve clients. */
+  readonly onReady?: (log: Log) => void;
+  /** Like `onReady`, but the callback receives the host:port that serves clients. */
+  readonly onServing?: (address: string) => void;
+}
+
+/** Runs a server until a signal stops it. */
+export async function runServer(
+  config: Config,
+  load: () => Promise<ServeModules>,
+  options: RunOptions = {},
+): Promise<void> {
+  const problem = serverProblem(process.versions);
+  if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
+  const log = createLog({
+    level: config.logLevel,
+    format: config.logFormat,
+    bindings: config.raftNodeId === undefined ? {} : { member: config.raftNodeId },
+  });
+  const stop = new AbortController();
+  const removeHandlers = onStopRequest(log, (signal) => {
+    log.info({ signal }, 'stopping; repeat the signal after a second to exit at once');
+    stop.abort(new Error(`stopped by ${signal}`));
+  });
+  try {
+    const modules = { ...(await load()), log, signal: stop.signal };
+    const settings = { ...config, connectionsMax: connectionsFor(config, log) };
+    const run = (): Promise<Ending> => runMember(settings, modules, options);
+    const { rejoin, raftStoreDir } = config;
+    if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
+    let ending = await run();
+    if (rejoin && raftStoreDir !== undefined && foundItselfRemoved(ending)) {
+      setAside(raftStoreDir, log);
+      ending = await run();
+    }
+    const { error } = ending;
+    if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });
+  } catch (error) {
+    if (error instanceof CliFailure) throw error;
+    // Being stopped during startup is not a failure.
+    if (stop.signal.aborted) return;
+    const reason = error instanceof Error ? error.message : String(error);
+    log.fatal(errorFields(error), 'could not start');
+    throw new CliFailure(EXIT.failed, reason, { cause: error });
+  } finally {
+    // After a shutdown request, keep the signal handlers installed. The same signal may arrive twice, and without a handler the duplicate
+    // would kill the process.
+    if (!stop.signal.aborted) removeHandlers();
+  }
+}
+
+/**
+ * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many voters. If QUORATE_EXPECT is set, its
+ * value is the minimum instead.
+ */
+const KEPT_MEMBERS = 3;
+
+/** Runs a member until it stops itself or the signal is aborted. */
+async function runMember(
+  config: Config,
+  modules: ServerModules & { readonly signal: AbortSignal },
+  { etcdOptions, onReady, onServing }: RunOptions,
+): Promise<Ending> {
+  const { log, signal } = modules;
+  const server = await startServer(config, modules, etcdOptions);
+  const { electionTimeoutMs: electionMs, raftAdvertiseAddress: peerAddress } = config;
+  if (peerAddress !== undefined) watchOver(server.member, log, { electionMs, peerAddress, access: accessOf(server) });
+  const { removeAbsentAfterMs: afterMs, expect: keep = KEPT_MEMBERS } = config;
+  if (afterMs !== undefined) removeAbsentMembers(server.member, log, { afterMs, keep });
+  let wasReady = false;
+  void server.member.ready().then(
+    () => {
+      wasReady = true;
+      onReady?.(log);
+      onServing?.(server.address);
+    },
+    () => {},
+  );
+  const onAbort = (): void => void server.close();
+  signal.addEventListener('abort', onAbort, { once: true });
+  if (signal.aborted) onAbort();
+  return { error: await server.stopped, wasReady };
+}
+
+/** Returns the configured connection limit, reduced if necessary to fit the process's limit on open files. */
+function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
+  const handlesMax = handleLimit();
+  const connectionsMax = connectionsWithin(wanted, handlesMax);
+  if (connectionsMax < wanted) {
+    const advice =
+      'raise the limit on open files (LimitNOFILE= of systemd, ulimit -n), or lower QUORATE_HTTP_CONNECTIONS_MAX';
+    log.warn({ connectionsMax, wanted, openFilesMax: handlesMax, advice }, 'fewer connections than configured');
+  }
+  return connectionsMax;
+}
+
+/**
+ * Calls `stop` on SIGINT and SIGTERM. SIGHUP also calls `stop` if the process has a terminal. Without a terminal (systemd, nohup), SIGHUP
+ * reloads the certificates instead.
+ */
+function onStopRequest(log: Log, stop: (signal: StopSignal) => void): () => void {
+  if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);
+  const reload = (): void => {
+    log.info({ signal: 'SIGHUP' }, 'reading certificates again; this signal stops only a server in a terminal');
+    void import('@quorate/replica/tls').then(({ TlsCredentials }) => TlsCredentials.reloadAll());
+  };
+  process.on('SIGHUP', reload);
+  const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], stop);
+  return () => {
+    process.off('SIGHUP', reload);
+    removeHandlers();
+  };
+}
+
+function readFile(file: string): string | undefined {
+  try {
+    return decodeTextFile(readFileSync(file));
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** Reads the member's name from the identity file in its data folder. */
+function memberIn(dir: string): string | undefined {
+  try {
+    const { name } = JSON.parse(readFileSync(path.join(dir, 'identity.json'), 'utf8')) as { readonly name?: unknown };
+    return typeof name === 'string' ? name : undefined;
+  } catch {
+    return undefined;
+  }
+}

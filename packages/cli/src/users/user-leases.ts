@@ -1,0 +1,56 @@
+/** `quorate user leases` and `revoke-leases`: root finds the user who holds too many leases, and ends them. */
+import { type Client, ClientError } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
+import { printable } from '@quorate/server/common/printable';
+import { type CliIo, table } from '../common/io.js';
+import type { ClientOptions } from '../connection/client-command.js';
+import { print, run } from './users.js';
+
+/** Number of leases that are revoked concurrently. */
+const REVOCATIONS_MAX = 64;
+
+async function leasesByUser(client: Client): Promise<ReadonlyMap<string, readonly bigint[]>> {
+  const { leases } = await client.call(SERVICES['etcdserverpb.Lease'].LeaseLeases, { users: true });
+  const byUser = new Map<string, bigint[]>();
+  for (const { ID, user } of leases) {
+    if (user === '') continue;
+    const ids = byUser.get(user) ?? [];
+    ids.push(ID);
+    byUser.set(user, ids);
+  }
+  return byUser;
+}
+
+export async function showLeases(io: CliIo, name: string | undefined, options: ClientOptions): Promise<void> {
+  const byUser = await run(io, options, leasesByUser);
+  if (name !== undefined) {
+    const leases = (byUser.get(name) ?? []).map(String);
+    print(io, options, { user: name, leases }, leases.map((id) => `${id}\n`).join(''));
+    return;
+  }
+  const users = [...byUser]
+    .map(([user, ids]) => ({ user, leases: ids.length }))
+    .toSorted((a, b) => b.leases - a.leases);
+  const rows = users.map(({ user, leases }) => [user, String(leases)]);
+  print(io, options, { users }, table([['USER', 'LEASES'], ...rows]));
+}
+
+export async function revokeLeases(io: CliIo, name: string, options: ClientOptions): Promise<void> {
+  let revoked = 0;
+  await run(io, options, async (client) => {
+    const ids = ((await leasesByUser(client)).get(name) ?? []).values();
+    const revokeNext = async (): Promise<void> => {
+      for (const id of ids) {
+        try {
+          await client.leases.revoke(id);
+          revoked += 1;
+        } catch (error) {
+          // The lease may have ended since it was listed.
+          if (!(error instanceof ClientError) || error.etcdName !== 'LeaseNotFound') throw error;
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: REVOCATIONS_MAX }, revokeNext));
+  });
+  print(io, options, { user: name, revoked }, `revoked ${revoked} leases of ${printable(name)}\n`);
+}

@@ -1,0 +1,202 @@
+/** `quorate auth`, `user` and `role`. */
+import { type Access, Client, ClientError, type KeySelection, type Permission } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { withoutFileMarks } from '@quorate/server/config/readings';
+import { clientFailure } from '../backup/snapshot.js';
+import { secretOfInput } from '../common/input.js';
+import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
+import { type ClientOptions, reachOf } from '../connection/client-command.js';
+import { splitUser } from '../connection/credentials.js';
+import { clientOptions } from '../connection/tls-options.js';
+
+export interface KeyFlags {
+  readonly prefix?: boolean;
+  readonly fromKey?: boolean;
+}
+
+export interface Keys extends KeyFlags {
+  readonly key: string;
+  readonly end: string | undefined;
+}
+
+const ACCESSES: readonly Access[] = ['read', 'write', 'readwrite'];
+
+export async function run<Result>(
+  io: CliIo,
+  options: ClientOptions,
+  work: (client: Client) => Promise<Result>,
+): Promise<Result> {
+  const { addresses, tls, credentials } = reachOf(io, options);
+  const client = new Client({
+    ...clientOptions(addresses, tls),
+    callTimeoutMs: options.timeout,
+    ...(credentials && { auth: credentials }),
+  });
+  try {
+    return await work(client);
+  } catch (error) {
+    throw clientFailure(error);
+  } finally {
+    await client.close();
+  }
+}
+
+export function print(io: CliIo, { json }: ClientOptions, value: unknown, text: string): void {
+  io.out(json === true ? `${JSON.stringify(value)}\n` : text);
+}
+
+/** Enables authentication. Like etcdctl, grants the `root` role to the `root` user if the user lacks that role. */
+export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
+  await run(io, options, async ({ auth }) => {
+    try {
+      await auth.enable();
+    } catch (error) {
+      const name = error instanceof ClientError ? error.etcdName : undefined;
+      if (name === 'RootUserNotExist') {
+        throw new CliFailure(EXIT.failed, 'there is no user root yet: quorate user add root');
+      }
+      if (name !== 'RootRoleNotExist') throw error;
+      await auth.grantRole('root', 'root');
+      await auth.enable();
+    }
+  });
+  // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a password.
+  const text =
+    'authentication is enabled: add --user root:PASSWORD to commands\n' +
+    'if root has no password, use a client certificate named root, at members with QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +
+    'members now need certificates or a common QUORATE_JOIN_TOKEN to join, also after a lost disk\n';
+  print(io, options, { enabled: true }, text);
+}
+
+export async function disable(io: CliIo, options: ClientOptions): Promise<void> {
+  await run(io, options, ({ auth }) => auth.disable());
+  print(io, options, { enabled: false }, 'authentication is disabled\n');
+}
+
+export async function status(io: CliIo, options: ClientOptions): Promise<void> {
+  const found = await run(io, options, ({ auth }) => auth.status());
+  print(io, options, found, `authentication is ${found.enabled ? 'enabled' : 'disabled'}\n`);
+}
+
+export async function addUser(
+  io: CliIo,
+  given: string,
+  options: ClientOptions & { readonly password: boolean },
+): Promise<void> {
+  // A name without a password is not split, as in etcdctl: names in certificates have colons, such as system:node:a.
+  const user = options.password ? splitUser(given).user : given;
+  const password = options.password ? await passwordOf(io, given) : undefined;
+  await run(io, options, ({ auth }) => auth.addUser(user, password));
+  print(io, options, { user }, `added ${printable(user)}\n`);
+}
+
+export async function changePassword(io: CliIo, given: string, options: ClientOptions): Promise<void> {
+  const { user } = splitUser(given);
+  const password = await passwordOf(io, given);
+  await run(io, options, ({ auth }) => auth.changePassword(user, password));
+  print(io, options, { user }, `${printable(user)} has a new password\n`);
+}
+
+async function passwordOf(io: CliIo, given: string): Promise<string> {
+  const { password } = splitUser(given);
+  if (password !== undefined) {
+    const line = withoutFileMarks(password);
+    if (line !== password) io.err('quorate: the password is stored without its line end or byte order mark\n');
+    return line;
+  }
+  const input = io.input?.();
+  if (input === undefined) {
+    throw new CliFailure(EXIT.usage, 'no password: give name:password, or the password on standard input');
+  }
+  return await secretOfInput(input);
+}
+
+export async function deleteUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {
+  await run(io, options, ({ auth }) => auth.deleteUser(user));
+  print(io, options, { user }, `deleted ${printable(user)}\n`);
+}
+
+export async function listUsers(io: CliIo, options: ClientOptions): Promise<void> {
+  const users = await run(io, options, ({ auth }) => auth.users());
+  print(io, options, { users }, users.map((user) => `${printable(user)}\n`).join(''));
+}
+
+export async function showUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {
+  const roles = await run(io, options, ({ auth }) => auth.rolesOf(user));
+  print(io, options, { user, roles }, roles.map((role) => `${printable(role)}\n`).join(''));
+}
+
+export async function grantRole(io: CliIo, user: string, role: string, options: ClientOptions): Promise<void> {
+  await run(io, options, ({ auth }) => auth.grantRole(user, role));
+  print(io, options, { user, role }, `${printable(user)} has the role ${printable(role)}\n`);
+}
+
+export async function revokeRole(io: CliIo, user: string, role: string, options: ClientOptions): Promise<void> {
+  await run(io, options, ({ auth }) => auth.revokeRole(user, role));
+  print(io, options, { user, role }, `${printable(user)} no longer has the role ${printable(role)}\n`);
+}
+
+export async function addRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
+  await run(io, options, ({ auth }) => auth.addRole(role));
+  print(io, options, { role }, `added ${printable(role)}\n`);
+}
+
+export async function deleteRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
+  await run(io, options, ({ auth }) => auth.deleteRole(role));
+  print(io, options, { role }, `deleted ${printable(role)}\n`);
+}
+
+export async function listRoles(io: CliIo, options: ClientOptions): Promise<void> {
+  const roles = await run(io, options, ({ auth }) => auth.roles());
+  print(io, options, { roles }, roles.map((role) => `${printable(role)}\n`).join(''));
+}
+
+export async function showRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
+  const permissions = await run(io, options, ({ auth }) => auth.permissionsOf(role));
+  const rows = permissions.map(({ access, key, rangeEnd }) => ({
+    access,
+    key: key.toString(),
+    ...(rangeEnd.length > 0 && { end: rangeEnd.toString() }),
+  }));
+  print(io, options, { role, permissions: rows }, table(permissions.map((one) => [one.access, keysText(one)])));
+}
+
+function keysText({ key, rangeEnd }: Permission): string {
+  if (rangeEnd.length === 0) return key.toString();
+  if (rangeEnd.equals(Buffer.of(0))) return key.equals(Buffer.of(0)) ? 'every key' : `from ${key.toString()}`;
+  const last = key.length - 1;
+  const isPrefix =
+    rangeEnd.length === key.length &&
+    rangeEnd.subarray(0, last).equals(key.subarray(0, last)) &&
+    rangeEnd[last] === (key[last] ?? 0) + 1;
+  return isPrefix ? `prefix ${key.toString()}` : `from ${key.toString()} to ${rangeEnd.toString()}`;
+}
+
+function selectionOf({ key, end, prefix, fromKey }: Keys): KeySelection {
+  if (end !== undefined && (prefix === true || fromKey === true)) {
+    throw new CliFailure(EXIT.usage, 'give an end, --prefix or --from-key, only one of them');
+  }
+  if (prefix === true) return { prefix: key };
+  if (fromKey === true) return { from: key };
+  return end === undefined ? { key } : { from: key, to: end };
+}
+
+export async function grantPermission(
+  io: CliIo,
+  role: string,
+  access: string,
+  keys: Keys,
+  options: ClientOptions,
+): Promise<void> {
+  const kind = ACCESSES.find((one) => one === access);
+  if (kind === undefined) throw new CliFailure(EXIT.usage, `${access} is no access; allowed: ${ACCESSES.join(', ')}`);
+  const selection = selectionOf(keys);
+  await run(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
+  print(io, options, { role, access: kind }, `${printable(role)} may ${access}\n`);
+}
+
+export async function revokePermission(io: CliIo, role: string, keys: Keys, options: ClientOptions): Promise<void> {
+  const selection = selectionOf(keys);
+  await run(io, options, ({ auth }) => auth.revokePermission(role, selection));
+  print(io, options, { role }, `took the right from ${printable(role)}\n`);
+}

@@ -1,0 +1,73 @@
+/** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.test.ts has real members. */
+import assert from 'node:assert/strict';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import type { Failure, MemberDoor } from '@quorate/replica';
+import { nobodyAt } from '@quorate/testkit/servers/command-line';
+import { testModes } from '@quorate/testkit/servers/modes';
+import { doorWith } from '@quorate/testkit/servers/server';
+import { backupWarning, bestSurvivor } from '../../src/cluster/survivor.js';
+
+const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
+
+const cutOff = (door: MemberDoor): MemberDoor => doorWith(door, { read: (_consistency, done) => done(NO_LEADER) });
+
+function backupFile(t: TestContext): string {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-backups-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  return path.join(dir, 'backup.db');
+}
+
+const keysOf = (json: string): unknown => (JSON.parse(json) as { readonly keys: number }).keys;
+
+testModes('a backup comes from the next endpoint if a member is cut off, or fails', async (t, { quorate, runEtcd }) => {
+  const [behind, current] = [await runEtcd(t, { door: cutOff }), await runEtcd(t)];
+  await current.member.kv.put('new', 'x');
+  const save = ['snapshot', 'save', backupFile(t), '--json', '-e', behind.address];
+  const failed = await quorate([...save, '-e', await nobodyAt(), '--timeout', '500ms']);
+  assert.equal(failed.code, 4, failed.err);
+  assert.match(failed.err, /no member could confirm that its data is current.* --stale/);
+  assert.equal(existsSync(save[2] ?? ''), false);
+  assert.equal(keysOf((await quorate([...save, '-e', current.address])).out), 1);
+});
+
+testModes(
+  'a backup may come from a learner, unless it takes a login, which only voters serve',
+  async (t, { login, quorate, runEtcd }) => {
+    const { address } = await runEtcd(t, { door: (door) => doorWith(door, { isLearner: () => true }) });
+    const voter = await runEtcd(t);
+    await voter.member.kv.put('only at the voter', 'x');
+    const next = login === 'password' ? ['-e', voter.address] : [];
+    const { out } = await quorate(['snapshot', 'save', backupFile(t), '--json', '-e', address, ...next]);
+    assert.equal(keysOf(out), login === 'password' ? 1 : 0);
+  },
+);
+
+testModes('a backup that is older than its proof, as a proxy may give it, is not kept', async (t, mode) => {
+  const behind = await mode.runEtcd(t);
+  const snapshot: MemberDoor['snapshot'] = () => behind.member.door.snapshot();
+  const { address, member } = await mode.runEtcd(t, { door: (door) => doorWith(door, { snapshot }) });
+  await member.kv.put('new', 'x');
+  const file = backupFile(t);
+  const { code, err } = await mode.quorate(['snapshot', 'save', file, '-e', address]);
+  assert.deepEqual([code, existsSync(file)], [4, false]);
+  assert.match(err, /the backup has revision 1, but the cluster has 2/);
+});
+
+test('the survivor to keep has the highest last term, and then the longest log', () => {
+  const deposed = { name: 'deposed', lastTerm: 2, lastIndex: 50, appliedIndex: 10 };
+  const lagging = { name: 'lagging', lastTerm: 3, lastIndex: 12, appliedIndex: 12 };
+  const best = { name: 'best', lastTerm: 3, lastIndex: 16, appliedIndex: 9 };
+  assert.equal(bestSurvivor([deposed, lagging, best]), best);
+  const old = { name: 'old', lastIndex: 99, appliedIndex: 9 };
+  assert.deepEqual([bestSurvivor([old, best]), bestSurvivor([old])], [undefined, old]);
+});
+
+test('a backup gets a warning unless it has the whole log', () => {
+  const view = { name: 'node3', lastIndex: 16, appliedIndex: 9 };
+  assert.match(backupWarning({ index: 9 }, view) ?? '', /lacks the last 7 entries of the log of node3/);
+  assert.match(backupWarning({ index: 9 }, undefined) ?? '', /may lack/);
+  assert.equal(backupWarning({ index: 16 }, view), undefined);
+});

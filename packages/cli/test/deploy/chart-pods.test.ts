@@ -1,0 +1,127 @@
+/** Runs the chart's pods and jobs through monitoring, backups and restores, once plain and once with TLS and users. */
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { test } from 'node:test';
+import { shortLived } from '@quorate/testkit';
+import { expectStatus } from '../processes/support.js';
+import { callerWith, MODES } from './callers.js';
+import { type Installed, withRelease } from './installed.js';
+import { ON_LINUX } from './places.js';
+import type { Pods } from './pods.js';
+import { VALUES } from './release.js';
+import { CHART, DEPLOY, Tool } from './tools.js';
+
+/** Makes the cluster remove absent members after five seconds. The chart's default, ten minutes, is too long for a test. */
+const SOONER = ['--set', 'scaleDown.removeAbsentAfter=5s'];
+const BACKUPS = ['--set', 'backup.enabled=true,backup.keep=2'];
+const RESTORE = readFileSync(path.join(DEPLOY, 'restore.yaml'), 'utf8');
+
+async function put(pods: Pods, pod: string, key: string): Promise<void> {
+  expectStatus(await pods.cluster.member(pod).call({ method: 'PUT', path: `/key/${key}`, body: { value: 'x' } }), 201);
+}
+
+async function expectKey(pods: Pods, pod: string, key: string): Promise<void> {
+  expectStatus(await pods.cluster.member(pod).call({ method: 'GET', path: `/key/${key}` }), 200);
+}
+
+async function removesAbsentPod({ pods }: Installed): Promise<void> {
+  await pods.scale(4);
+  await pods.settle();
+  // A container that is not running has no preStop hook.
+  pods.kill('quorate-3', { losesVolume: false, staysAway: true });
+  await pods.cluster.member('quorate-3').exited;
+  await pods.scale(3);
+  await pods.settle();
+}
+
+async function restoresScheduledBackup({ pods, release }: Installed): Promise<void> {
+  await put(pods, 'quorate-0', 'saved');
+  const folder = pods.claim('quorate-backup');
+  mkdirSync(folder);
+  for (const day of ['01', '02']) writeFileSync(path.join(folder, `quorate-2026-01-${day}T00-00-00.db`), '');
+  await pods.run('backup', release.get('CronJob', 'quorate-backup').spec.jobTemplate.spec.template.spec);
+  const [old, saved = ''] = readdirSync(folder).toSorted();
+  assert.equal(old, 'quorate-2026-01-02T00-00-00.db');
+
+  const claims = pods.names.map((name) => `data-${name}`);
+  await pods.scale(0);
+  for (const claim of claims) pods.deleteClaim(claim);
+  release.apply(RESTORE.replace(/(?<=\/backup\/).*/, saved));
+  await pods.run('restore', release.get('Pod', 'quorate-restore').spec);
+  await pods.scale(3);
+  await pods.settle();
+  await expectKey(pods, 'quorate-2', 'saved');
+}
+
+/** Follows "Restore in Kubernetes" of docs/operating/README.md. */
+async function restoresFromSurvivor({ pods, release }: Installed): Promise<void> {
+  await put(pods, 'quorate-2', 'survived');
+  await pods.cluster.waitConverged();
+  for (const name of ['quorate-0', 'quorate-1']) pods.kill(name, { losesVolume: true, staysAway: true });
+  const survivor = pods.cluster.member('quorate-2');
+  await pods.cluster.waitFor(async () => (await survivor.status())?.leaderId === 0, 'the survivor has no leader');
+  await pods.exec('quorate-2', 'quorate', 'snapshot', 'save', '--stale', '/data/survivor.db');
+  await pods.scale(0);
+  for (const claim of ['data-quorate-0', 'data-quorate-1']) pods.deleteClaim(claim);
+  release.apply(RESTORE.replace(/(?<=\/backup\/).*/, 'survivor.db').replace(': quorate-backup', ': data-quorate-2'));
+  await pods.run('restore', release.get('Pod', 'quorate-restore').spec);
+  pods.deleteClaim('data-quorate-2');
+  await pods.scale(3);
+  await pods.settle();
+  await expectKey(pods, 'quorate-1', 'survived');
+}
+
+async function servesMetrics({ pods }: Installed): Promise<void> {
+  // Prometheus has neither a certificate nor a user.
+  const { address } = pods.cluster.member('quorate-0');
+  const answer = await callerWith({})({ address, method: 'GET', path: '/metrics' });
+  const served = answer.kind === 'answer' ? answer.body : '';
+  const asked = ['alerts.yaml', 'dashboard.json'].flatMap((file) => {
+    const text = readFileSync(path.join(CHART, 'files', file), 'utf8');
+    return [...text.matchAll(/\b(?:etcd|grpc|nodejs|process|quorate)_\w+(?=\{)/g)].map(([name]) => name);
+  });
+  assert.ok(asked.length > 20);
+  const missing = asked.filter((name) => !served.includes(`# TYPE ${name.replace(/_(?:bucket|sum|count)$/, '')} `));
+  assert.deepEqual(missing, []);
+}
+
+/** Follows "TLS and users" of docs/operating/README.md. */
+async function revokesCertificate({ pods, release, upgrade }: Installed): Promise<void> {
+  const dir = path.join(pods.cluster.folder, 'certificates');
+  const [node = '', ...words] = shortLived('quorate');
+  mkdirSync(dir);
+  for (const [file, text] of Object.entries(release.secret('quorate-ca'))) writeFileSync(path.join(dir, file), text);
+  await new Tool(node).run(...words, 'certificates', '--dir', dir, '--client', 'alice');
+  const [ca, cert, key] = ['ca.crt', 'alice.crt', 'alice.key'].map((file) => readFileSync(path.join(dir, file)));
+  const alice = callerWith({ ...pods.credentials, tls: { ca, cert, key } });
+  const answers = async (): Promise<boolean[]> => {
+    const calls = pods.cluster.addresses().map((address) => alice({ address, method: 'GET', path: '/cluster/status' }));
+    return (await Promise.all(calls)).map((result) => result.kind === 'answer' && result.status === 200);
+  };
+  assert.deepEqual(await answers(), [true, true, true]);
+  await new Tool(node).run(...words, 'certificates', '--dir', dir, '--revoke', 'alice');
+  await upgrade('--set-file', `tls.clientRevocationList=${path.join(dir, 'ca.crl')}`);
+  assert.deepEqual(await answers(), [false, false, false]);
+}
+
+for (const mode of MODES) {
+  test(`${mode}: a release is monitored, backed up and restored`, ON_LINUX, (t) =>
+    withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER], async (installed) => {
+      await t.test('no pod needs a restart or warns of its settings', () => {
+        const lines = installed.pods.cluster.members.flatMap((member) => member.logLines());
+        assert.deepEqual(
+          lines.filter((line) => /^--- ended|^quorate: warning/.test(line)),
+          [],
+        );
+      });
+      await t.test('every metric of the alerts and the dashboard is served', () => servesMetrics(installed));
+      await t.test('a pod that cannot remove its member is removed by the others', () => removesAbsentPod(installed));
+      await t.test('the job keeps the given number of backups, and one is restored', () =>
+        restoresScheduledBackup(installed),
+      );
+      await t.test('the last member is saved and restored', () => restoresFromSurvivor(installed));
+      if (mode !== 'plain') await t.test('a revoked client is refused', () => revokesCertificate(installed));
+    }),
+  );
+}

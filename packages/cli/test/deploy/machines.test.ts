@@ -1,0 +1,149 @@
+/**
+ * Runs three members from the Compose file, and three from the systemd unit under the unit's restrictions. Each cluster must survive that
+ * all members are killed and one loses its data.
+ */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { parseEnv } from 'node:util';
+import { ProcessCluster, shortLived } from '@quorate/testkit';
+import { parse } from 'yaml';
+import { expectStatus, shortLivedCommand } from '../processes/support.js';
+import { type Caller, callerWith, keepsOut, MODES } from './callers.js';
+import { type Env, Network, ON_LINUX, Place } from './places.js';
+import { DEPLOY, ROOT, Tool, toolFor } from './tools.js';
+
+const COMPOSE_FILE = path.join(DEPLOY, 'compose', 'compose.yaml');
+const CONFINED = path.join(ROOT, 'packages', 'server', 'test', 'deploy', 'confined.py');
+const NAMES = ['node1', 'node2', 'node3'];
+const STATE = '/var/lib/quorate';
+/** Ids that stand for the unit's dynamic user, and for its supplementary group. */
+const [SERVICE_USER, KEYS_GROUP] = [61_234, 61_235];
+
+async function threeHosts(t: TestContext): Promise<{ readonly cluster: ProcessCluster; readonly network: Network }> {
+  const cluster = await ProcessCluster.create({ size: 0, command: shortLivedCommand });
+  t.after(() => cluster.stop());
+  const network = new Network(cluster.folder);
+  network.publish(Object.fromEntries(NAMES.map((name) => [name, [name]])));
+  return { cluster, network };
+}
+
+/** `start` starts all members, and creates their missing directories. */
+async function survivesLostDisk(cluster: ProcessCluster, start: () => Promise<void> | void): Promise<void> {
+  await start();
+  await cluster.waitReady();
+  const first = cluster.member('node1');
+  expectStatus(await first.call({ method: 'PUT', path: '/key/a', body: { value: 'kept' } }), 201);
+  await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+  first.wipe();
+  await start();
+  await cluster.waitReady();
+  await expectKept(cluster, 'node1');
+}
+
+async function expectKept(cluster: ProcessCluster, name: string): Promise<void> {
+  const read = await cluster.member(name).call({ method: 'GET', path: '/key/a' });
+  assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
+}
+
+test('docker-compose finds no fault with the Compose file', async (t) => {
+  await toolFor(t, 'docker-compose')?.run('-f', COMPOSE_FILE, 'config', '--quiet');
+});
+
+const SHELLS: Readonly<Record<string, Env>> = {
+  plain: {},
+  'with users': { QUORATE_ROOT_PASSWORD: 'a good password', QUORATE_JOIN_TOKEN: 'the-token-of-all-members' },
+};
+
+for (const [mode, shell] of Object.entries(SHELLS)) {
+  test(`${mode}: the containers of the Compose file are one cluster, also after a lost volume`, ON_LINUX, async (t) => {
+    const { cluster, network } = await threeHosts(t);
+    const { services } = parse(readFileSync(COMPOSE_FILE, 'utf8'), { merge: true }) as {
+      readonly services: Readonly<Record<string, { readonly environment: Readonly<Record<string, string | null>> }>>;
+    };
+    const rootPassword = shell['QUORATE_ROOT_PASSWORD'];
+    for (const [name, { environment }] of Object.entries(services)) {
+      // Compose takes a variable without a value from the shell.
+      const given = Object.entries(environment).map(([variable, text]) => [variable, text ?? shell[variable]]);
+      const env = Object.fromEntries(given.filter(([, text]) => text !== undefined)) as Env;
+      const place = new Place(network, name, { '/data': path.join(cluster.folder, name) }, env);
+      cluster.members.push(place.member(shortLivedCommand(), '/data', callerWith({ rootPassword })));
+    }
+    await keepsOut(cluster, rootPassword === undefined ? [] : [callerWith({})], () =>
+      survivesLostDisk(cluster, () => {
+        for (const member of cluster.members) member.start();
+      }),
+    );
+  });
+}
+
+function systemdFile(name: string): string {
+  return readFileSync(path.join(DEPLOY, 'systemd', name), 'utf8');
+}
+
+/** Returns the unit's user. It is the test's own user if the test is not root, or if nobody else may read this checkout. */
+function serviceUser(): number {
+  const [node = '', ...words] = shortLived('quorate');
+  const own = process.getuid?.() ?? 0;
+  const mayRun = own === 0 && spawnSync(node, [...words, '--version'], { uid: SERVICE_USER }).status === 0;
+  return mayRun ? SERVICE_USER : own;
+}
+
+/** Makes certificates and hands them to the unit's group, as the manual does. Returns a caller with root's certificate. */
+async function makeCertificates(folder: string, user: number): Promise<Caller> {
+  const [node = '', ...words] = shortLived('quorate');
+  await new Tool(node).run(...words, 'certificates', ...NAMES, '--dir', folder);
+  for (const file of user === SERVICE_USER ? ['', ...readdirSync(folder)] : []) {
+    chownSync(path.join(folder, file), 0, KEYS_GROUP);
+    chmodSync(path.join(folder, file), 0o750);
+  }
+  const [ca, cert, key] = ['ca.crt', 'client.crt', 'client.key'].map((file) => readFileSync(path.join(folder, file)));
+  return callerWith({ tls: { ca, cert, key } });
+}
+
+for (const mode of MODES) {
+  test(`${mode}: machines with the unit are one cluster, after a lost disk and a restore`, ON_LINUX, async (t) => {
+    const python = toolFor(t, 'python3');
+    if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
+    const { cluster, network } = await threeHosts(t);
+    const unit = systemdFile('quorate.service') + (mode === 'plain' ? '' : systemdFile('secure.conf'));
+    const values = (setting: string): string[] =>
+      [...unit.matchAll(new RegExp(`^${setting}=(.*)$`, 'gm'))].map(([, value = '']) => value);
+    const user = serviceUser();
+    chmodSync(cluster.folder, 0o755);
+    const certificates = path.join(cluster.folder, 'certificates');
+    const caller = mode === 'plain' ? callerWith({}) : await makeCertificates(certificates, user);
+    const groups = values('SupplementaryGroups').includes('quorate-keys') ? String(KEYS_GROUP) : '';
+    const command = [python.file, CONFINED, unit, String(user), groups, ...values('ExecStart').join('').split(' ')];
+    const [first, ...others] = NAMES.map((name) => {
+      const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
+      const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate/certificates': certificates };
+      const place = new Place(network, name, mounts, { ...own, ...parseEnv(systemdFile('quorate.env')) } as Env);
+      cluster.members.push(place.member(command, STATE, caller));
+      return place;
+    }) as [Place, ...Place[]];
+    const start = async (): Promise<void> => {
+      for (const place of [first, ...others]) {
+        // systemd gives the state directory to the service's user, but not what others have put into it.
+        mkdirSync(place.path(STATE), { recursive: true });
+        chownSync(place.path(STATE), user, -1);
+        for (const line of values('ExecStartPre')) await place.run(line.replace(/^\+/, '').split(' '));
+        cluster.member(place.name).start();
+      }
+    };
+    await keepsOut(cluster, mode === 'plain' ? [] : [callerWith({})], async () => {
+      await survivesLostDisk(cluster, start);
+      const backup = path.join(cluster.folder, 'backup.db');
+      await first.run(['quorate', 'snapshot', 'save', backup, '--endpoint', 'node2:2379']);
+      await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+      for (const member of cluster.members) member.wipe();
+      const seat = ['--name', 'node1', '--initial-advertise-peer-urls', 'http://node1:2380'];
+      await first.run(['quorate', 'snapshot', 'restore', backup, '--data-dir', `${STATE}/member`, ...seat]);
+      await start();
+      await cluster.waitReady();
+      await expectKept(cluster, 'node3');
+    });
+  });
+}

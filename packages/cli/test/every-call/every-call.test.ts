@@ -1,0 +1,22 @@
+/**
+ * Fuzzes the public functions with every kind of value, for a few seconds locally and a minute in CI. A failure prints its seed; replay
+ * it with QUORATE_CALLS_SEED=N.
+ */
+import { test } from 'node:test';
+import { callEverything, summaryOf } from './run.js';
+
+const IS_LONG = process.env['CI'] === 'true';
+const OPTIONS = {
+  callsMax: Number.POSITIVE_INFINITY,
+  secondsMax: IS_LONG ? 60 : 5,
+  callsAtATime: 800,
+  // In a short run, start the members without source maps and without V8's optimizing compiler. Either one would take up most of the run
+  // time.
+  ...(!IS_LONG && { nodeFlags: ['--no-opt'] }),
+};
+const SEED = Number(process.env['QUORATE_CALLS_SEED'] ?? Date.now() % 1_000_000_000);
+
+test(`calls of every kind, from seed ${SEED}: refused, or as a simple model says`, async (t) => {
+  const result = await callEverything({ seed: SEED, ...OPTIONS });
+  t.diagnostic(JSON.stringify(summaryOf(result)));
+});

@@ -1,0 +1,225 @@
+/** Tests `quorate put`, `get` and `del`: raw bytes, exit codes, and failover to the next endpoint. */
+import assert from 'node:assert/strict';
+import { isUtf8 } from 'node:buffer';
+import { execFile } from 'node:child_process';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { Failure, MemberDoor } from '@quorate/replica';
+import { nobodyAt, quorate as plainQuorate, runHangingUp } from '@quorate/testkit/servers/command-line';
+import { testModes } from '@quorate/testkit/servers/modes';
+import { doorWith } from '@quorate/testkit/servers/server';
+import * as fc from 'fast-check';
+import { bytesOfArgument, isText, textOfBytes } from '../../src/common/argument-bytes.js';
+
+const execute = promisify(execFile);
+
+testModes('put, get and del work on bytes', async (t, { quorate, runEtcd }) => {
+  const { address } = await runEtcd(t);
+  const key = 'a/b c:d,ä';
+  assert.deepEqual(await quorate(['put', key, 'v 1', '-e', address]), { code: 0, out: 'created\n', err: '' });
+  assert.deepEqual(await quorate(['put', key, 'v 2', '-e', address]), { code: 0, out: 'updated\n', err: '' });
+  assert.deepEqual(await quorate(['get', key, '-e', address]), { code: 0, out: 'v 2\n', err: '' });
+  assert.deepEqual(await quorate(['get', '--json', key, '-e', address]), {
+    code: 0,
+    out: '{"key":"a/b c:d,ä","value":"v 2"}\n',
+    err: '',
+  });
+  assert.deepEqual(await quorate(['put', '--create', key, 'x', '-e', address]), {
+    code: 1,
+    out: '',
+    err: 'quorate: key already exists\n',
+  });
+  assert.deepEqual(await quorate(['put', '--create', 'new', 'x', '-e', address]), {
+    code: 0,
+    out: 'created\n',
+    err: '',
+  });
+  assert.deepEqual(await quorate(['del', key, '-e', address]), { code: 0, out: 'deleted\n', err: '' });
+  assert.deepEqual(await quorate(['get', key, '-e', address]), { code: 3, out: '', err: 'quorate: key not found\n' });
+  assert.deepEqual(await quorate(['del', key, '-e', address]), { code: 3, out: '', err: 'quorate: key not found\n' });
+});
+
+testModes('values that begin with a dash are values', async (t, { quorate, runEtcd }) => {
+  const { address } = await runEtcd(t);
+  assert.equal((await quorate(['put', '-e', address, '--', 'k', '-5'])).code, 0);
+  assert.equal((await quorate(['get', '-e', address, 'k'])).out, '-5\n');
+});
+
+async function* pieces(...bytes: readonly Buffer[]): AsyncGenerator<Buffer> {
+  yield* bytes;
+}
+
+testModes(
+  'a value comes from standard input and goes to standard output as it is, also one longer than the key API takes',
+  async (t, { quorate, runEtcd }) => {
+    const { address } = await runEtcd(t);
+    const value = Buffer.alloc(300_000, Buffer.from([0xff, 0, 0x0a, 0xfe, 0x0d]));
+    const input = (): AsyncIterable<Uint8Array> => pieces(value.subarray(0, 7), value.subarray(7));
+    assert.equal((await quorate(['put', 'k', '-e', address], {}, { input })).out, 'created\n');
+    const written: Uint8Array[] = [];
+    const outBytes = (bytes: Uint8Array): Promise<void> => Promise.resolve(void written.push(bytes));
+    await quorate(['get', '--raw', 'k', '-e', address], {}, { outBytes });
+    assert.ok(Buffer.concat(written).equals(value));
+    const json = JSON.parse((await quorate(['get', '--json', 'k', '-e', address])).out) as Record<string, string>;
+    assert.deepEqual(json, { key: 'k', valueBase64: value.toString('base64') });
+  },
+);
+
+testModes('a value that was forgotten is not an empty one', async (t, { quorate, runEtcd }) => {
+  const { address } = await runEtcd(t);
+  const nothing = await quorate(['put', 'k', '-e', address], {}, { input: () => pieces() });
+  assert.equal(nothing.code, 2);
+  assert.match(nothing.err, /^quorate: no value: give it after the key \(''/);
+  const terminal = await quorate(['put', 'k', '-e', address], {}, { input: () => undefined });
+  assert.equal(terminal.code, 2);
+  assert.match(terminal.err, /missing required argument 'value'/);
+  assert.equal((await quorate(['put', 'k', '', '-e', address])).out, 'created\n');
+  assert.equal((await quorate(['get', 'k', '-e', address])).out, '\n');
+});
+
+const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
+const LINUX = process.platform === 'linux' ? false : 'only Linux shows a program its arguments as bytes';
+
+testModes(
+  'arguments are the bytes that were typed',
+  async (t, { env, quorate, runEtcd }) => {
+    const { member, address } = await runEtcd(t);
+    // Use a shell to produce the raw bytes, because Node.js can pass only text as arguments.
+    const script = `exec "$0" "$@" "$(printf 'k\\377')" "$(printf '\\376\\200\\303\\244b')"`;
+    const { stdout } = await execute('sh', ['-c', script, process.execPath, BIN, 'put', '-e', address], { env });
+    assert.equal(stdout, 'created\n');
+    const found = await member.kv.get(Buffer.from([0x6b, 0xff]));
+    assert.deepEqual(found?.value, Buffer.from([0xfe, 0x80, 0xc3, 0xa4, 0x62]));
+    assert.match((await quorate(['history', 'k\udcff', '-e', address])).out, /put/);
+    const name = execute('sh', ['-c', script, process.execPath, BIN, 'member', 'add', '-e', address]);
+    await assert.rejects(name, { code: 2, stderr: /is not UTF-8\n$/ });
+  },
+  { skip: LINUX },
+);
+
+test('any bytes become an argument and bytes again', () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
+      const argument = textOfBytes(Buffer.from(bytes));
+      assert.deepEqual(bytesOfArgument(argument), Buffer.from(bytes));
+      assert.equal(isText(argument), isUtf8(bytes));
+    }),
+  );
+  assert.throws(() => bytesOfArgument('k\udfff'), /this system does not pass such arguments to programs/);
+});
+
+testModes('a serializable read is asked for as such', async (t, { quorate, runEtcd }) => {
+  const asked: string[] = [];
+  const { address } = await runEtcd(t, {
+    door: (door) =>
+      doorWith(door, {
+        read(consistency, done) {
+          asked.push(consistency);
+          door.read(consistency, done);
+        },
+      }),
+  });
+  await quorate(['get', 'a', '--consistency', 'serializable', '-e', address]);
+  await quorate(['get', 'a', '-e', address]);
+  assert.deepEqual(asked, ['serializable', 'linearizable']);
+  assert.equal((await quorate(['get', 'a', '--consistency', 'maybe', '-e', address])).code, 2);
+});
+
+testModes(
+  'endpoints come from flags or QUORATE_ENDPOINTS; the next one is asked when nobody listens',
+  async (t, { login, quorate, runEtcd }) => {
+    const { address } = await runEtcd(t);
+    const nobody = await nobodyAt();
+    assert.equal((await quorate(['put', 'a', 'b', '-e', nobody, '-e', address])).code, 0);
+    assert.equal(
+      (
+        await quorate(['get', 'a'], {
+          QUORATE_ENDPOINTS: `${nobody}, ${login === 'none' ? 'http' : 'https'}://${address}/`,
+        })
+      ).out,
+      'b\n',
+    );
+    assert.equal(
+      (await quorate(['--endpoint', nobody, '-e', address, 'get', 'a'])).out,
+      'b\n',
+      'in front of the command',
+    );
+    assert.equal((await quorate(['-e', nobody, 'get', 'a', '-e', address])).code, 0, 'in front and behind');
+    const nothingToAsk = await quorate(['-e', address, 'serve', '--print-config']);
+    assert.deepEqual([nothingToAsk.code, nothingToAsk.err], [2, 'quorate: serve takes no --endpoint\n']);
+    const none = await quorate(['get', 'a', '-e', nobody]);
+    assert.deepEqual(none, { code: 4, out: '', err: `quorate: ${nobody}: connection refused\n` });
+    const wrong = await quorate(['get', 'a', '-e', 'nowhere']);
+    assert.deepEqual([wrong.code, wrong.err], [2, 'quorate: endpoint "nowhere" is not host:port\n']);
+  },
+);
+
+/** Wraps a member's interface so that every read and write fails with `failure`. */
+const failing =
+  (failure: Failure) =>
+  (door: MemberDoor): MemberDoor =>
+    doorWith(door, {
+      execute: (_command, done) => done(failure),
+      put: (_command, waiter) => waiter.done(failure),
+      read: (_consistency, done) => done(failure),
+    });
+
+const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
+const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown', message: 'the leader was lost' };
+const NOT_SAID: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'timed out' };
+
+testModes(
+  'a member without a leader is skipped; if all lack one, the command says what to do',
+  async (t, { quorate, runEtcd }) => {
+    const { address } = await runEtcd(t, { door: failing(NO_LEADER) });
+    const { address: healthy } = await runEtcd(t);
+    assert.equal((await quorate(['put', 'a', 'b', '-e', address, '-e', healthy])).code, 0);
+    assert.equal((await quorate(['get', 'a', '-e', address, '-e', healthy])).out, 'b\n');
+    const alone = await quorate(['put', 'a', 'b', '-e', address]);
+    assert.equal(alone.code, 4);
+    assert.ok(alone.err.startsWith(`quorate: ${address}: no leader: less than a majority`), alone.err);
+    assert.match(alone.err, /save a snapshot .* restore it, or let that member continue alone/);
+  },
+);
+
+testModes('a change whose answer is lost is never sent again, a read is', async (t, mode) => {
+  const { quorate, runEtcd } = mode;
+  const hangingUp = await runHangingUp(t, mode.serverPair);
+  const { member, address } = await runEtcd(t);
+  const put = await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', address]);
+  assert.equal(put.code, 5);
+  assert.match(put.err, /outcome unknown: the change may or may not have been made\n$/);
+  assert.equal(await member.kv.get('a'), undefined);
+  assert.equal((await quorate(['get', 'a', '-e', hangingUp, '-e', address])).code, 3);
+  for (const failure of [UNKNOWN, NOT_SAID]) {
+    const { address: losing } = await runEtcd(t, { door: failing(failure) });
+    assert.equal((await quorate(['put', 'a', 'b', '-e', losing, '-e', address])).code, 5, failure.code);
+    assert.equal((await quorate(['del', 'a', '-e', losing, '-e', address])).code, 5, failure.code);
+    assert.equal(await member.kv.get('a'), undefined);
+    assert.equal((await quorate(['get', 'a', '-e', losing, '-e', address])).code, 3, failure.code);
+  }
+});
+
+testModes(
+  'a request beyond a limit of the cluster is refused, and the limit named',
+  async (t, { quorate, runEtcd }) => {
+    const { address } = await runEtcd(t, { requestBytesMax: 1000 });
+    const { code, err } = await quorate(['put', 'k', 'x'.repeat(1000), '-e', address]);
+    assert.equal(code, 1);
+    assert.match(
+      err,
+      /^quorate: request is too large: a request may have at most 1572864 bytes, or the value of --max-request-bytes/,
+    );
+  },
+);
+
+test('another web server is not taken for a member', async (t) => {
+  const web = createServer((_request, response) => response.writeHead(404).end('<h1>nothing</h1>\x1b[2J'));
+  await new Promise<void>((resolve) => web.listen(0, 'localhost', resolve));
+  t.after(() => web.close());
+  const foreign = await plainQuorate(['put', 'k', 'v', '-e', `localhost:${(web.address() as AddressInfo).port}`]);
+  assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: this is not a Quorate member\n']);
+});

@@ -1,0 +1,80 @@
+/** Tests that processes started under a lock end when the lock is lost, and that imported keys still expire on time. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
+import { connect } from '@quorate/client';
+import { testModes } from '@quorate/testkit/servers/modes';
+
+const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
+const skip = process.platform !== 'linux' && 'needs /proc';
+
+function isRunning(pid: number): boolean {
+  try {
+    return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
+  } catch {
+    return false;
+  }
+}
+
+for (const [command, cause, code] of [
+  ['elect', 'SIGTERM', 143],
+  ['lock', 'a lost lock', 1],
+  ['lock', 'the exit of the shell', 0],
+] as const) {
+  testModes(
+    `${command} ${code === 0 ? 'leaves' : 'ends'} children and orphans after ${cause}`,
+    async (t, { env, quorate, runEtcd }) => {
+      const { address } = await runEtcd(t);
+      const script =
+        'orphan=$(sleep 100 >/dev/null & echo $!); sleep 100 & echo $QUORATE_LOCK_KEY $orphan $!; read line';
+      const holder = spawn(process.execPath, [BIN, command, '-e', address, 'job', '--', 'sh', '-c', script], {
+        env: { ...process.env, ...env },
+      });
+      const exited = once(holder, 'exit');
+      const [key = '', ...pids] = String(await once(holder.stdout, 'data')).split(' ');
+      if (cause === 'SIGTERM') holder.kill();
+      else if (cause === 'a lost lock') await quorate(['del', key, '-e', address]);
+      else holder.stdin.write('\n');
+      const [exitCode] = await exited;
+      const left = pids.map(Number).filter(isRunning);
+      for (const pid of left) process.kill(pid);
+      assert.deepEqual([exitCode, left.length], [code, code === 0 ? 2 : 0]);
+    },
+    { skip },
+  );
+}
+
+testModes('export and import keep leases and their remaining time', async (t, mode) => {
+  const { quorate, runEtcd } = mode;
+  const load = (address: string, lines: string) =>
+    quorate(['import', '-e', address], {}, { input: () => Readable.from([Buffer.from(lines)]) });
+  const [from, to] = [await runEtcd(t), await runEtcd(t)];
+  const [source, target] = [
+    await connect(mode.clientOptions([from.address])),
+    await connect(mode.clientOptions([to.address])),
+  ];
+  try {
+    await source.kv.put('plain', '');
+    await source.kv.put('session', '', { ttlMs: 900_000 });
+    await source.lock('job', { ttlMs: 900_000 });
+    const { out } = await quorate(['export', '-e', from.address]);
+    for (const [{ address }, store] of [
+      [to, target],
+      [from, source],
+    ] as const) {
+      assert.equal((await load(address, out)).out, 'imported 3 keys\n');
+      assert.equal((await store.kv.get('plain'))?.lease, 0n);
+      const { remainingSeconds } = await store.leases.timeToLive((await store.kv.get('session'))?.lease ?? 0n);
+      assert.ok(remainingSeconds > 600 && remainingSeconds <= 900);
+      await assert.rejects(store.lock('job', { waitMs: 0 }), { kind: 'conflict' });
+    }
+    for (const wrong of ['"ttlMs":0', '"ttlMs":"5"', '"lease":"5"', '"ttlMs":5,"lease":"x"']) {
+      assert.match((await load(to.address, `{"key":"a","value":"",${wrong}}`)).err, /line 1 /);
+    }
+  } finally {
+    await Promise.all([source.close(), target.close()]);
+  }
+});

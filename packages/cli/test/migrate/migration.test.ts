@@ -1,0 +1,271 @@
+/**
+ * Tests `quorate migrate` between in-process servers. A migration must preserve the order in which keys were created. A refused migration
+ * must not delete any key.
+ */
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { Client, type KeyValue } from '@quorate/client';
+import type { Member, MemberDoor } from '@quorate/replica';
+import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
+import { doorWith, runEtcd } from '@quorate/testkit/servers/server';
+import { Difference, type SourceKey, type TargetKey } from '../../src/migrate/difference.js';
+import { Migration, type MigrationOptions } from '../../src/migrate/migration.js';
+import type { Replacement } from '../../src/migrate/replacement.js';
+
+/** Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for keys. */
+function otherEtcd(door: MemberDoor): MemberDoor {
+  const store = door.store();
+  const range = (operation: RangeOperation): ReturnType<Store['range']> => {
+    const response = store.range(operation);
+    if (response.kind === 'error' || !operation.keysOnly) return response;
+    return { ...response, keyValues: response.keyValues.map((one) => ({ ...one, lease: NO_LEASE })) };
+  };
+  const proxy = new Proxy(store, {
+    get: (of, name) => {
+      if (name === 'range') return range;
+      const value: unknown = Reflect.get(of, name, of);
+      return typeof value === 'function' ? (value.bind(of) as unknown) : value;
+    },
+  });
+  const header = Object.create(door.header, { clusterId: { value: 2 } }) as typeof door.header;
+  return doorWith(door, { store: () => proxy, header });
+}
+
+interface Pair {
+  /** The member that the `target` client is connected to. */
+  readonly member: Member;
+  /** The member that the `source` client is connected to. */
+  readonly origin: Member;
+  readonly source: Client;
+  readonly target: Client;
+  readonly migrate: (options?: Partial<MigrationOptions>) => ReturnType<typeof Migration.run>;
+}
+
+async function pair(t: TestContext): Promise<Pair> {
+  const servers = await Promise.all([runEtcd(t, { door: otherEtcd }), runEtcd(t)]);
+  const [source, target] = servers.map(({ address }) => new Client({ endpoints: [address] })) as [Client, Client];
+  t.after(() => Promise.all([source.close(), target.close()]));
+  const base = {
+    source,
+    target,
+    replaceTarget: false,
+    untilSynced: true,
+    keysPerSecond: 0,
+    onProgress: () => undefined,
+    cutOver: new AbortController().signal,
+  };
+  return {
+    member: servers[1].member,
+    origin: servers[0].member,
+    source,
+    target,
+    migrate: (options) => Migration.run({ ...base, ...options }),
+  };
+}
+
+async function queue(client: Client, prefix: string): Promise<readonly KeyValue[]> {
+  return (await client.kv.range({ prefix, sort: { by: 'create' } })).keyValues;
+}
+
+const names = (keyValues: readonly KeyValue[]): readonly string[] => keyValues.map(({ key }) => key.toString());
+
+const failAtVerify: MigrationOptions['onProgress'] = ({ phase }) => assert.notEqual(phase, 'verify');
+
+const raiserOf =
+  ({ kv }: Member) =>
+  async (above: number): Promise<boolean> => {
+    await kv.execute({ operation: { kind: 'raise-revision', revision: above }, limits: undefined });
+    return true;
+  };
+
+async function assertNotLowered({ source, target }: Pair, keys: readonly string[]): Promise<void> {
+  for (const key of keys) {
+    const [before, after] = [await source.kv.get(key), await target.kv.get(key)];
+    assert.deepEqual(after?.value, before?.value);
+    assert.ok((after?.modRevision ?? 0) >= (before?.modRevision ?? Infinity), `${key}: ${after?.modRevision}`);
+  }
+}
+
+describe('a migration', () => {
+  test('lowers the revision of no key, whether the key is copied or followed', async (t) => {
+    const both = await pair(t);
+    const { source, member, origin, migrate } = both;
+    for (let n = 0; n < 20; n += 1) await source.kv.put('copied', String(n));
+    const cutOver = new AbortController();
+    // Raising the source's revision stands for a million writes, which leave the first raise of the target behind.
+    const write = async (): Promise<void> => {
+      await raiserOf(origin)(1_000_000);
+      await source.kv.put('followed', 'x');
+      cutOver.abort();
+    };
+    let writing: Promise<void> | undefined;
+    const onProgress: MigrationOptions['onProgress'] = ({ phase }) => {
+      if (phase === 'follow') writing ??= write();
+    };
+    await migrate({ raiseRevision: raiserOf(member), untilSynced: false, cutOver: cutOver.signal, onProgress });
+    await assertNotLowered(both, ['copied', 'followed']);
+  });
+
+  test('writes the keys again that an interrupted run left with a lower revision', async (t) => {
+    const both = await pair(t);
+    for (let n = 0; n < 20; n += 1) await both.source.kv.put('a', String(n));
+    await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
+    await both.migrate({ raiseRevision: raiserOf(both.member) });
+    await assertNotLowered(both, ['a']);
+  });
+
+  test('keeps who leads an election, also from a source whose lists of keys say nothing of leases', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    const lease = await source.leases.grant(60);
+    const candidates = ['e/3', 'e/1', 'e/2'];
+    for (const key of candidates) await source.kv.put(key, key, { lease: lease.id });
+    // Update the oldest key, as an election leader does when it changes its value. The key is now the last one modified, but the migration
+    // must still treat it as the first one created.
+    await source.kv.put('e/3', 'new', { lease: lease.id });
+    await migrate();
+    const copied = await queue(target, 'e/');
+    assert.deepEqual(names(copied), candidates);
+    assert.equal(new Set(copied.map(({ createRevision }) => createRevision)).size, candidates.length);
+    assert.deepEqual(new Set(copied.map((one) => one.lease)), new Set([lease.id]));
+  });
+
+  test('keeps it across an interruption in which the leader went to the end of the queue', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    const lease = await source.leases.grant(60);
+    for (const key of ['e/1', 'e/2', 'e/3']) await source.kv.put(key, key, { lease: lease.id });
+    const stopped = migrate({
+      onProgress: ({ phase }) => {
+        if (phase === 'verify') throw new Error('the machine went down');
+      },
+    });
+    await assert.rejects(stopped, /the machine went down/);
+    await source.kv.delete('e/1');
+    await source.kv.put('e/1', 'again', { lease: lease.id });
+    await migrate();
+    assert.deepEqual(names(await queue(target, 'e/')), ['e/2', 'e/3', 'e/1']);
+  });
+
+  test('from an empty source deletes nothing', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    for (const key of ['a', 'b', 'c']) await target.kv.put(key, 'production');
+    await assert.rejects(migrate({ replaceTarget: true }), /the source is empty, and the target has 3 keys/);
+    await assert.rejects(migrate({ replaceTarget: 3 }), /the source is empty/);
+    assert.deepEqual(names(await queue(target, '')), ['a', 'b', 'c']);
+    assert.equal((await source.kv.range({ countOnly: true })).count, 0);
+  });
+
+  test('that would delete more keys than the source has needs their number', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    await source.kv.put('b', 'of a trial');
+    for (const key of ['a', 'b', 'c', 'd']) await target.kv.put(key, 'production');
+    const told: Replacement[] = [];
+    const onReplace = (replacement: Replacement): void => void told.push(replacement);
+    await assert.rejects(
+      migrate({ replaceTarget: true, onReplace }),
+      /would delete 3 of the target's 4 keys.* --replace-target=3 goes on/,
+    );
+    await assert.rejects(migrate({ replaceTarget: 2, onReplace }), /would delete 3/);
+    assert.deepEqual([names(await queue(target, '')), told], [['a', 'b', 'c', 'd'], []]);
+    await migrate({ replaceTarget: 3, onReplace });
+    assert.deepEqual(told, [{ deleted: 3, targetKeys: 4, sourceKeys: 1 }]);
+    assert.deepEqual(names(await queue(target, '')), ['b']);
+  });
+});
+
+const source = (name: string, createRevision: number, lease = 1n, modRevision = createRevision): SourceKey => ({
+  name,
+  createRevision,
+  modRevision,
+  lease,
+});
+const difference = (
+  target: readonly (readonly [name: string, createRevision: number, lease?: bigint])[],
+  keys: readonly SourceKey[],
+  copiedRevision: number,
+): readonly (readonly string[])[] => {
+  const there = new Map<string, TargetKey>();
+  for (const [name, createRevision, lease = 1n] of target) there.set(name, { createRevision, modRevision: 0, lease });
+  const found = new Difference(there, copiedRevision, false);
+  for (const key of keys) found.add(key);
+  const { deleted, leased, others } = found.finish();
+  return [[...deleted], leased.map(({ name }) => name), others.map(({ name }) => name)];
+};
+
+describe('the difference of two clusters', () => {
+  test('is nothing where all was copied', () => {
+    const keys = [source('a', 5), source('b', 3), source('c', 9, 0n)];
+    assert.deepEqual(
+      difference(
+        [
+          ['a', 40],
+          ['b', 30],
+          ['c', 20, 0n],
+        ],
+        keys,
+        9,
+      ),
+      [[], [], []],
+    );
+  });
+
+  test('makes keys with leases again from the first one that is missing or out of order', () => {
+    const keys = [source('a', 5), source('b', 3), source('c', 7), source('d', 4)];
+    assert.deepEqual(
+      difference(
+        [
+          ['b', 30],
+          ['a', 50],
+          ['c', 60],
+        ],
+        keys,
+        9,
+      ),
+      [['a', 'c'], ['d', 'a', 'c'], []],
+    );
+    assert.deepEqual(
+      difference(
+        [
+          ['b', 30],
+          ['d', 30],
+          ['a', 50],
+          ['c', 60],
+        ],
+        keys,
+        9,
+      ),
+      [['d', 'a', 'c'], ['d', 'a', 'c'], []],
+    );
+  });
+
+  test('puts over others that have changed, and deletes those that are gone', () => {
+    const keys = [source('a', 5, 0n, 12), source('b', 3, 0n), source('c', 4, 0n, 10)];
+    assert.deepEqual(
+      difference(
+        [
+          ['a', 9, 0n],
+          ['b', 9, 0n],
+          ['x', 9, 0n],
+        ],
+        keys,
+        9,
+      ),
+      [['x'], [], ['c', 'a']],
+    );
+  });
+
+  test('raises the revision above all that clients of the source know, who then hear that they have missed something', async (t) => {
+    const { member, source, target, migrate } = await pair(t);
+    for (let n = 0; n < 20; n += 1) await source.kv.put('a', String(n));
+    const { revision: known } = await source.kv.range({ countOnly: true });
+    const { targetRevision } = await migrate({ raiseRevision: raiserOf(member) });
+    assert.ok(targetRevision > known);
+    const gone = target.watch({ key: 'a', startRevision: known + 1 })[Symbol.asyncIterator]();
+    await assert.rejects(gone.next(), { etcdName: 'Compacted' });
+    const fresh = target.watch({ key: 'a', startRevision: targetRevision + 1 })[Symbol.asyncIterator]();
+    const next = fresh.next();
+    const { revision } = await target.kv.put('a', 'new');
+    assert.equal(revision, targetRevision + 1);
+    const { value } = await next;
+    assert.equal(value?.keyValue.modRevision, revision);
+  });
+});

@@ -1,0 +1,248 @@
+/** Tests the `quorate` package as users get it: packed from a fresh clone and installed outside this repository. */
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { builtinModules, createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, test } from 'node:test';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
+import { installerEnvironment, ProcessCluster } from '@quorate/testkit';
+
+const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
+const INSTALL_MS_MAX = 300_000;
+/** Matches the static and dynamic imports in the bundler's output. */
+const IMPORTS = /(?:^(?:import|export)\b[^"\n]*|\bimport\()"([^"\n]+)"/gm;
+
+let folder = '';
+let archive = '';
+
+async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
+  const shell = process.platform === 'win32';
+  const { stdout } = await promisify(execFile)(program, args, {
+    cwd,
+    shell,
+    env: installerEnvironment(),
+    timeout: INSTALL_MS_MAX,
+  });
+  return stdout;
+}
+
+/** Returns the path of a program in node_modules/.bin. Tests run it directly, because npx would add half a second to each call. */
+function linked(at: string, name: string): string {
+  return path.join(at, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
+}
+
+/** Installs a package with `npm install` in a new, empty folder. */
+async function install(name: string, what: string): Promise<string> {
+  const at = path.join(folder, name);
+  mkdirSync(at);
+  writeFileSync(path.join(at, 'package.json'), '{ "private": true }\n');
+  await run('npm', ['install', '--prefer-offline', '--no-audit', '--no-fund', what], at);
+  return at;
+}
+
+/**
+ * Fills a cloned repository's node_modules with symlinks to this repository's third-party packages.
+ *
+ * The @quorate packages must resolve to the clone's own code instead. Their symlinks are relative, so copying them unchanged achieves that.
+ */
+function linkModules(to: string): void {
+  const from = path.join(ROOT, 'node_modules');
+  mkdirSync(to);
+  for (const name of readdirSync(from)) {
+    if (name === '@quorate')
+      cpSync(path.join(from, name), path.join(to, name), { recursive: true, verbatimSymlinks: true });
+    else symlinkSync(path.join(from, name), path.join(to, name));
+  }
+}
+
+/**
+ * Gives each unchanged config file in the clone the modification time of its original. Otherwise the config files would be newer than the
+ * build output, and the compiler would rebuild everything.
+ */
+async function ageSettings(clone: string): Promise<void> {
+  const listed = await run('git', ['ls-files', '*tsconfig*.json', '*package.json'], clone);
+  for (const name of listed.trim().split('\n')) {
+    const [original, copy] = [path.join(ROOT, name), path.join(clone, name)];
+    if (!existsSync(original) || !readFileSync(original).equals(readFileSync(copy))) continue;
+    const { atime, mtime } = statSync(original);
+    utimesSync(copy, atime, mtime);
+  }
+}
+
+/** Returns the path of a fresh clone, so that uncommitted files cannot hide a failure. Outside a git repository, returns ROOT. */
+async function sources(): Promise<string> {
+  if (!existsSync(path.join(ROOT, '.git'))) return ROOT;
+  const clone = path.join(folder, 'clone');
+  await run('git', ['clone', '--quiet', '--depth', '1', pathToFileURL(ROOT).href, clone], folder);
+  linkModules(path.join(clone, 'node_modules'));
+  // Reuse this repository's build output in the clone. Checking that the output is up to date is much faster than recompiling.
+  for (const name of ['tools', ...readdirSync(path.join(ROOT, 'packages')).map((one) => path.join('packages', one))]) {
+    cpSync(path.join(ROOT, name, 'dist'), path.join(clone, name, 'dist'), {
+      recursive: true,
+      preserveTimestamps: true,
+      filter: (source) => path.basename(source) !== 'test',
+    });
+  }
+  await ageSettings(clone);
+  return clone;
+}
+
+before(async () => {
+  folder = mkdtempSync(path.join(tmpdir(), 'quorate-installed-'));
+  const at = await sources();
+  // Imitate an install from a git URL, in which npm runs the `prepare` script.
+  await run('npm', ['run', 'prepare'], at);
+  archive = (await run(process.execPath, [path.join(at, 'tools', 'dist', 'pack.js')], at)).trim();
+  await install('user', archive);
+});
+
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+function program(user: string, name: string): string {
+  return path.join(folder, user, 'node_modules', 'quorate', 'dist', 'programs', `${name}.js`);
+}
+
+test('both programs tell their version, and the simulator runs', async () => {
+  for (const name of ['quorate', 'quorate-etcd']) {
+    const shown = await run(linked(path.join(folder, 'user'), name), ['--version'], folder);
+    assert.match(shown, /\d+\.\d+\.\d+/, name);
+  }
+  const simulated = await run(process.execPath, [program('user', 'quorate'), 'simulate', '--seed', '1'], folder);
+  assert.match(simulated, /\b0 failed\b/);
+});
+
+test('the example of the README runs, as a module and with require()', async () => {
+  const readme = readFileSync(path.join(ROOT, 'README.md'), 'utf8');
+  const [, imports = '', rest = ''] = /```js\n((?:import .*;\n)+)([^`]*)```/.exec(readme) ?? [];
+  const required = imports.replace(/import (\{.*\}) from ('.*');/g, 'const $1 = require($2);');
+  const at = path.join(folder, 'user');
+  writeFileSync(path.join(at, 'modern.mjs'), imports + rest);
+  writeFileSync(path.join(at, 'old.cjs'), `${required}(async () => {${rest}})();`);
+  for (const file of ['modern.mjs', 'old.cjs']) assert.equal(await run(process.execPath, [file], at), 'hello\n', file);
+});
+
+test('three members serve the client of the same package', async () => {
+  const cluster = await ProcessCluster.start({
+    size: 3,
+    command: () => [process.execPath, program('user', 'quorate'), 'serve'],
+  });
+  try {
+    const at = path.join(folder, 'user');
+    const script = `import { Client } from 'quorate/client';
+      const client = new Client({ endpoints: ${JSON.stringify(cluster.addresses())} });
+      await client.kv.put('a', 'b');
+      console.log((await client.kv.get('a')).value.toString());
+      await client.close();`;
+    writeFileSync(path.join(at, 'client.mjs'), script);
+    assert.equal(await run(process.execPath, ['client.mjs'], at), 'b\n');
+  } finally {
+    await cluster.stop();
+  }
+});
+
+test('quorate dev prints lines that work as they are, and leaves nothing behind', async () => {
+  const at = path.join(folder, 'user');
+  const member = spawn(process.execPath, [program('user', 'quorate'), 'dev', '--port', '0'], {
+    env: { ...process.env, TMPDIR: at },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  let shown = '';
+  for await (const text of member.stdout.setEncoding('utf8') as AsyncIterable<string>) {
+    shown += text;
+    if (shown.endsWith('client.close();\n')) break;
+  }
+  const [, request = '', file = '', library = ''] =
+    /In Node.js:\n([^]*?)\nIn a file such as (\S+),[^\n]*\n([^]*)/.exec(shown) ?? [];
+  writeFileSync(path.join(at, 'request.mjs'), `const answer = ${request.trim()}\nconsole.log(answer.status);`);
+  writeFileSync(path.join(at, file), library);
+  assert.equal(await run(process.execPath, ['request.mjs'], at), '201\n', shown);
+  assert.equal(await run(process.execPath, [file], at), 'hello\n', shown);
+  const ended = new Promise((resolve) => member.once('exit', resolve));
+  member.kill('SIGINT');
+  assert.equal(await ended, 0);
+  assert.deepEqual(
+    readdirSync(at).filter((name) => name.startsWith('quorate-dev')),
+    [],
+  );
+});
+
+/** The subset of the TypeScript 5 compiler API that this test uses. */
+interface FormerCompiler {
+  parseCommandLine(words: readonly string[]): { readonly options: object; readonly errors: readonly object[] };
+  createProgram(files: readonly string[], options: object): { getSourceFiles(): { readonly fileName: string }[] };
+  getPreEmitDiagnostics(program: object, file: object): readonly object[];
+  createCompilerHost(options: object): object;
+  formatDiagnostics(diagnostics: readonly object[], host: object): string;
+}
+
+/**
+ * Type-checks a program and the installed packages with TypeScript 5, and returns the errors. To save time, the built-in JavaScript and
+ * Node.js declarations are skipped. The compiler comes from the dependencies of `attw`.
+ */
+function errorsOfFormerCompiler(file: string, words: readonly string[]): string {
+  const checks = createRequire(path.join(ROOT, 'node_modules', '@arethetypeswrong', 'core', 'package.json'));
+  const compiler = checks('typescript') as FormerCompiler;
+  const { options, errors } = compiler.parseCommandLine(words);
+  const whole = compiler.createProgram([file], options);
+  const own = whole.getSourceFiles().filter(({ fileName }) => fileName.includes(path.basename(folder)));
+  assert.ok(own.some(({ fileName }) => fileName.includes('/node_modules/quorate/')));
+  const found = own.flatMap((source) => compiler.getPreEmitDiagnostics(whole, source));
+  return compiler.formatDiagnostics([...errors, ...found], compiler.createCompilerHost(options));
+}
+
+test('programs with every recipe compile, and those with a mistake do not', async () => {
+  const at = path.join(folder, 'user');
+  const file = path.join(at, 'programs.ts');
+  cpSync(path.join(ROOT, 'packages', 'recipes', 'test', 'typed', 'programs.ts'), file);
+  const types = ['--typeRoots', path.join(ROOT, 'node_modules', '@types'), '--types', 'node', '--skipDefaultLibCheck'];
+  // Dependencies need esModuleInterop. Users are assumed to have this option, because `tsc --init` sets it.
+  const options = ['--noEmit', '--strict', '--target', 'es2022', '--esModuleInterop', ...types];
+  for (const [module, resolution] of [
+    ['nodenext', 'nodenext'],
+    ['esnext', 'bundler'],
+  ] as const) {
+    const words = [...options, '--module', module, '--moduleResolution', resolution, 'programs.ts'];
+    // The compiler prints its errors to standard output.
+    const shown = await run(linked(ROOT, 'tsc'), words, at).catch((error: unknown) =>
+      String((error as { readonly stdout?: string }).stdout),
+    );
+    assert.equal(shown, '', resolution);
+  }
+  // Use TypeScript 5 for this check, because the project's own compiler no longer supports `node10` module resolution.
+  assert.equal(errorsOfFormerCompiler(file, [...options, '--module', 'commonjs', '--moduleResolution', 'node10']), '');
+});
+
+test('the archive is accepted by the checks that its users would run', async () => {
+  await run(linked(ROOT, 'publint'), [archive, '--strict'], ROOT);
+  await run(linked(ROOT, 'attw'), [archive, '--no-color'], ROOT);
+});
+
+test('the package imports what it declares, and what is built into Node.js', () => {
+  const at = path.dirname(program('user', 'quorate'));
+  const manifest = readFileSync(path.join(at, '..', '..', 'package.json'), 'utf8');
+  const { dependencies } = JSON.parse(manifest) as { readonly dependencies: Readonly<Record<string, string>> };
+  const imported = new Set<string>();
+  for (const file of readdirSync(at)) {
+    const source = readFileSync(path.join(at, file), 'utf8');
+    for (const [, name = ''] of source.matchAll(IMPORTS)) {
+      if (name.startsWith('./')) assert.ok(existsSync(path.join(at, name)), `${file} imports ${name}`);
+      else if (!builtinModules.includes(name.replace(/^node:/, ''))) imported.add(name);
+    }
+  }
+  assert.deepEqual([...imported].toSorted(), Object.keys(dependencies).toSorted());
+});

@@ -1,0 +1,47 @@
+/** Tests the build step that turns `#private` class members into ordinary properties in the bundled executables. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runInNewContext } from 'node:vm';
+
+const { withPlainMembers } = (await import(
+  new URL('../../../../../tools/dist/plain-members.js', import.meta.url).href
+)) as {
+  withPlainMembers: (code: string, file: string) => string;
+};
+
+/**
+ * Converts a script's `#private` members to ordinary properties, and returns the converted script. Asserts that both versions of the script
+ * evaluate to the same value.
+ */
+function changed(script: string): string {
+  const plain = withPlainMembers(script, 'script.js');
+  assert.equal(runInNewContext(plain), runInNewContext(script));
+  return plain;
+}
+
+test('fields, methods and accessors work as before, and strings stay as they are', () => {
+  const plain = changed(`class A {
+    static #count = 1;
+    #given;
+    #late;
+    constructor(given) { this.#given = given; }
+    get #twice() { return 2 * this.#given; }
+    #text() { return 'µ this.#given ' + this.#twice + this?.#late + A.#count; }
+    text() { return this.#text(); }
+  }
+  new A(4).text()`);
+  assert.deepEqual(plain.match(/#\w+/g), ['#given']);
+});
+
+test('a member does not collide with a public one, or with one of a superclass or subclass', () => {
+  const plain = changed(`class A { #x = 1; x = 2; a() { return this.#x; } }
+  class B extends A { #x = 3; b() { return this.#x; } }
+  class C extends B { #x = 4; c() { return this.#x; } }
+  const c = new C();
+  [c.x, c.a(), c.b(), c.c()].join()`);
+  assert.doesNotMatch(plain, /#/);
+});
+
+test('a check for a private member still recognizes only instances', () => {
+  changed('class A { #x; static has(a) { return #x in a; } } [A.has(new A()), A.has({ $x: 1 })].join()');
+});

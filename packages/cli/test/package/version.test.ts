@@ -1,0 +1,26 @@
+/** An operator must be able to tell from the printed version which cluster version a program writes. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { VERSIONS } from '@quorate/replica/internal';
+import { QUORATE_VERSION } from '@quorate/server/common/version';
+
+const ROOT = new URL('../../../../../', import.meta.url);
+const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
+
+test('the upgrade page gives each cluster version a release of its own, and knows the present one', () => {
+  const rows = [...read('docs/operating/upgrades.md').matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
+  const releases = rows.map(([, , release = '']) => release);
+  assert.equal(Number(rows.at(-1)?.[1]), VERSIONS.highest);
+  assert.equal(new Set(releases).size, VERSIONS.highest);
+  assert.ok(QUORATE_VERSION.localeCompare(releases.at(-1) ?? '', 'en', { numeric: true }) >= 0);
+});
+
+test('the packages, the chart and the changelog have the version that the program prints', () => {
+  const manifests = readdirSync(new URL('packages', ROOT)).map((name) => `packages/${name}/package.json`);
+  for (const file of ['package.json', ...manifests]) {
+    assert.equal((JSON.parse(read(file)) as { version: string }).version, QUORATE_VERSION, file);
+  }
+  assert.equal(/^appVersion: (.*)$/m.exec(read('deploy/helm/quorate/Chart.yaml'))?.[1], QUORATE_VERSION);
+  assert.equal(/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
+});

@@ -1,0 +1,83 @@
+/** Tests starting a member from a copy of its data folder, either instead of the original or alongside it. */
+import assert from 'node:assert/strict';
+import { cpSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { freePorts, type ProcessCluster, ProcessMember } from '@quorate/testkit';
+import { expectStatus, forSeconds, serveCommand, startCluster } from './support.js';
+
+describe('a copy of a data folder', () => {
+  let cluster: ProcessCluster;
+  let member: ProcessMember;
+  let copy: string;
+
+  before(async () => {
+    cluster = await startCluster({ size: 3 });
+    member = cluster.member('node3');
+    copy = path.join(cluster.folder, 'copy');
+    await put('before');
+    await takeCopy();
+  });
+  after(() => cluster?.stop());
+
+  async function takeCopy(): Promise<void> {
+    await member.kill('SIGTERM');
+    rmSync(copy, { recursive: true, force: true });
+    cpSync(member.dataFolder, copy, { recursive: true });
+    member.start();
+    await cluster.waitReady();
+  }
+
+  async function put(key: string): Promise<void> {
+    const answer = await cluster.member('node1').call({ method: 'PUT', path: `/key/${key}`, body: { value: 'x' } });
+    expectStatus(answer, 201);
+  }
+
+  it('that is older than the data that its member has confirmed is refused with advice', async () => {
+    for (const key of ['a', 'b', 'c']) await put(key);
+    await cluster.waitConverged();
+    await member.kill('SIGTERM');
+    member.wipe();
+    cpSync(copy, member.dataFolder, { recursive: true });
+    const since = member.logPosition;
+    member.start();
+    const { code } = await member.waitExit();
+    assert.equal(code, 1);
+    const said = member.logLines(since).join('\n');
+    assert.match(said, /empty folder/);
+    assert.doesNotMatch(said, /\bat .*\.js:\d+/);
+    // The member's error message tells the operator to restart it with an empty data folder. Check that this advice works.
+    member.wipe();
+    member.start();
+    await cluster.waitReady();
+    expectStatus(await member.call({ method: 'GET', path: '/key/c' }), 200);
+  });
+
+  // This test must run last, because it can leave the cluster with a wrong member address. It starts a second process on a copy of a
+  // member's data folder, and the other members may switch to that process's address.
+  it('that runs beside the original is named in the log of the others', async () => {
+    await takeCopy();
+    const [httpPort = 0, peerPort = 0] = await freePorts(2);
+    const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];
+    const places = ['--server-address', address, '--service-raft-addr', peerAddress, '--service-raft-store-dir', copy];
+    const second = new ProcessMember({
+      name: 'copy',
+      address,
+      peerAddress,
+      dataFolder: copy,
+      command: [...serveCommand(), '--env-file', path.join(cluster.folder, 'node3.env'), ...places],
+      workingFolder: cluster.folder,
+    });
+    const other = cluster.member('node1');
+    // Members check their peers' addresses every three seconds. Wait for one such check before starting the copy.
+    await forSeconds(3.5);
+    second.start();
+    try {
+      const line = await other.waitLog(/a member has moved|two processes run on copies/);
+      assert.match(line, /node3/);
+      assert.match(line, /two processes run on copies of one data folder: stop one of them/);
+    } finally {
+      await second.kill('SIGKILL');
+    }
+  });
+});

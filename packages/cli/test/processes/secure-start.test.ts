@@ -1,0 +1,112 @@
+/** Tests the settings that enable authentication at the first start, and the warning about an open port. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { it, type TestContext } from 'node:test';
+import { Client } from '@quorate/client';
+import { makeCertificate } from '@quorate/replica/tls';
+import { secureStart } from '@quorate/server/run/secure-start';
+import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { expectStatus, shortLivedCommand } from './support.js';
+
+const FIRST = { QUORATE_ROOT_PASSWORD: 'the first password' };
+
+async function lone(t: TestContext, env: Record<string, string>): Promise<ProcessMember> {
+  const cluster = await ProcessCluster.create({ size: 1, command: shortLivedCommand, env });
+  t.after(() => cluster.stop());
+  const member = cluster.member('node1');
+  member.start();
+  return member;
+}
+
+it('two commands give a member with TLS whose root has a certificate and no password', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  await quorate(['certificates', 'node1', '--client', 'anna', '--dir', dir]);
+  const member = await lone(t, { QUORATE_TLS_DIR: dir, QUORATE_ROOT_CERTIFICATE: 'true' });
+  await member.waitLog(/ ready/);
+  const env = { QUORATE_TLS_DIR: dir, QUORATE_ENDPOINTS: member.address };
+  assert.equal((await quorate(['put', 'a', 'b'], env)).code, 0);
+  const anna = { ...env, QUORATE_CERT: path.join(dir, 'anna.crt'), QUORATE_KEY: path.join(dir, 'anna.key') };
+  assert.match((await quorate(['get', 'a'], anna)).err, /permission denied/);
+});
+
+it('a restart keeps the password that root has chosen since the first start', async (t) => {
+  const member = await lone(t, FIRST);
+  await member.waitReady();
+  const as = (password: string) => ({ QUORATE_ENDPOINTS: member.address, QUORATE_USER: `root:${password}` });
+  const client = new Client({ endpoints: [member.address], auth: { user: 'root', password: 'the first password' } });
+  await client.auth.changePassword('root', 'the second password');
+  await client.close();
+  await member.kill('SIGTERM');
+  member.start();
+  await member.waitReady();
+  assert.match((await quorate(['put', 'a', 'b'], as('the first password'))).err, /authentication failed/);
+  assert.equal((await quorate(['put', 'a', 'b'], as('the second password'))).code, 0);
+});
+
+it('a member that has a root password says so if it starts with authentication disabled', async (t) => {
+  const member = await lone(t, FIRST);
+  await member.waitReady();
+  const root = { QUORATE_ENDPOINTS: member.address, QUORATE_USER: 'root:the first password' };
+  assert.equal((await quorate(['auth', 'disable'], root)).code, 0);
+  await member.kill('SIGTERM');
+  member.start();
+  await member.waitLog(/authentication is disabled.*quorate auth enable/);
+});
+
+it('a member that cannot enable authentication serves nobody, lets nobody join, and says why', async (t) => {
+  const member = await lone(t, { ...FIRST, QUORATE_CLUSTER_VERSION_MAX: '2', SERVICE_RAFT_TIMEOUT: '2s' });
+  await member.waitLog(/cannot enable authentication.*cluster version 3/);
+  for (const url of ['/readyz', '/health', '/key/a', '/cluster/members']) {
+    expectStatus(await member.call({ method: 'GET', path: url }), 503);
+  }
+  expectStatus(await member.call({ method: 'GET', path: '/livez' }), 200);
+  const body = { follower_id: 'stranger', follower_addr: '127.0.0.1:1' };
+  expectStatus(
+    await member.call({ method: 'POST', path: '/register-follower', headers: { accept: 'application/json' }, body }),
+    403,
+  );
+});
+
+const warned = async (address: string, { isEnabled = false, requireCertificates = false } = {}) => {
+  const warnings: unknown[] = [];
+  const door = { rights: () => ({ auth: { isEnabled } }) };
+  const member = { stopped: new Promise(() => {}), ready: () => Promise.resolve(), door };
+  const ports = { gate: { awaitsAuth: false }, addresses: ['localhost:1', address], requireCertificates };
+  const log = { warn: (fields: { addresses: unknown }) => warnings.push(fields.addresses) };
+  await secureStart(member as never, {} as never, ports, log as never);
+  return warnings.flat();
+};
+
+it('warns only of a port that other machines can reach without credentials', async () => {
+  for (const open of [':2379', '0.0.0.0:2379', '[::]:2379', '127.example.org:2379']) {
+    assert.deepEqual(await warned(open), [open]);
+  }
+  for (const local of ['127.0.0.2:2379', '[::1]:2379']) assert.deepEqual(await warned(local), []);
+  assert.deepEqual(await warned(':2379', { isEnabled: true }), []);
+  assert.deepEqual(await warned(':2379', { requireCertificates: true }), []);
+});
+
+for (const [whose, commonName, outcome] of [
+  ['a new CA is root', undefined, /^root\n$/],
+  ['a CA of release 0.3.0 is nobody, since programs may share that file', 'Quorate CA', /user name is empty/],
+] as const) {
+  it(`without a password, the holder of client.crt from ${whose}`, async (t) => {
+    const dir = mkdtempSync(path.join(tmpdir(), 'quorate-secure-start-'));
+    t.after(() => rmSync(dir, { recursive: true }));
+    if (commonName !== undefined) {
+      const { cert, key } = makeCertificate({ commonName, use: 'ca', days: 1000 });
+      writeFileSync(path.join(dir, 'ca.crt'), cert);
+      writeFileSync(path.join(dir, 'ca.key'), key);
+    }
+    await quorate(['certificates', 'node1', '--dir', dir]);
+    assert.match((await quorate(['certificates', '--dir', dir])).out, /^made certificates for node1 and a client/);
+    const member = await lone(t, { ...FIRST, QUORATE_TLS_DIR: dir });
+    await member.waitLog(/ ready/);
+    const { out, err } = await quorate(['user', 'list'], { QUORATE_TLS_DIR: dir, QUORATE_ENDPOINTS: member.address });
+    assert.match(out + err, outcome);
+  });
+}

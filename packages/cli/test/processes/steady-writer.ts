@@ -1,0 +1,53 @@
+/** A client that keeps writing new keys, and remembers which writes were acknowledged. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Client } from '@quorate/client';
+import { waitUntil } from '@quorate/testkit';
+
+/** Milliseconds between two writes, which leave CPU time to the members. */
+const PAUSE_MS = 20;
+/** Number of new acknowledgements that show that the cluster takes writes. */
+const WRITES = 10;
+
+export class SteadyWriter {
+  readonly acknowledged: string[] = [];
+  readonly #prefix: string;
+  readonly #running: Promise<void>;
+  #isStopping = false;
+  #lastError: unknown;
+
+  constructor(client: Client, prefix: string) {
+    this.#prefix = prefix;
+    this.#running = this.#write(client);
+  }
+
+  async #write(client: Client): Promise<void> {
+    for (let number = 0; !this.#isStopping; number += 1) {
+      const key = `${this.#prefix}${number}`;
+      try {
+        await client.kv.put(key, key, { deadlineMs: 3_000 });
+        this.acknowledged.push(key);
+      } catch (error) {
+        this.#lastError = error;
+      }
+      await delay(PAUSE_MS);
+    }
+  }
+
+  async goesOn(): Promise<void> {
+    const wanted = this.acknowledged.length + WRITES;
+    const evidence = (): string => `last error: ${String(this.#lastError)}`;
+    await waitUntil(() => this.acknowledged.length >= wanted, 'more writes are acknowledged', { evidence });
+  }
+
+  stop(): Promise<void> {
+    this.#isStopping = true;
+    return this.#running;
+  }
+
+  /** Returns the acknowledged keys that the client does not find with their values. */
+  async missingAt(client: Client, keys: readonly string[] = [...this.acknowledged]): Promise<readonly string[]> {
+    const { keyValues } = await client.kv.range({ prefix: this.#prefix });
+    const found = new Set(keyValues.filter(({ key, value }) => key.equals(value)).map(({ key }) => key.toString()));
+    return keys.filter((key) => !found.has(key));
+  }
+}

@@ -1,0 +1,324 @@
+/** Tests the CLI's stdout, stderr and exit codes against fake members on real sockets. */
+import assert from 'node:assert/strict';
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
+import { type TestContext, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { directDoor } from '@quorate/replica';
+import { Callers } from '@quorate/server/auth/callers';
+import { formatAddress } from '@quorate/server/config/address';
+import { settingKeys, settings } from '@quorate/server/config/settings';
+import { HttpApi } from '@quorate/server/http-api/api';
+import { HttpServer } from '@quorate/server/listen/server';
+import { nobodyAt, quorate } from '@quorate/testkit/servers/command-line';
+import { FakeMember, info } from '@quorate/testkit/servers/fake-member';
+import { type Mode, testModes } from '@quorate/testkit/servers/modes';
+import { status } from '../src/cluster/status.js';
+import { contextOf } from '../src/connection/client-command.js';
+import { neighbours } from '../src/connection/endpoints.js';
+
+async function run(
+  t: TestContext,
+  mode: Mode,
+  member: FakeMember = new FakeMember(),
+): Promise<{ member: FakeMember; address: string }> {
+  const limits = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };
+  await mode.addRoot(directDoor(member.door));
+  const callers = new Callers(() => member.door.rights());
+  const server = new HttpServer(new HttpApi(member, { limits, version: {}, callers }), {
+    tls: await mode.tls(t),
+    bodyBytesMax: 10_000,
+    requestTimeoutMs: 30_000,
+    writeTimeoutMs: 30_000,
+    requestsMax: 100,
+    connectionsMax: 100,
+  });
+  const address = formatAddress(await server.listen('localhost:0', { tls: true }));
+  t.after(() => {
+    server.destroyConnections();
+    return server.drain();
+  });
+  return { member, address };
+}
+
+testModes('status shows every member, also those that do not answer', async (t, mode) => {
+  const member = new FakeMember();
+  const { address } = await run(t, mode, member);
+  const nobody = await nobodyAt();
+  member.members = [info(1, 'node1', 'p:1', address), info(2, 'node2', 'p:2', nobody), info(3, 'node3', 'p:3', '')];
+  const shown = await mode.quorate(['status', '-e', nobody, '-e', address]);
+  assert.equal(shown.code, 0);
+  const lines = shown.out.split('\n');
+  assert.match(lines[0] ?? '', /^ID +NAME +ADDRESS +ROLE +TERM +COMMIT +APPLIED +LAG +LEADER$/);
+  assert.match(lines[1] ?? '', new RegExp(`^1 +node1 +${address} +leader +3 +12 +11 +1 +node1$`));
+  assert.match(lines[2] ?? '', new RegExp(`^2 +node2 +${nobody} +unreachable +- +- +- +- +-$`));
+  assert.match(lines[3] ?? '', /^3 +node3 +- +unreachable/);
+  assert.equal(lines[4], `node2: ${nobody}: connection refused`);
+  assert.equal(lines[5], 'node3: its address is not known');
+  const json = JSON.parse((await mode.quorate(['status', '--json', '-e', address])).out) as { members: unknown[] };
+  assert.deepEqual(json.members[1], {
+    id: 2,
+    name: 'node2',
+    address: nobody,
+    reachable: false,
+    problem: `${nobody}: connection refused`,
+  });
+  assert.equal((await mode.quorate(['status', '-e', nobody])).code, 4);
+});
+
+testModes('status says what is wrong with a cluster', async (t, mode) => {
+  const member = new FakeMember();
+  const { address } = await run(t, mode, member);
+  member.alarms = [{ member: 1, alarm: 'no-space' }];
+  const full = await mode.quorate(['status', '-e', address]);
+  assert.match(full.out, /^alarm NOSPACE at node1: .*: delete keys or compact, or raise QUORATE_QUOTA_BYTES/m);
+  member.alarms = [];
+  member.trouble = 'no-leader';
+  assert.match((await mode.quorate(['status', '-e', address])).out, /^no leader: less than a majority /m);
+  member.trouble = 'none';
+  const { remarks } = JSON.parse((await mode.quorate(['status', '--json', '-e', address])).out) as { remarks: unknown };
+  assert.deepEqual(remarks, []);
+});
+
+testModes('status names the member to keep when the majority is missing', async (t, mode) => {
+  const [deposed, best] = [new FakeMember(), new FakeMember()];
+  const addresses = [(await run(t, mode, deposed)).address, (await run(t, mode, best)).address, '', '', ''];
+  const members = addresses.map((address, index) => info(index + 1, `node${index + 1}`, 'p:1', address));
+  for (const [member, log] of [
+    [deposed, { id: 1, name: 'node1', lastTerm: 2, lastIndex: 50 }],
+    [best, { id: 2, name: 'node2', lastTerm: 3, lastIndex: 16 }],
+  ] as const) {
+    const view = { ...member.cluster.status(), ...log, members, role: 'follower', leaderId: 0 } as const;
+    t.mock.method(member.cluster, 'status', () => view);
+  }
+  const endpoint = ['-e', addresses[0] ?? ''];
+  assert.match((await mode.quorate(['status', ...endpoint])).out, /lost for good, keep node2: /);
+  assert.match((await mode.quorate(['status', '--json', ...endpoint])).out, /"survivor":"node2"/);
+  members.splice(3);
+  assert.doesNotMatch((await mode.quorate(['status', ...endpoint])).out, /keep node/);
+});
+
+testModes('status names no member to keep while another one may be running', async (t, mode) => {
+  const member = new FakeMember();
+  const other = new FakeMember();
+  const [{ address }, { address: refusing }] = [await run(t, mode, member), await run(t, mode, other)];
+  t.mock.method(other.cluster, 'status', () => ({ message: 'no leader' }));
+  const remarksWith = async (leaderId: number, second: string, voter: boolean = true): Promise<string> => {
+    const others = [second, '', '', ''].map((at, index) => info(index + 2, `node${index + 2}`, 'p:1', at));
+    const members = [{ ...info(1, 'node1', 'p:1', address), voter }, ...others];
+    const view = { ...member.cluster.status(), id: 1, name: 'node1', members, role: 'follower', leaderId } as const;
+    t.mock.method(member.cluster, 'status', () => view);
+    return (await mode.quorate(['status', '-e', address])).out;
+  };
+  assert.match(await remarksWith(0, await nobodyAt()), /keep node1/);
+  assert.doesNotMatch(await remarksWith(3, await nobodyAt()), /keep/, 'the leader is only out of reach from here');
+  assert.match(await remarksWith(3, await nobodyAt(), false), /keep node1/, 'a learner never forgets its leader');
+  assert.match(await remarksWith(0, refusing), /cannot be named, because node2 runs but does not report its log/);
+});
+
+testModes('status without an endpoint asks the members that this one would join', async (t, mode) => {
+  const member = new FakeMember('node2');
+  const { address } = await run(t, mode, member);
+  const env = { SERVICE_RAFT_JOIN_ADDR: `"${address}"` };
+  const nobody = await nobodyAt();
+  // Pass an unused address as the endpoint, because another program on this machine may be listening on the default port.
+  const told = await mode.quorate(['status'], { ...env, QUORATE_ENDPOINTS: nobody });
+  assert.deepEqual([told.code, told.out], [4, ''], 'only whom it was told to ask');
+  assert.deepEqual(neighbours(env), [address, 'localhost:8889', 'localhost:8890']);
+  const io = { env: mode.env, out: (text: string) => void (shown += text), err: () => {} };
+  let shown = '';
+  await status(contextOf(io, { endpoint: [nobody], timeout: 1000 }), [address]);
+  assert.match(shown, /^1 +node2 /m);
+  assert.match(shown, new RegExp(`^${nobody}: connection refused$`, 'm'));
+});
+
+testModes('status tells members of two clusters apart', async (t, mode) => {
+  const [one, other] = [new FakeMember('node1'), new FakeMember('node2')];
+  other.clusterId = 78;
+  const [{ address }, { address: elsewhere }] = [await run(t, mode, one), await run(t, mode, other)];
+  const { out } = await mode.quorate(['status', '-e', address, '-e', elsewhere]);
+  assert.match(out, /^node2 belongs to another cluster than node1$/m);
+});
+
+testModes('ids are hexadecimal, as in the metrics, and taken as they were written before', async (t, mode) => {
+  const member = new FakeMember();
+  const { address } = await run(t, mode, member);
+  member.members = [...member.members, info(1720785456898623, 'node2', 'p:2', ''), info(0xabc, 'node3', 'p:3', '')];
+  const list = (await mode.quorate(['member', 'list', '-e', address])).out;
+  assert.match(list, /^61d0b95e4a23f +node2 /m);
+  assert.equal(
+    (await mode.quorate(['member', 'remove', '1720785456898623', '-e', address])).out,
+    'removed node2 (61d0b95e4a23f)\n',
+  );
+  assert.equal((await mode.quorate(['member', 'remove', 'abc', '-e', address])).out, 'removed node3 (abc)\n');
+});
+
+testModes('names of members cannot break out of a table or a line', async (t, mode) => {
+  const member = new FakeMember();
+  const { address } = await run(t, mode, member);
+  for (const name of ['a\nb', '\x1b[31mred', 'a b', '']) {
+    const { code, err } = await mode.quorate(['member', 'add', name, 'localhost:1', '-e', address]);
+    assert.equal(code, 2, JSON.stringify(name));
+    assert.match(err, /^quorate: ".*" is not a valid member name; allowed: 1 to 128 printable characters/);
+  }
+  member.members = [info(1, '\x1b[2J\nnode1', 'p:1', '')];
+  for (const command of [['status'], ['member', 'list']]) {
+    const { out } = await mode.quorate([...command, '-e', address]);
+    assert.match(out, /^1 +\\x1b\[2J\\nnode1 /m);
+  }
+});
+
+testModes('members are listed, added, promoted, removed, and lead', async (t, mode) => {
+  const { address } = await run(t, mode);
+  const added = await mode.quorate(['member', 'add', 'node2', 'localhost:21002', '-e', address]);
+  assert.deepEqual(added, { code: 0, out: 'added node2 as 2\n', err: '' });
+  const list = await mode.quorate(['member', 'list', '-e', address]);
+  assert.match(
+    list.out,
+    /^ID +NAME +PEER ADDRESS +CLIENT ADDRESS +KIND\n1 +node1 .*voter\n2 +node2 +localhost:21002 +- +learner\n$/,
+  );
+  assert.equal((await mode.quorate(['member', 'promote', 'node2', '-e', address])).out, 'promoted node2 (2)\n');
+  assert.equal((await mode.quorate(['transfer-leadership', 'node2', '-e', address])).out, 'the leader is node2 (2)\n');
+  assert.equal((await mode.quorate(['transfer-leadership', '--json', '-e', address])).out, '{"leaderId":2}\n');
+  assert.equal((await mode.quorate(['member', 'remove', '2', '-e', address])).out, 'removed node2 (2)\n');
+  const missing = await mode.quorate(['member', 'remove', 'node2', '-e', address]);
+  assert.deepEqual(
+    [missing.code, missing.err],
+    [3, 'quorate: there is no member "node2"; the members are node1 (1)\n'],
+  );
+  const refused = await mode.quorate(['member', 'remove', 'node1', '-e', address]);
+  assert.deepEqual([refused.code, refused.err], [1, 'quorate: the last member cannot be removed\n']);
+});
+
+test('there is help everywhere, with examples; wrong usage says what is right', async () => {
+  const commands = [[], ['serve'], ['put'], ['get'], ['del'], ['status'], ['transfer-leadership'], ['simulate']];
+  const memberCommands = ['list', 'add', 'promote', 'remove'].map((name) => ['member', name]);
+  for (const command of [...commands, ...memberCommands]) {
+    const { code, out, err } = await quorate([...command, '--help']);
+    assert.deepEqual([code, err], [0, ''], command.join(' '));
+    assert.match(out, /^Usage: quorate/);
+    assert.match(out, /Examples:\n {2}(\S+=\S+ )?quorate/, command.join(' '));
+  }
+  assert.match((await quorate(['--help'])).out, /Exit codes: 0 done; 1 /);
+  const help = (await quorate(['serve', '--help'])).out;
+  for (const key of settingKeys) assert.ok(help.includes(`[${settings[key].name}]`.slice(0, 12)), settings[key].name);
+  for (const argv of [
+    ['put', 'a'],
+    ['nothing'],
+    ['get', 'a', '--nothing'],
+    ['get', 'a', '--timeout', 'soon'],
+    ['put', '', 'x'],
+  ]) {
+    const { code, out, err } = await quorate(argv);
+    assert.equal(code, 2, argv.join(' '));
+    assert.equal(out, '');
+    assert.notEqual(err, '');
+  }
+  for (const [path, ...argv] of [
+    ['', 'nothing'],
+    [' put', 'put', 'a'],
+    [' get', 'get', 'a', '--nothing'],
+    [' member', 'member', 'nothing'],
+    [' member add', 'member', 'add', 'node4'],
+    [' snapshot restore', 'snapshot', 'restore', 'backup.db'],
+  ] as const) {
+    const { err } = await quorate(argv);
+    assert.ok(err.endsWith(`(see quorate${path} --help)\n`), err);
+  }
+  assert.match((await quorate(['--version'])).out, /^\d+\.\d+\.\d+\n$/);
+});
+
+test('help prints what --help does, for any command', async () => {
+  const commands = [[], ['put'], ['member'], ['member', 'add'], ['snapshot', 'restore'], ['simulate'], ['help']];
+  for (const command of commands) {
+    const { code, out, err } = await quorate(['help', ...command]);
+    assert.deepEqual([code, err], [0, '']);
+    assert.equal(out, (await quorate([...command, '--help'])).out, command.join(' '));
+  }
+  const unknown = await quorate(['help', 'member', 'nothing']);
+  const expected = "error: unknown command 'nothing'\n(see quorate member --help)\n";
+  assert.deepEqual(unknown, { code: 2, out: '', err: expected });
+});
+
+test('simulate runs clusters from their seeds, and its exit code says whether all were right', async () => {
+  const { code, out, err } = await quorate(['simulate', '--seed', '5', '--runs', '2']);
+  assert.equal(code, 0);
+  // Do not require an empty stderr, because on a slow machine the command also reports its progress there.
+  assert.doesNotMatch(err, /FAILED/);
+  assert.match(out, /^2 runs, 0 failed; .* times real time\); \d+ operations, \d+ faults, \d+ crashes, \d+ events\n/);
+  const json = await quorate(['simulate', '--json', '--seed', '11']);
+  assert.equal((JSON.parse(json.out.split('\n')[0] ?? '') as { seed: number }).seed, 11);
+  const failing = await quorate(['simulate', '--seed', '3', '--set', '{"heartbeatTicks":5,"electionTicks":1}']);
+  assert.equal(failing.code, 1);
+  assert.match(failing.out, /^seed 3 FAILED /);
+  assert.match(failing.out, /^replay: quorate simulate --seed 3 --set '\{.*\}'$/m);
+  const wrong = await quorate(['simulate', '--runs', 'many']);
+  assert.deepEqual([wrong.code, wrong.out], [2, '']);
+  assert.match(wrong.err, /^--runs: "many" is not a whole number from 1\nUsage: quorate simulate /);
+});
+
+const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
+/** A module resolution hook that throws if the program tries to import the simulator. */
+const HOOKS = `export const resolve = (name, context, next) => {
+  if (name.startsWith('@quorate/simulator')) throw new Error('the simulator is loaded');
+  return next(name, context);
+};`;
+
+function moduleUrl(code: string): string {
+  return `data:text/javascript,${encodeURIComponent(code)}`;
+}
+
+test('only simulate loads the simulator', () => {
+  const register = `import { register } from 'node:module'; register(${JSON.stringify(moduleUrl(HOOKS))});`;
+  const start = (...argv: readonly string[]): SpawnSyncReturns<string> =>
+    spawnSync(process.execPath, ['--import', moduleUrl(register), BIN, ...argv], { encoding: 'utf8' });
+  assert.equal(start('--help').status, 0);
+  assert.equal(start(...SERVE, '--print-config').status, 0);
+  const simulate = start('simulate');
+  assert.equal(simulate.status, 1);
+  assert.match(simulate.stderr, /the simulator is loaded/);
+});
+
+const SERVE = ['serve', '--env-file', '/dev/null', '--server-address', 'localhost:8888', '--service-debug'];
+
+test('serve --print-config prints and does not serve', async () => {
+  const table = await quorate([...SERVE, '--print-config'], { SERVICE_RAFT_TIMEOUT: '1m' });
+  assert.deepEqual([table.code, table.err], [0, '']);
+  assert.match(table.out, /^SERVICE_DEBUG +true +flag --service-debug$/m);
+  assert.match(table.out, /^SERVICE_RAFT_TIMEOUT +1m +environment$/m);
+  const json = await quorate([...SERVE, '--service-debug=true', '--print-config', '--json']);
+  const parsed = JSON.parse(json.out) as Record<string, { value: string }>;
+  assert.equal(parsed['SERVER_ADDRESS']?.value, 'localhost:8888');
+});
+
+test('serve reports a wrong configuration with exit code 2, all of it, one line each', async () => {
+  const { code, out, err } = await quorate([
+    'serve',
+    '--env-file',
+    '/dev/null',
+    '--server-address',
+    'x',
+    '--service-debug',
+    '--quorate-log-level',
+    'loud',
+  ]);
+  assert.deepEqual([code, out], [2, '']);
+  assert.match(
+    err,
+    /^quorate: SERVER_ADDRESS \(flag --server-address\): "x" is not allowed; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/,
+  );
+});
+
+test('an invalid port is reported with the name of its flag', async () => {
+  for (const port of ['x', '65536', '-1', '']) {
+    const { code, err } = await quorate(['dev', `--port=${port}`]);
+    assert.equal(code, 2);
+    assert.match(err, /option '--port <number>' argument '.*' is invalid. A number from 0 to 65535/);
+  }
+});
+
+test('without a command it says what Quorate is, and what to type', async () => {
+  const { code, out, err } = await quorate([]);
+  assert.deepEqual([code, out], [2, '']);
+  assert.match(err, /^Quorate \d.* key-value store/);
+  for (const command of ['quorate dev', 'quorate serve', 'quorate --help']) assert.ok(err.includes(command), command);
+});

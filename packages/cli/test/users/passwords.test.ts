@@ -1,0 +1,106 @@
+/** Tests passwords from files, variables and arguments, as editors and secret stores leave them. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { Readable } from 'node:stream';
+import { type TestContext, test } from 'node:test';
+import { decodeSecret } from '@quorate/server/config/text-file';
+import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { runEtcd } from '@quorate/testkit/servers/server';
+
+const SECRET = 'grüne Wiese 7';
+const ROOT = { QUORATE_USER: `root:${PASSWORD}` };
+
+type Run = (argv: readonly string[], env: Record<string, string>, input?: Buffer) => Promise<Ran>;
+
+async function guarded(t: TestContext): Promise<Run> {
+  const server = await runEtcd(t);
+  await guard(server);
+  return (argv, env, input) =>
+    quorate([...argv, '-e', server.address], env, { input: () => input && Readable.from([input]) });
+}
+
+test('a secret is the one line of its file, in any Unicode encoding', () => {
+  const marked = `\ufeff${SECRET}\r\n`;
+  for (const bytes of [
+    ...[SECRET, `${SECRET}\n`, `${SECRET}\r`, `\n${SECRET} \r\n\r\n`, marked].map((text) => Buffer.from(text)),
+    Buffer.from(marked, 'utf16le'),
+    Buffer.from(marked, 'utf16le').swap16(),
+    Buffer.from(SECRET, 'utf16le'),
+  ]) {
+    assert.equal(decodeSecret(bytes), SECRET, bytes.toString('hex'));
+  }
+});
+
+test('a secret that nobody could type again is refused with the cause', () => {
+  for (const [bytes, cause] of [
+    [Buffer.from(SECRET, 'latin1'), /is not UTF-8/],
+    [Buffer.from(' \r\n'), /is empty/],
+    [Buffer.from(`# root\n${SECRET}\n`), /has several lines/],
+    [Buffer.from(`${SECRET}\0`), /has control characters/],
+    [Buffer.from('fffe000061000000', 'hex'), /is UTF-32/],
+  ] as const) {
+    assert.throws(() => decodeSecret(bytes), cause);
+  }
+});
+
+test('a user who was added from a file of PowerShell logs in with the typed password', async (t) => {
+  const run = await guarded(t);
+  const added = await run(['user', 'add', 'anna'], ROOT, Buffer.from(`\ufeff${SECRET}\r\n\r\n`, 'utf16le'));
+  assert.equal(added.out, 'added anna\n');
+  assert.equal((await run(['user', 'get', 'anna', '--user', `anna:${SECRET}`], {})).code, 0);
+  assert.deepEqual(await run(['user', 'passwd', 'anna'], ROOT, Buffer.from(SECRET, 'latin1')), {
+    code: 2,
+    out: '',
+    err: 'quorate: the password on standard input is not UTF-8: save the file as UTF-8\n',
+  });
+  assert.match((await run(['user', 'passwd', 'anna:from a variable\r'], ROOT)).err, /without its line end/);
+  assert.equal((await run(['user', 'get', 'anna', '--user', 'anna:from a variable'], {})).code, 0);
+});
+
+test('the password of a login may be in a file, or in a variable with a line end or quotes', async (t) => {
+  const run = await guarded(t);
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-password-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const file = path.join(dir, 'password');
+  writeFileSync(file, `\ufeff${PASSWORD}\r\n`);
+  const get = (env: Record<string, string>): Promise<Ran> => run(['get', 'mine'], { QUORATE_USER: 'reader', ...env });
+  for (const env of [
+    { QUORATE_PASSWORD_FILE: file },
+    { QUORATE_PASSWORD: `${PASSWORD}\n` },
+    { QUORATE_USER: 'reader\r', QUORATE_PASSWORD: `${PASSWORD}\r` },
+    { QUORATE_USER: `reader:${PASSWORD}\r\n` },
+  ]) {
+    assert.deepEqual(await get(env), { code: 0, out: '0\n', err: '' }, JSON.stringify(env));
+  }
+  const quoted = await get({ QUORATE_PASSWORD: `"${PASSWORD}"` });
+  assert.equal(quoted.out, '0\n');
+  assert.match(quoted.err, /warning: the password was refused at first, .* without its quotes/);
+  for (let time = 0; time < 2; time += 1) {
+    assert.match((await get({ QUORATE_PASSWORD: 'wrong\n' })).err, /authentication failed/);
+  }
+  assert.equal((await get({ QUORATE_PASSWORD: PASSWORD })).out, '0\n', 'four failed logins are not throttled');
+  assert.match((await get({ QUORATE_PASSWORD_FILE: dir })).err, /\(QUORATE_PASSWORD_FILE\) cannot be read: EISDIR/);
+  assert.match((await get({ QUORATE_PASSWORD_FILE: file, QUORATE_PASSWORD: 'other' })).err, /are both set/);
+});
+
+test('a password that was stored with its line end still logs in', async (t) => {
+  const server = await runEtcd(t);
+  const { root } = await guard(server);
+  const body = JSON.stringify({ name: 'reader', password: `${SECRET}\n` });
+  await fetch(`http://${server.address}/v3/auth/user/changepw`, {
+    method: 'POST',
+    body,
+    headers: { authorization: root },
+  });
+  const env = { QUORATE_USER: 'reader', QUORATE_PASSWORD: `${SECRET}\n` };
+  assert.equal((await quorate(['get', 'mine', '-e', server.address], env)).out, '0\n');
+});
+
+test('the name of a user without a password keeps its colons', async (t) => {
+  const run = await guarded(t);
+  assert.equal((await run(['user', 'add', '--no-password', 'system:node:a'], ROOT)).out, 'added system:node:a\n');
+  assert.match((await run(['user', 'list'], ROOT)).out, /^system:node:a$/m);
+});

@@ -1,0 +1,144 @@
+/**
+ * Encodes a ConfigChange as the data of a `config` entry. In the layout below, a number is a field's size in bytes.
+ *
+ *     version 1 | transition 1 | count varint | count x (type 1 | member varint) | context length varint | context
+ *
+ * Varints are little-endian groups of 7 bits. They must be in their shortest form, and at most 2^53-1.
+ *
+ * Each change has exactly one valid encoding, and the decoder rejects all others. This strictness matters because members that decoded an
+ * entry differently would count votes differently.
+ */
+import { assert } from '../common/assert.js';
+import type { ConfigChange, SingleChange } from '../common/types.js';
+import { CONFIG_CHANGES_MAX } from './config-change.js';
+
+/** First byte of the encoding. A new format needs a new version. */
+export const CONFIG_CHANGE_VERSION = 1;
+
+/** Thrown if the bytes are not a valid configuration change in this format version. */
+export class ConfigChangeDecodeError extends Error {
+  override readonly name = 'ConfigChangeDecodeError';
+  /** Position in the bytes where the error was found. */
+  readonly offset: number;
+
+  constructor(message: string, offset: number) {
+    super(`configuration change: ${message} at byte ${offset}`);
+    this.offset = offset;
+  }
+}
+
+const TRANSITIONS = ['auto', 'joint-implicit', 'joint-explicit'] as const satisfies ConfigChange['transition'][];
+const TRANSITION_CODES: Readonly<Record<ConfigChange['transition'], number>> = {
+  auto: 0,
+  'joint-implicit': 1,
+  'joint-explicit': 2,
+};
+
+const CHANGE_TYPES = ['add-voter', 'add-learner', 'remove', 'update'] as const satisfies SingleChange['type'][];
+const CHANGE_TYPE_CODES: Readonly<Record<SingleChange['type'], number>> = {
+  'add-voter': 0,
+  'add-learner': 1,
+  remove: 2,
+  update: 3,
+};
+
+export function encodeConfigChange(change: ConfigChange): Uint8Array {
+  const { changes, context } = change;
+  assert(changes.length <= CONFIG_CHANGES_MAX, () => `${changes.length} changes at once`);
+  const bytes: number[] = [CONFIG_CHANGE_VERSION, codeOf(TRANSITION_CODES, change.transition)];
+  pushVarint(bytes, changes.length);
+  for (const { type, member } of changes) {
+    bytes.push(codeOf(CHANGE_TYPE_CODES, type));
+    pushVarint(bytes, member);
+  }
+  pushVarint(bytes, context.length);
+  const encoded = new Uint8Array(bytes.length + context.length);
+  encoded.set(bytes);
+  encoded.set(context, bytes.length);
+  return encoded;
+}
+
+/**
+ * Decodes a configuration change. The result's `context` is a copy, not a view into `bytes`.
+ * @throws ConfigChangeDecodeError if `bytes` is not a valid encoding.
+ */
+export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
+  const reader = new Reader(bytes);
+  const version = reader.byte();
+  if (version !== CONFIG_CHANGE_VERSION) reader.fail(`unknown version ${version}`);
+  const transition = reader.oneOf(TRANSITIONS, 'transition');
+  const count = reader.varint();
+  if (count > CONFIG_CHANGES_MAX) reader.fail(`${count} changes, at most ${CONFIG_CHANGES_MAX}`);
+  const changes: SingleChange[] = [];
+  for (let i = 0; i < count; i++) {
+    changes.push({ type: reader.oneOf(CHANGE_TYPES, 'type of change'), member: reader.varint() });
+  }
+  const context = reader.rest(reader.varint());
+  return { changes, transition, context };
+}
+
+/** Returns the numeric code for `name`. Asserts that the name is known, so that a wrong code is never written. */
+function codeOf(codes: Readonly<Record<string, number>>, name: string): number {
+  const code = Object.hasOwn(codes, name) ? codes[name] : undefined;
+  assert(code !== undefined, () => `${name} has no code`);
+  return code;
+}
+
+function pushVarint(bytes: number[], value: number): void {
+  assert(Number.isSafeInteger(value) && value >= 0, () => `${value} is not an unsigned safe integer`);
+  let left = value;
+  // Divide instead of shifting, because JavaScript's bit shifts truncate numbers to 32 bits.
+  for (; left >= 0x80; left = Math.floor(left / 0x80)) bytes.push((left % 0x80) | 0x80);
+  bytes.push(left);
+}
+
+/** Encoded length in bytes of the largest allowed value, 2^53-1. */
+const VARINT_BYTES_MAX = 8;
+
+class Reader {
+  readonly #bytes: Uint8Array;
+  #offset = 0;
+
+  constructor(bytes: Uint8Array) {
+    this.#bytes = bytes;
+  }
+
+  fail(message: string): never {
+    throw new ConfigChangeDecodeError(message, this.#offset);
+  }
+
+  byte(): number {
+    const byte = this.#bytes[this.#offset];
+    if (byte === undefined) return this.fail('cut short');
+    this.#offset++;
+    return byte;
+  }
+
+  oneOf<Name extends string>(names: readonly Name[], what: string): Name {
+    const code = this.byte();
+    return names[code] ?? this.fail(`unknown ${what} ${code}`);
+  }
+
+  varint(): number {
+    let value = 0;
+    let scale = 1;
+    for (let group = 0; group < VARINT_BYTES_MAX; group++) {
+      const byte = this.byte();
+      value += (byte & 0x7f) * scale;
+      scale *= 0x80;
+      if (byte >= 0x80) continue;
+      if (byte === 0 && group > 0) this.fail('number not in its shortest form');
+      if (!Number.isSafeInteger(value)) this.fail('number beyond 2^53-1');
+      return value;
+    }
+    return this.fail('number longer than 8 bytes');
+  }
+
+  /** Returns the remaining bytes. Throws unless exactly `length` bytes remain. */
+  rest(length: number): Uint8Array {
+    const left = this.#bytes.length - this.#offset;
+    if (length > left) this.fail(`context of ${length} bytes cut short to ${left}`);
+    if (length < left) this.fail(`${left - length} bytes too many`);
+    return new Uint8Array(this.#bytes.subarray(this.#offset));
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * A compact queue of log entries. Numeric fields are stored in typed arrays (columns), and entry data in reusable buffers (slabs).
+ *
+ * The log keeps tens of thousands of applied entries for followers that lag. As objects they would take 170 more bytes each, and would make
+ * the garbage collector copy more and run more often (docs/internals/decisions/0011-garbage-collector.md).
+ *
+ * Small data is therefore copied into slabs, and readers get new Entry objects with their own copies. This class never exposes a view of a
+ * slab, so it knows when a slab can be reused.
+ *
+ *     position   0                      SLAB_BYTES                         offset in the sequence of all slabs
+ *     slabs      |1111222333333334444..|555556666...                    |  data of the entries 1, 2, 3 ...
+ *     chunks     |1 2 3 4 5 6 ... 256|257 ...                              columns of CHUNK_ENTRIES entries each
+ *
+ * Positions never decrease, so every slab before the first entry's slab is free. Large data is not copied.
+ */
+import { assert, assertionFailed } from '../common/assert.js';
+import type { Entry, EntryType } from '../common/types.js';
+
+const CHUNK_ENTRIES = 256;
+const SLAB_BYTES: number = 64 * 1024;
+/**
+ * Entry data up to this size is copied into shared buffers (slabs). Larger data is not copied: it usually has its own buffer, and would
+ * waste space at the end of a slab.
+ */
+const COPIED_BYTES_MAX: number = 4 * 1024;
+/** Maximum numbers of free data buffers (slabs) and free metadata blocks (chunks) kept for reuse. */
+const FREE_SLABS_MAX = 64;
+const FREE_CHUNKS_MAX = 64;
+
+class Chunk {
+  // Terms and positions can exceed 32 bits. A Float64Array stores any safe integer exactly.
+  readonly terms: Float64Array = new Float64Array(CHUNK_ENTRIES);
+  readonly positions: Float64Array = new Float64Array(CHUNK_ENTRIES);
+  readonly lengths: Float64Array = new Float64Array(CHUNK_ENTRIES);
+  readonly areConfig: Uint8Array = new Uint8Array(CHUNK_ENTRIES);
+  /** References to the data of entries larger than COPIED_BYTES_MAX. Such data is not copied into the shared buffers. */
+  readonly large: (Uint8Array | undefined)[] = [];
+}
+
+export class PackedEntries {
+  readonly #chunks: Chunk[] = [];
+  readonly #freeChunks: Chunk[] = [];
+  /** Log index of the first entry in `#chunks[0]`. */
+  #chunksFrom: number;
+  readonly #slabs: Uint8Array[] = [];
+  readonly #freeSlabs: Uint8Array[] = [];
+  /** Number of data buffers (slabs) dropped from the front of the queue so far. */
+  #slabsFrom = 0;
+  /** Byte position at which the next entry's data will be written, counted across all data buffers (slabs). */
+  #end = 0;
+  #droppedIndex: number;
+  #lastIndex: number;
+
+  /** Creates an empty queue. Its first entry will have the index `index + 1`. */
+  constructor(index: number) {
+    this.#chunksFrom = index + 1;
+    this.#droppedIndex = index;
+    this.#lastIndex = index;
+  }
+
+  /** Index of the last entry, or of the last dropped entry if the queue is empty. */
+  get lastIndex(): number {
+    return this.#lastIndex;
+  }
+
+  push({ index, term, type, data }: Entry): void {
+    if (index !== this.#lastIndex + 1) assertionFailed(`entry ${index} is packed after ${this.#lastIndex}`);
+    const at = this.#at(index);
+    if (at === 0) this.#chunks.push(this.#freeChunks.pop() ?? new Chunk());
+    const chunk = this.#chunks[this.#chunks.length - 1] as Chunk;
+    if (data.length > COPIED_BYTES_MAX) chunk.large[at] = data;
+    else this.#reserve(data.length).set(data, this.#end % SLAB_BYTES);
+    chunk.terms[at] = term;
+    chunk.positions[at] = this.#end;
+    chunk.lengths[at] = data.length;
+    chunk.areConfig[at] = type === 'config' ? 1 : 0;
+    if (data.length <= COPIED_BYTES_MAX) this.#end += data.length;
+    this.#lastIndex = index;
+  }
+
+  /** Returns copies of the entries in the index range [from, to]. All these entries must be present. */
+  entries(from: number, to: number): Entry[] {
+    let copiedBytes = 0;
+    for (let index = from; index <= to; index++) {
+      const length = this.dataBytes(index);
+      if (length <= COPIED_BYTES_MAX) copiedBytes += length;
+    }
+    const copy = new Uint8Array(copiedBytes);
+    let used = 0;
+    const entries: Entry[] = [];
+    for (let index = from; index <= to; index++) {
+      const chunk = this.#chunk(index);
+      const at = this.#at(index);
+      const length = chunk.lengths[at] as number;
+      let data = chunk.large[at];
+      if (length <= COPIED_BYTES_MAX) {
+        data = copy.subarray(used, used + length);
+        data.set(this.#copied(chunk.positions[at] as number, length));
+        used += length;
+      }
+      entries.push({ index, term: this.term(index), type: this.type(index), data: data as Uint8Array });
+    }
+    return entries;
+  }
+
+  term(index: number): number {
+    return this.#chunk(index).terms[this.#at(index)] as number;
+  }
+
+  type(index: number): EntryType {
+    return this.#chunk(index).areConfig[this.#at(index)] === 1 ? 'config' : 'normal';
+  }
+
+  dataBytes(index: number): number {
+    return this.#chunk(index).lengths[this.#at(index)] as number;
+  }
+
+  /** Drops all entries up to `index`, which must be present. */
+  dropTo(index: number): void {
+    assert(
+      index >= this.#droppedIndex && index <= this.#lastIndex,
+      () => `dropping up to ${index} from (${this.#droppedIndex}, ${this.#lastIndex}]`,
+    );
+    this.#droppedIndex = index;
+    for (; index >= this.#chunksFrom + CHUNK_ENTRIES - 1; this.#chunksFrom += CHUNK_ENTRIES) {
+      const chunk = this.#chunks.shift() as Chunk;
+      chunk.large.length = 0;
+      if (this.#freeChunks.length < FREE_CHUNKS_MAX) this.#freeChunks.push(chunk);
+    }
+    this.#chunks[0]?.large.fill(undefined, 0, index + 1 - this.#chunksFrom);
+    const isEmpty = index === this.#lastIndex;
+    const position = isEmpty ? this.#end : (this.#chunk(index + 1).positions[this.#at(index + 1)] as number);
+    for (; position >= (this.#slabsFrom + 1) * SLAB_BYTES; this.#slabsFrom += 1) {
+      const slab = this.#slabs.shift() as Uint8Array;
+      if (this.#freeSlabs.length < FREE_SLABS_MAX) this.#freeSlabs.push(slab);
+    }
+  }
+
+  /**
+   * Reserves contiguous space for an entry's data at the write position (`#end`), and returns the buffer (slab) that contains the space. If
+   * the current slab has too little room, the write position first moves to the next slab.
+   */
+  #reserve(bytes: number): Uint8Array {
+    const room = SLAB_BYTES - (this.#end % SLAB_BYTES);
+    if (bytes > room) this.#end += room;
+    const slab = Math.floor(this.#end / SLAB_BYTES) - this.#slabsFrom;
+    if (slab === this.#slabs.length) this.#slabs.push(this.#freeSlabs.pop() ?? new Uint8Array(SLAB_BYTES));
+    return this.#slabs[slab] as Uint8Array;
+  }
+
+  #copied(position: number, bytes: number): Uint8Array {
+    const slab = this.#slabs[Math.floor(position / SLAB_BYTES) - this.#slabsFrom] as Uint8Array;
+    const start = position % SLAB_BYTES;
+    return slab.subarray(start, start + bytes);
+  }
+
+  #chunk(index: number): Chunk {
+    assert(
+      index > this.#droppedIndex && index <= this.#lastIndex,
+      () => `entry ${index} is outside of (${this.#droppedIndex}, ${this.#lastIndex}]`,
+    );
+    return this.#chunks[Math.floor((index - this.#chunksFrom) / CHUNK_ENTRIES)] as Chunk;
+  }
+
+  #at(index: number): number {
+    return (index - this.#chunksFrom) % CHUNK_ENTRIES;
+  }
+}

@@ -1,0 +1,398 @@
+/**
+ * Implements the Disk interface on one real data folder. Reads are synchronous and happen only during member startup. Writes use Node's
+ * thread pool, so that a hanging disk does not stop the main thread.
+ *
+ * There is one exception, which allowWaiting() enables. While the disk is fast, small writes that need a sync run on the main thread. This
+ * saves a thread switch.
+ */
+import {
+  close,
+  closeSync,
+  constants,
+  fdatasync,
+  fsync,
+  ftruncate,
+  open,
+  openSync,
+  readdirSync,
+  readSync,
+  realpathSync,
+  rename,
+  statSync,
+  writeSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { Disk, DiskDone } from '../../seams/index.js';
+import { next, soon } from '../system/timers.js';
+import { DiskPace, type Pace } from './disk-pace.js';
+import { type FileCallback, fillWithZeros, writeAll } from './file-writing.js';
+import type { FolderLock } from './folder-lock.js';
+import { GradualRemoval } from './gradual-removal.js';
+import { makeFolder } from './make-folder.js';
+import { PathOrder } from './path-order.js';
+import { patiently } from './patience.js';
+import { toDiskError } from './to-disk-error.js';
+
+/** Maximum number of open files. Above this limit, the oldest idle file is closed. */
+const OPEN_FILES_MAX = 32;
+/** Maximum size of a blocking write on the main thread. */
+const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
+
+interface OpenFile {
+  readonly fd: number;
+  /** Descriptor of the same file opened with O_DSYNC, so that a write returns when it is durable. */
+  syncedFd?: number;
+  /** True if the file has writes that are not yet synced. */
+  isUnsynced: boolean;
+  /** Number of operations that are using the file. */
+  users: number;
+}
+
+/** Decides when blocking writes on the main thread are allowed. */
+export interface DiskWaiting {
+  /** Whether a blocking write is allowed now. Called before each small write. */
+  mayWait(): boolean;
+  /** Reports how long the main thread has waited for a write. */
+  waited(milliseconds: number): void;
+}
+
+/**
+ * Flags for open() that make every write durable without a separate sync call. This cuts the latency of a small write by about a fifth.
+ * Used only on Linux: elsewhere, O_DSYNC is missing or weaker than fdatasync.
+ */
+const SYNCED_WRITES: number | undefined =
+  process.platform === 'linux' ? constants.O_RDWR | constants.O_DSYNC : undefined;
+
+export class FileDisk implements Disk {
+  readonly #root: string;
+  readonly #order = new PathOrder();
+  readonly #removal = new GradualRemoval();
+  readonly #pace: Pace;
+  /** Receives errors thrown by completion callbacks. By default they are rethrown, which ends the process. */
+  escaped: (error: unknown) => void = rethrow;
+  #lock: Pick<FolderLock, 'isDoubtful' | 'confirm'> | undefined;
+  #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };
+  awaitedWrites = 0;
+  /** The files that are currently open, oldest first. */
+  readonly #files = new Map<string, OpenFile>();
+  /** The callback passed to close(), deferred until all operations in flight have finished. */
+  #closing: (() => void) | undefined;
+  #closed = false;
+
+  /** `root` must exist. A relative path is resolved now, because the process may change its working directory. */
+  constructor(root: string, pace: Pace = new DiskPace()) {
+    this.#root = realpathSync(root);
+    this.#pace = pace;
+  }
+
+  /** Makes each write check `lock` first, in case another process has taken over the data folder. */
+  guardBy(lock: Pick<FolderLock, 'isDoubtful' | 'confirm'>): void {
+    this.#lock = lock;
+  }
+
+  /** Lets the main thread block on small writes that need a sync. */
+  allowWaiting(waiting: DiskWaiting): void {
+    this.#waiting = waiting;
+  }
+
+  /**
+   * Closes the files once all operations have finished, including follow-up operations started by their callbacks. The disk must not be
+   * used after `done` is called.
+   */
+  close(done: () => void = () => {}): void {
+    this.#closing = done;
+    this.#closeIfIdle();
+  }
+
+  list(directory: string): readonly string[] {
+    try {
+      return readdirSync(this.#path(directory)).toSorted();
+    } catch (error) {
+      const failure = toDiskError('list', directory, error);
+      if (failure.code === 'not-found') return [];
+      throw failure;
+    }
+  }
+
+  size(path: string): number {
+    try {
+      return statSync(this.#path(path)).size;
+    } catch (error) {
+      throw toDiskError('size', path, error);
+    }
+  }
+
+  read(path: string, offset: number, length: number, into?: Uint8Array): Uint8Array {
+    let fd: number | undefined;
+    try {
+      fd = openSync(this.#path(path), 'r');
+      // Use a plain Uint8Array: callers expect slice() to copy, and Buffer's slice() does not.
+      const bytes =
+        into !== undefined && into.length >= length ? into : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+      let filled = 0;
+      while (filled < length) {
+        const count = readSync(fd, bytes, filled, length - filled, offset + filled);
+        if (count === 0) break;
+        filled += count;
+      }
+      return bytes.subarray(0, filled);
+    } catch (error) {
+      throw toDiskError('read', path, error);
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+
+  makeDirectory(directory: string, done: DiskDone): void {
+    this.#run('make directory', [directory], done, (finished) => {
+      makeFolder(this.#path(directory)).then(() => finished(null), finished);
+    });
+  }
+
+  create(path: string, sizeBytes: number, done: DiskDone): void {
+    this.#run('create', [path], done, (finished) => {
+      this.#forget(path);
+      openPatiently(this.#path(path), 'w+', (error, fd) => {
+        if (fd === undefined) {
+          finished(error);
+          return;
+        }
+        const file: OpenFile = { fd, isUnsynced: true, users: 1 };
+        this.#files.set(path, file);
+        this.#closeOldest();
+        fillWithZeros(fd, 0, sizeBytes, (fillError) => {
+          file.users -= 1;
+          finished(fillError);
+        });
+      });
+    });
+  }
+
+  write(path: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void {
+    this.#withFile('write', path, done, (file, finished) => {
+      file.isUnsynced = true;
+      writeAll(file.fd, offset, chunks, finished);
+    });
+  }
+
+  sync(path: string, done: DiskDone): void {
+    this.#withFile('sync', path, done, syncFile);
+  }
+
+  writeSynced(path: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void {
+    this.#withFile('write', path, done, (file, finished) => {
+      // Use O_DSYNC only if all earlier writes to the file are synced, because O_DSYNC covers only the write itself. Otherwise call
+      // fdatasync() after the write.
+      if (SYNCED_WRITES !== undefined && !file.isUnsynced) {
+        this.#withSyncedFd(file, path, finished, (fd) => this.#writeThrough(fd, offset, chunks, finished));
+        return;
+      }
+      writeAll(file.fd, offset, chunks, (error) => {
+        if (error) finished(error);
+        else syncFile(file, finished);
+      });
+    });
+  }
+
+  truncate(path: string, sizeBytes: number, done: DiskDone): void {
+    this.#withFile('truncate', path, done, (file, finished) => {
+      file.isUnsynced = true;
+      ftruncate(file.fd, sizeBytes, finished);
+    });
+  }
+
+  rename(from: string, to: string, done: DiskDone): void {
+    this.#run('rename', [from, to], done, (finished) => {
+      this.#forget(from);
+      this.#forget(to);
+      patiently((done) => rename(this.#path(from), this.#path(to), done), finished);
+    });
+  }
+
+  remove(path: string, done: DiskDone): void {
+    this.#run('remove', [path], done, (finished) => {
+      this.#forget(path);
+      patiently((done) => this.#removal.remove(this.#path(path), done), finished);
+    });
+  }
+
+  syncDirectory(directory: string, done: DiskDone): void {
+    this.#run('sync directory', [directory], done, (finished) => {
+      // Skip the sync on Windows, which cannot open folders. Windows file systems make directory changes durable without a sync.
+      if (process.platform === 'win32') {
+        soon(finished, null);
+        return;
+      }
+      openPatiently(this.#path(directory), 'r', (openError, fd) => {
+        if (fd === undefined) {
+          finished(openError);
+          return;
+        }
+        fsync(fd, (error) => close(fd, () => finished(error)));
+      });
+    });
+  }
+
+  #path(path: string): string {
+    if (path.startsWith('/') || path.split('/').includes('..')) {
+      throw new Error(`assertion failed: ${path} is not a path within the data folder`);
+    }
+    return join(this.#root, path);
+  }
+
+  #run(operation: string, paths: readonly string[], done: DiskDone, start: (finished: FileCallback) => void): void {
+    if (this.#closed) throw new Error(`assertion failed: ${operation} on a closed disk`);
+    this.#order.run(paths, (leave) => {
+      const finished: FileCallback = (error) => {
+        leave();
+        const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.#root) : undefined;
+        if (failure?.code === 'full') this.#removal.hasten();
+        try {
+          done(failure);
+        } catch (escaped) {
+          this.escaped(escaped);
+        }
+        this.#closeIfIdle();
+      };
+      if (this.#lock?.isDoubtful !== true) start(finished);
+      else this.#lock.confirm((error) => (error === undefined ? start(finished) : finished(error)));
+    });
+  }
+
+  #closeIfIdle(): void {
+    const closed = this.#closing;
+    if (closed === undefined || this.#order.unfinished > 0) return;
+    this.#closing = undefined;
+    this.#closed = true;
+    for (const { fd, syncedFd } of this.#files.values()) {
+      closeSync(fd);
+      if (syncedFd !== undefined) closeSync(syncedFd);
+    }
+    this.#files.clear();
+    this.#removal.hasten();
+    closed();
+  }
+
+  #withFile(
+    operation: string,
+    path: string,
+    done: DiskDone,
+    use: (file: OpenFile, finished: FileCallback) => void,
+  ): void {
+    this.#run(operation, [path], done, (finished) => {
+      const run = (file: OpenFile): void => {
+        file.users += 1;
+        use(file, (error) => {
+          file.users -= 1;
+          finished(error);
+        });
+      };
+      const present = this.#files.get(path);
+      if (present !== undefined) {
+        run(present);
+        return;
+      }
+      openPatiently(this.#path(path), 'r+', (error, fd) => {
+        if (fd === undefined) {
+          finished(error);
+          return;
+        }
+        const file: OpenFile = { fd, isUnsynced: true, users: 0 };
+        this.#files.set(path, file);
+        run(file);
+        this.#closeOldest();
+      });
+    });
+  }
+
+  #withSyncedFd(file: OpenFile, path: string, finished: FileCallback, use: (fd: number) => void): void {
+    if (file.syncedFd !== undefined) {
+      use(file.syncedFd);
+      return;
+    }
+    openPatiently(this.#path(path), SYNCED_WRITES as number, (error, fd) => {
+      if (fd === undefined) {
+        finished(error);
+        return;
+      }
+      file.syncedFd = fd;
+      use(fd);
+    });
+  }
+
+  /** Writes to a descriptor opened with O_DSYNC. A short write to a fast disk may run synchronously on the main thread. */
+  #writeThrough(fd: number, offset: number, chunks: readonly Uint8Array[], finished: FileCallback): void {
+    const [only] = chunks;
+    if (only === undefined || chunks.length > 1 || only.length > BRIEF_WRITE_BYTES_MAX) {
+      writeAll(fd, offset, chunks, finished);
+      return;
+    }
+    const begunMs = performance.now();
+    if (!this.#pace.isQuick || !this.#waiting.mayWait()) {
+      writeAll(fd, offset, chunks, (error) => {
+        this.#pace.add(performance.now() - begunMs);
+        finished(error);
+      });
+      return;
+    }
+    let written = 0;
+    try {
+      written = writeSync(fd, only, 0, only.length, offset);
+    } catch (error) {
+      next(() => finished(error as Error));
+      return;
+    }
+    const waitedMs = performance.now() - begunMs;
+    this.awaitedWrites += 1;
+    this.#pace.add(waitedMs);
+    this.#waiting.waited(waitedMs);
+    if (written === only.length) next(finished);
+    else writeAll(fd, offset + written, [only.subarray(written)], finished);
+  }
+
+  #closeOldest(): void {
+    if (this.#files.size <= OPEN_FILES_MAX) return;
+    for (const [path, file] of this.#files) {
+      if (file.users > 0) continue;
+      this.#forget(path);
+      return;
+    }
+  }
+
+  /** Closes a path's descriptors before the file is replaced, renamed or removed. Ignores errors: all needed data is already synced. */
+  #forget(path: string): void {
+    const file = this.#files.get(path);
+    if (file === undefined) return;
+    this.#files.delete(path);
+    close(file.fd, () => {});
+    if (file.syncedFd !== undefined) close(file.syncedFd, () => {});
+  }
+}
+
+function rethrow(error: unknown): never {
+  throw error;
+}
+
+function syncFile(file: OpenFile, finished: FileCallback): void {
+  fdatasync(file.fd, (error) => {
+    if (!error) file.isUnsynced = false;
+    finished(error);
+  });
+}
+
+/** Opens a file, retrying on transient errors. `fd` is undefined on failure. */
+function openPatiently(
+  path: string,
+  flags: string | number,
+  opened: (error?: Error | null, fd?: number) => void,
+): void {
+  let descriptor: number | undefined;
+  patiently(
+    (done) =>
+      open(path, flags, 0o600, (error, fd) => {
+        if (!error) descriptor = fd;
+        done(error);
+      }),
+    (error) => opened(error, descriptor),
+  );
+}

@@ -1,0 +1,172 @@
+/**
+ * A claim is a lock file that a process creates to show that it is using, or acquiring, a data folder.
+ *
+ *   lock-<process id>-<random digits>        the claim: a description of the process, as JSON; renewed each second
+ *   lock-<process id>-<random digits>.held   the file that carries the claim's kernel lock (kernel-lock.ts)
+ *   lock-<process id>-<random digits>.taken  a claim that another process has revoked
+ *
+ * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the claim of a
+ * newer Quorate version, provided that both processes run in the same container.
+ */
+import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { isHeldByKernel } from '../system/kernel-lock.js';
+
+export interface Claim {
+  readonly pid: number;
+  /** Start time of the process, from /proc; '' on systems without /proc. */
+  readonly startTime: string;
+  /** The machine's current boot id, from /proc; '' on systems without /proc. */
+  readonly boot: string;
+  /** Name of the machine or container. This field, `isLocal` and `isHeld` are absent from lock files written by Quorate 0.1.0. */
+  readonly host?: string;
+  /** True if only one machine can mount the folder's file system. */
+  readonly isLocal?: boolean | undefined;
+  /** True if the process that wrote the lock file also took a kernel lock. */
+  readonly isHeld?: boolean;
+}
+
+const CLAIM_NAME = /^lock-(\d+)-(\d*)$/;
+export const HELD_SUFFIX = '.held';
+export const TAKEN_SUFFIX = '.taken';
+/** Positions in the array returned by statOf(). That array starts at field 3 of /proc/<pid>/stat. */
+const STATE_FIELD = 0;
+const START_TIME_FIELD = 22 - 3;
+
+/** File systems that only one machine can mount: ext2 to ext4, XFS, Btrfs, tmpfs, overlay, ZFS, F2FS, Bcachefs. */
+const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
+  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630, 0x2fc12fc1, 0xf2f52010, 0xca451a4e,
+]);
+
+/** Whether `name` is a lock file, including the `.held` and `.taken` variants. */
+export function isClaim(name: string): boolean {
+  return CLAIM_NAME.test(name.replace(/\.(?:held|taken)$/, ''));
+}
+
+export function ownClaim(folder: string, isHeld: boolean): Claim {
+  const { pid } = process;
+  return { pid, startTime: startTimeOf(pid), boot: currentBoot(), host: hostname(), isLocal: isLocal(folder), isHeld };
+}
+
+/** Names of the lock files (claims) in the folder. */
+export function claimsIn(folder: string): readonly string[] {
+  return readdirSync(folder).filter((name) => CLAIM_NAME.test(name));
+}
+
+/** Names of the lock files that another process has revoked. */
+export function takenIn(folder: string): readonly string[] {
+  return readdirSync(folder).filter((name) => name.endsWith(TAKEN_SUFFIX) && isClaim(name));
+}
+
+/**
+ * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file name instead. File
+ * names from version 0.1.0 also contain the process's start time.
+ */
+export function readClaim(folder: string, name: string, own: Claim): Claim {
+  try {
+    const found = JSON.parse(readFileSync(join(folder, name), 'utf8')) as Partial<Claim>;
+    const { pid, startTime, boot } = found;
+    if (typeof pid === 'number' && typeof startTime === 'string' && typeof boot === 'string') {
+      return { ...found, pid, startTime, boot };
+    }
+  } catch {
+    // The content is unreadable: fall back to the file name.
+  }
+  const [, pid, startTime = ''] = CLAIM_NAME.exec(name) ?? [];
+  const named = { pid: Number(pid), startTime, boot: '' };
+  return existsSync(join(folder, `${name}${HELD_SUFFIX}`)) ? { ...named, isHeld: true, isLocal: own.isLocal } : named;
+}
+
+/**
+ * State of the process or thread that created a lock file:
+ * - `alive`: the process uses the folder or is about to.
+ * - `dead`: the process has ended.
+ * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is that it renews the
+ *   lock file.
+ */
+export type ClaimState = 'alive' | 'dead' | 'unknown';
+
+export async function stateOf(folder: string, name: string, own: Claim): Promise<{ state: ClaimState; claim: Claim }> {
+  const isHeld = await isHeldByKernel(folder, `${name}${HELD_SUFFIX}`);
+  const claim = readClaim(folder, name, own);
+  return {
+    state: isHeld ? 'alive' : claim.isHeld === undefined ? stateByProcess(claim, own) : stateByLock(claim, own),
+    claim,
+  };
+}
+
+/**
+ * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has certainly ended, and
+ * `unknown` if the owner may be running elsewhere.
+ */
+function stateByLock(claim: Claim, own: Claim): ClaimState {
+  const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
+  const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
+  return claim.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
+}
+
+/** Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel locks. */
+function stateByProcess(claim: Claim, own: Claim): ClaimState {
+  if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
+  if (isRunning(claim)) return 'alive';
+  // No process has this id here, but the lock file's owner may be running in another container. Containers exist only on systems with
+  // /proc, so on any other system the owner is dead.
+  return own.boot === '' ? 'dead' : 'unknown';
+}
+
+/** Deletes a lock file, revoked or not, and the `.held` file that carries its kernel lock. */
+export function removeClaim(folder: string, name: string): void {
+  for (const file of [name, `${name}${HELD_SUFFIX}`]) {
+    try {
+      unlinkSync(join(folder, file));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    }
+  }
+}
+
+function isLocal(folder: string): boolean {
+  try {
+    return process.platform === 'linux' && LOCAL_FILE_SYSTEMS.has(statfsSync(folder).type);
+  } catch {
+    return false;
+  }
+}
+
+function isRunning(claim: Claim): boolean {
+  try {
+    process.kill(claim.pid, 0);
+  } catch (error) {
+    // EPERM: the process exists and belongs to another user.
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
+  }
+  const stat = statOf(claim.pid);
+  // A zombie: the process has ended, and its parent has not read the exit code yet.
+  if (stat[STATE_FIELD] === 'Z') return false;
+  const startTime = stat[START_TIME_FIELD] ?? '';
+  return startTime === '' || claim.startTime === '' || startTime === claim.startTime;
+}
+
+function startTimeOf(pid: number): string {
+  return statOf(pid)[START_TIME_FIELD] ?? '';
+}
+
+/** Returns the fields of /proc/<pid>/stat, starting with the third. Empty if the file does not exist. */
+function statOf(pid: number): readonly string[] {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    // The second field is the program's name in parentheses, and may contain parentheses itself.
+    return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  } catch {
+    return [];
+  }
+}
+
+function currentBoot(): string {
+  try {
+    return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
+  } catch {
+    return '';
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Locks a data folder, so that at most one member uses it. The lock works across threads, processes, containers and machines.
+ *
+ * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). The process then checks all other
+ * claims. If two processes start at the same time, at least the later one sees the other's claim and gives up.
+ *
+ * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
+ *
+ * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. To show those
+ * machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/tenure.ts). Another machine may revoke the
+ * claim only after `stillMs` without such a renewal (core/ownership/vigil.ts).
+ */
+import { randomInt } from 'node:crypto';
+import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { HeldFolder, type Tenure } from '../../core/ownership/tenure.js';
+import { Vigil } from '../../core/ownership/vigil.js';
+import { DiskError } from '../../seams/index.js';
+import { nodeLoop } from '../system/event-loop.js';
+import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
+import { later } from '../system/timers.js';
+import { WakefulClock } from '../system/wakeful-clock.js';
+import { type Claim, claimsIn, HELD_SUFFIX, ownClaim, readClaim, removeClaim, stateOf } from './folder-claim.js';
+import { FormerHolders } from './former-holder.js';
+import { toDiskError } from './to-disk-error.js';
+
+export interface FolderLock extends Tenure {
+  /** Releases the folder. A second call does nothing. */
+  release(): void;
+}
+
+export interface LockOptions {
+  /** Called once if another process takes over the folder. The caller must then stop using the folder. */
+  readonly lost?: (error: DiskError) => void;
+  /**
+   * Milliseconds to wait when this process cannot tell whether the folder's owner is alive. If the owner does not renew its lock file in
+   * that time, this process takes over the folder. Default: 10 s.
+   */
+  readonly stillMs?: number;
+}
+
+const STILL_MS = 10_000;
+const LOOK_MS = 250;
+/**
+ * Number of attempts to lock the folder, with a random pause between attempts. Retries are needed because two processes that start together
+ * can both fail to get the lock.
+ */
+const ATTEMPTS = 3;
+const PAUSE_MS_MAX = 150;
+
+/** Locks an existing folder. If the folder is in use, rejects with a `denied` DiskError that names the process using it. */
+export async function lockFolder(root: string, options: LockOptions = {}): Promise<FolderLock> {
+  const folder = realpathSync(root);
+  for (let attempt = 1; ; attempt += 1) {
+    const lock = await ClaimedFolder.claim(folder, options);
+    try {
+      await lock.refuseOthers(options.stillMs ?? STILL_MS);
+      return lock;
+    } catch (error) {
+      lock.release();
+      const isInUse = error instanceof DiskError && error.code === 'denied';
+      if (!isInUse || attempt === ATTEMPTS) throw error;
+    }
+    await pause(randomInt(PAUSE_MS_MAX));
+  }
+}
+
+class ClaimedFolder implements FolderLock {
+  readonly #folder: string;
+  readonly #name: string;
+  readonly #claim: Claim;
+  readonly #lock: KernelLock | undefined;
+  readonly #held: HeldFolder;
+  readonly #watcher: FSWatcher | undefined;
+  /**
+   * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
+   * set back.
+   */
+  #mark: number = Math.floor(Date.now() / 1000);
+  #isReleased = false;
+
+  private constructor(
+    folder: string,
+    name: string,
+    claim: Claim,
+    lock: KernelLock | undefined,
+    { lost = () => {}, stillMs = STILL_MS }: LockOptions,
+  ) {
+    this.#folder = folder;
+    this.#name = name;
+    this.#claim = claim;
+    this.#lock = lock;
+    this.#held = new HeldFolder({
+      clock: new WakefulClock(),
+      loop: nodeLoop,
+      stillMs,
+      renew: (done) => this.#renew(done),
+      lost,
+    });
+    this.#watcher = watchFor(folder, name, () => this.confirm(() => {}));
+  }
+
+  static async claim(folder: string, options: LockOptions): Promise<ClaimedFolder> {
+    const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
+    // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
+    const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
+    const claim = ownClaim(folder, lock !== undefined);
+    try {
+      writeFileSync(join(folder, name), JSON.stringify(claim), { mode: 0o644, flag: 'wx' });
+    } catch (error) {
+      lock?.release();
+      throw toDiskError('lock', folder, error);
+    }
+    return new ClaimedFolder(folder, name, claim, lock, options);
+  }
+
+  get isDoubtful(): boolean {
+    return this.#held.isDoubtful;
+  }
+
+  confirm(done: (error: DiskError | undefined) => void): void {
+    this.#held.confirm(done);
+  }
+
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    this.#held.release();
+    this.#watcher?.close();
+    try {
+      removeClaim(this.#folder, this.#name);
+    } catch {
+      // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is harmless, because it counts
+      // as stale once the kernel lock is released.
+    }
+    this.#lock?.release();
+  }
+
+  #renew(done: (error: DiskError | undefined) => void): void {
+    this.#mark += 1;
+    utimes(join(this.#folder, this.#name), this.#mark, this.#mark, (error) => {
+      done(error ? toDiskError('lock', this.#name, error) : undefined);
+    });
+  }
+
+  /**
+   * Removes stale lock files, and throws if another live process is using the folder. If it is unknown whether a lock file's owner is
+   * alive, waits up to `stillMs` to see whether the owner renews the file.
+   */
+  async refuseOthers(stillMs: number): Promise<void> {
+    const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
+    const unknown: string[] = [];
+    for (const name of others) {
+      const { state, claim } = await stateOf(this.#folder, name, this.#claim);
+      if (state === 'alive') throw this.#refusal(claim);
+      if (state === 'unknown') unknown.push(name);
+    }
+    const former = new FormerHolders(this.#folder, this.#name);
+    if (unknown.length > 0) await this.#takeFrom(former, unknown, stillMs);
+    await former.shutOut(() => this.#confirmed());
+    for (const name of others) removeClaim(this.#folder, name);
+  }
+
+  /** Rejects if another process has taken the folder. */
+  #confirmed(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.confirm((error) => (error === undefined ? resolve() : reject(error)));
+    });
+  }
+
+  /**
+   * Takes the folder from other processes: revokes their lock files if none is renewed within `stillMs`. If a file is renewed during that
+   * wait, its owner is alive, and this method throws at once.
+   */
+  async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
+    const vigil = new Vigil(former, names, stillMs, performance.now());
+    for (;;) {
+      const seen = vigil.look(performance.now());
+      if (seen === 'over') return;
+      if (seen !== undefined) throw this.#refusal(readClaim(this.#folder, seen.alive, this.#claim));
+      await pause(Math.min(LOOK_MS, stillMs));
+    }
+  }
+
+  #refusal({ pid, startTime, host }: Claim): DiskError {
+    const own = this.#claim;
+    const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
+    const where = host === undefined || host === own.host ? '' : ` on ${host}`;
+    const detail = isThisProcess
+      ? `already open in this process (pid ${pid})`
+      : `in use by the process with pid ${pid}${where}`;
+    return new DiskError('denied', 'lock', this.#folder, detail);
+  }
+}
+
+/**
+ * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the process would notice only when it next renews the
+ * file.
+ *
+ * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
+ */
+function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
+  if (process.platform !== 'linux') return undefined;
+  try {
+    const watcher = watch(folder, { persistent: false }, (event, file) => {
+      if (event === 'rename' && file === name) changed();
+    });
+    // Ignore watch errors: the system may not support file watchers, or may have none left. If the lock file disappears, the next attempt
+    // to renew it still notices.
+    return watcher.on('error', () => watcher.close());
+  } catch {
+    return undefined;
+  }
+}
+
+function pause(delayMs: number): Promise<void> {
+  return new Promise((resolve) => void later(resolve, delayMs));
+}

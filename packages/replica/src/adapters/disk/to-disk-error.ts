@@ -1,0 +1,29 @@
+/** Converts errors of the operating system into DiskErrors. */
+import { DiskError, type DiskErrorCode } from '../../seams/index.js';
+
+const CODES: Readonly<Record<string, DiskErrorCode>> = {
+  ENOENT: 'not-found',
+  ENOSPC: 'full',
+  EDQUOT: 'full',
+  EFBIG: 'full',
+  EACCES: 'denied',
+  EPERM: 'denied',
+  EROFS: 'denied',
+};
+
+/** Errors from file systems that do not support syncing, such as some VM shared folders. */
+const UNSUPPORTED: ReadonlySet<string> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']);
+
+/** `root` is the data folder's path, used in the error message. */
+export function toDiskError(operation: string, path: string, error: unknown, root: string = ''): DiskError {
+  if (error instanceof DiskError) return error;
+  const systemCode = (error as NodeJS.ErrnoException).code ?? '';
+  const { message } = error as Error;
+  const isUnsupported = root !== '' && UNSUPPORTED.has(systemCode);
+  const detail = isUnsupported
+    ? `the file system of ${root} cannot keep a log, since it does not make data durable: use a folder on a local disk (${message})`
+    : message;
+  const disk = new DiskError(CODES[systemCode] ?? 'io', operation, path, detail);
+  disk.cause = error;
+  return disk;
+}

@@ -1,0 +1,333 @@
+/**
+ * One outgoing connection (a link): to one member, for one channel, used in one direction only. Its states are:
+ *   resting --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
+ *
+ * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there is something to
+ * send, and disconnects when idle.
+ *
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be dropped only while it is
+ * in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up. Raft resends the
+ * messages that it still needs.
+ *
+ * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. Dead peers are detected as follows:
+ * - The receiver acknowledges incoming data with one byte (a receipt), at most once every keepaliveMs.
+ * - The sender checks the link every keepaliveMs, in sweep(). If the link is idle, the sender writes a keepalive to get a receipt.
+ * - After several checks without a receipt, the sender reconnects.
+ *
+ * The sender counts these checks instead of measuring elapsed time. Otherwise a paused process would time out as soon as it resumed, before
+ * reading the receipts that arrived during the pause.
+ *
+ * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
+ * dials again, and tcp/network.ts reports the refusal. An answer from the wrong member (`other-member`) is not reported as a refusal: the
+ * intended peer just counts as unreachable.
+ */
+import type { Socket } from 'node:net';
+import type { Platform } from '@quorate/store';
+import type { Channel, PeerAddress } from '../../seams/network.js';
+import type { RandomStream } from '../../seams/random.js';
+import type { Tracer } from '../../seams/trace.js';
+import { describeMismatch, nextOffer, type Versions } from '../../wire/versions.js';
+import { forget, later } from '../system/timers.js';
+import { FrameQueue, frameBytes } from './frame-queue.js';
+import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
+import { type Answer, decodeAnswer, type RefusalReason } from './handshake.js';
+import { type JoinToken, PROOF_VERSION } from './join-token.js';
+import type { PeerCounters, TcpLimits } from './limits.js';
+import { DiallingHandshake } from './proof.js';
+
+export interface TcpLinkOptions {
+  readonly peer: PeerAddress;
+  readonly channel: Channel;
+  readonly dial: (address: string) => Socket;
+  readonly token: JoinToken | undefined;
+  readonly platform: Platform;
+  readonly limits: TcpLimits;
+  readonly jitter: RandomStream;
+  readonly counters: PeerCounters;
+  /** The protocol versions that this member supports. */
+  readonly versions: Versions;
+  /** Encodes a handshake message that offers the given protocol versions. */
+  readonly hello: (speaks: Versions) => Uint8Array;
+  /** Called when a connection was lost or could not be made. */
+  readonly onUnreachable: () => void;
+  /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
+  readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
+  readonly trace: Tracer;
+}
+
+/** Caps the backoff exponent to prevent overflow. The delay reaches backoffMaxMs much earlier. */
+const DOUBLINGS_MAX = 30;
+
+type LinkState = 'resting' | 'dialling' | 'open' | 'waiting' | 'closed';
+
+export class TcpLink {
+  readonly #options: TcpLinkOptions;
+  readonly #queue: FrameQueue;
+  #state: LinkState = 'resting';
+  #socket: Socket | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #failures = 0;
+  /** The protocol versions that this link offered in its last handshake. */
+  #offer: Versions;
+  /** True if the peer runs an old release, and has not proved the join token. */
+  #isExcused = false;
+  #sweepsSilent = 0;
+  #sweepsIdle = 0;
+
+  constructor(options: TcpLinkOptions) {
+    this.#options = options;
+    this.#queue = new FrameQueue(options.limits.queues[options.channel]);
+    this.#offer = options.versions;
+  }
+
+  get open(): boolean {
+    return this.#state === 'open';
+  }
+
+  /** True for a link that connects only when it has frames to send. */
+  get onDemand(): boolean {
+    return this.#options.channel === 'snapshot';
+  }
+
+  get queuedBytes(): number {
+    return this.#queue.bytes;
+  }
+
+  /** Queues a frame, which flush() sends. */
+  enqueue(chunks: readonly Uint8Array[]): void {
+    if (this.#state === 'closed') return;
+    this.#options.counters.droppedFrames += this.#queue.push({ chunks, bytes: frameBytes(chunks) });
+    this.#sweepsIdle = 0;
+    if (this.#state === 'resting') this.dial();
+  }
+
+  /**
+   * Connects now, unless the link is already connected or connecting. Any remaining backoff is skipped, which is useful when the peer is
+   * known to be back.
+   */
+  dial(): void {
+    if (this.#state !== 'resting' && this.#state !== 'waiting') return;
+    this.#dial(this.#options.versions);
+  }
+
+  #dial(offer: Versions): void {
+    forget(this.#timer);
+    this.#state = 'dialling';
+    this.#offer = offer;
+    let socket: Socket;
+    try {
+      socket = this.#options.dial(this.#options.peer.address);
+    } catch (error) {
+      // Report the failure asynchronously: callers of send() and setPeers() do not expect reentrant callbacks.
+      this.#timer = later(() => this.#fail((error as Error).message), 0).unref();
+      return;
+    }
+    this.#socket = socket;
+    let reason = 'closed by the peer';
+    this.#timer = later(() => {
+      reason = 'no answer in time';
+      socket.destroy();
+    }, this.#options.limits.handshakeTimeoutMs).unref();
+    socket.on('error', (error) => {
+      reason = error.message;
+    });
+    socket.on('close', () => {
+      if (socket === this.#socket) this.#lost(reason);
+    });
+    const { platform, token, hello } = this.#options;
+    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer), 'answer');
+    socket.on('data', (chunk: Uint8Array) => {
+      if (socket !== this.#socket) return;
+      // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
+      if (this.#state === 'open') this.#sweepsSilent = 0;
+      else this.#answered(socket, handshake, chunk);
+    });
+    socket.on('drain', () => this.flush());
+  }
+
+  /** Writes queued frames to the socket until its buffer reaches the `handoverBytes` limit. Writing resumes on the `drain` event. */
+  flush(): void {
+    const socket = this.#socket;
+    if (this.#state !== 'open' || socket === undefined) return;
+    while (this.#queue.length > 0 && socket.writable) {
+      const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
+      // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
+      // emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
+      if (roomBytes <= 0 && socket.writableNeedDrain) return;
+      this.#handOver(socket, roomBytes);
+    }
+  }
+
+  /** Sends keepalives and closes the connection if the peer has gone silent. Called every keepaliveMs. */
+  sweep(): void {
+    const { limits, channel } = this.#options;
+    const socket = this.#socket;
+    if (this.#state !== 'open' || socket === undefined) return;
+    if (this.#isExcused && this.#options.token?.mayHaveOldPeers !== true) {
+      socket.destroy(new Error('it has not proved the join token'));
+      return;
+    }
+    // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.
+    if (this.#sweepsSilent === 0) this.#failures = 0;
+    this.#sweepsSilent += 1;
+    this.#sweepsIdle += 1;
+    if (this.#sweepsSilent * limits.keepaliveMs > limits.silenceMs) {
+      socket.destroy(new Error(`silent for ${limits.silenceMs} ms`));
+      return;
+    }
+    const idle = this.#queue.length === 0 && socket.writableLength === 0;
+    if (!idle) return;
+    if (channel === 'snapshot' && this.#sweepsIdle * limits.keepaliveMs > limits.snapshotIdleMs) {
+      this.#rest(socket);
+      return;
+    }
+    socket.write(KEEPALIVE_FRAME);
+  }
+
+  /**
+   * Stops sending and drops the frames still in the queue. If `graceful` is set, first writes as many frames as the socket will take, and
+   * gives the socket up to closeGraceMs to send them.
+   */
+  close(graceful: boolean): void {
+    if (this.#state === 'closed') return;
+    if (graceful) this.flush();
+    const open = this.#state === 'open';
+    this.#state = 'closed';
+    this.#options.counters.droppedFrames += this.#queue.clear();
+    forget(this.#timer);
+    const socket = this.#socket;
+    this.#socket = undefined;
+    if (socket === undefined) return;
+    if (!graceful || !open) {
+      socket.destroy();
+      return;
+    }
+    const timer = later(() => socket.destroy(), this.#options.limits.closeGraceMs);
+    socket.on('close', () => forget(timer));
+    socket.destroySoon();
+  }
+
+  #answered(socket: Socket, handshake: DiallingHandshake, chunk: Uint8Array): void {
+    try {
+      const complete = handshake.push(chunk);
+      if (complete === undefined) return;
+      const answer = decodeAnswer(complete.body);
+      const offer = answer.refusal === 'version' ? nextOffer(this.#offer, answer.speaks) : undefined;
+      if (answer.refusal === undefined && answer.from === this.#options.peer.id)
+        this.#opened(answer, complete.isExcused);
+      else if (offer === undefined) this.#refused(socket, answer);
+      else this.#dialAgain(socket, offer);
+    } catch (error) {
+      socket.destroy(error as Error);
+    }
+  }
+
+  #opened({ speaks }: Answer, isExcused: boolean): void {
+    forget(this.#timer);
+    this.#state = 'open';
+    this.#isExcused = isExcused;
+    this.#sweepsSilent = 1;
+    this.#sweepsIdle = 0;
+    const { trace, peer, channel, token } = this.#options;
+    token?.notePeer(peer.id, speaks.highest < PROOF_VERSION);
+    trace.event('network.connected', { peer: peer.id, channel, address: peer.address });
+    this.flush();
+  }
+
+  /**
+   * Reconnects at once, and offers only the given protocol versions. Later connections offer all versions again, because the peer may have
+   * been upgraded.
+   */
+  #dialAgain(socket: Socket, offer: Versions): void {
+    this.#socket = undefined;
+    socket.destroy();
+    this.#dial(offer);
+  }
+
+  #refused(socket: Socket, { refusal, speaks }: Answer): void {
+    const reason = refusal ?? 'other-member';
+    this.#socket = undefined;
+    socket.destroy();
+    // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
+    // member may take over its address.
+    this.#failures = DOUBLINGS_MAX;
+    this.#fail(`refused: ${reason}`);
+    const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;
+    this.#options.onRefused(reason, why);
+  }
+
+  #lost(reason: string): void {
+    this.#socket = undefined;
+    forget(this.#timer);
+    if (this.#state === 'closed' || this.#state === 'resting') return;
+    if (this.#state === 'dialling') {
+      this.#fail(reason);
+      return;
+    }
+    // Keep the queued frames and reconnect soon: a lost connection usually means that the peer is restarting.
+    this.#options.counters.disconnects += 1;
+    const { trace, peer, channel } = this.#options;
+    trace.event('network.disconnected', { peer: peer.id, channel, reason });
+    this.#pause();
+    this.#options.onUnreachable();
+  }
+
+  #fail(reason: string): void {
+    forget(this.#timer);
+    this.#socket = undefined;
+    this.#options.counters.dialFailures += 1;
+    const dropped = this.#queue.clear();
+    this.#options.counters.droppedFrames += dropped;
+    const { trace, peer, channel } = this.#options;
+    trace.event('network.dial-failed', { peer: peer.id, channel, address: peer.address, reason, dropped });
+    this.#pause();
+    this.#options.onUnreachable();
+  }
+
+  /** Backs off, then reconnects. A snapshot link with nothing to send stays disconnected. */
+  #pause(): void {
+    const { limits, jitter, channel } = this.#options;
+    const longestMs = Math.min(limits.backoffMaxMs, limits.backoffFirstMs * 2 ** this.#failures);
+    this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
+    // Add jitter, so that members that lost the same peer do not all reconnect at once.
+    const halfMs = Math.ceil(longestMs / 2);
+    this.#state = 'waiting';
+    this.#timer = later(
+      () => {
+        if (channel === 'snapshot' && this.#queue.length === 0) this.#state = 'resting';
+        else this.dial();
+      },
+      longestMs - halfMs + jitter.integer(halfMs + 1),
+    ).unref();
+  }
+
+  #rest(socket: Socket): void {
+    this.#state = 'resting';
+    this.#socket = undefined;
+    socket.destroySoon();
+  }
+
+  /** Writes about `bytesMax` bytes of queued frames in one system call. Always writes at least one frame. */
+  #handOver(socket: Socket, bytesMax: number): void {
+    const { platform, counters } = this.#options;
+    const frames = [];
+    let bytes = 0;
+    while (bytes === 0 || bytes < bytesMax) {
+      const frame = this.#queue.shift();
+      if (frame === undefined) break;
+      frames.push(frame);
+      bytes += frame.bytes + FRAME_HEADER_BYTES;
+    }
+    counters.sentFrames += frames.length;
+    counters.sentBytes += bytes;
+    const buffers = frameBatch(platform, frames);
+    // Pass no callback to write(), because each callback would cost a process.nextTick().
+    if (buffers.length === 1) {
+      socket.write(buffers[0] as Uint8Array);
+      return;
+    }
+    socket.cork();
+    for (const buffer of buffers) socket.write(buffer);
+    socket.uncork();
+  }
+}

@@ -1,0 +1,91 @@
+/** Creates the plain TCP sockets between members. See tls/peer-sockets.ts for the TLS equivalent. */
+import { connect, createServer, type Server, type Socket } from 'node:net';
+import type { JoinToken } from './join-token.js';
+import { type Listening, listenAtHost } from './listen.js';
+
+export interface HostPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** How members connect to each other. */
+export interface Transport {
+  /** Connects to host:port, buffering writes until the connection is open. Throws a RangeError if the address is invalid. */
+  dial(address: string): Socket;
+  /** Creates a server without starting to listen. */
+  server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
+  /** Whether outbound connections begin with a TLS handshake. */
+  readonly isSecure: boolean;
+  /** The secret that members prove to each other in their handshakes. */
+  readonly token?: JoinToken | undefined;
+  /** Closes accepted connections that have not been passed to `onSocket` yet. */
+  closeGreeting(): void;
+}
+
+/** Parses `host:port` or `[IPv6]:port`. Throws a RangeError that says what is wrong. */
+export function parseAddress(address: string): HostPort {
+  const match = /^(?:\[([0-9A-Fa-f:.%\w]+)\]|([^:[\]\s/]+)):(\d{1,5})$/u.exec(address);
+  const host = match?.[1] ?? match?.[2];
+  const port = Number(match?.[3]);
+  if (host === undefined || !(port >= 1 && port <= 65_535)) {
+    throw new RangeError(`${JSON.stringify(address)} is not an address: host:port or [IPv6 address]:port is`);
+  }
+  return { host, port };
+}
+
+export function formatAddress({ host, port }: HostPort): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/**
+ * Connects to `address`. Disables Nagle's algorithm, because frames are already batched. Throws a RangeError if the address is invalid.
+ *
+ * When dialling an unused local port, the kernel may pick that same port as the source, so the socket connects to itself. This function
+ * resets a self-connection, because a normal close would leave the port blocked for a minute.
+ */
+export function dialSocket(address: string): Socket {
+  const { host, port } = parseAddress(address);
+  const socket = connect({ host, port, noDelay: true });
+  socket.once('connect', () => resetIfOwn(socket, address));
+  return socket;
+}
+
+export function resetIfOwn(socket: Socket, address: string): void {
+  const isOwn = socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;
+  if (!isOwn) return;
+  socket.emit('error', new Error(`no process listens on ${address}: the connection led to itself`));
+  // Close a TLS connection with destroy(), because Node.js can reset only plain TCP connections.
+  if ('encrypted' in socket) socket.destroy();
+  else socket.resetAndDestroy();
+}
+
+/** Creates a server without starting to listen. */
+export function socketServer(onSocket: (socket: Socket) => void, connectionsMax: number): Server {
+  const server = createServer({ noDelay: true }, onSocket);
+  server.maxConnections = connectionsMax;
+  return server;
+}
+
+export const plainTransport: Transport = {
+  dial: dialSocket,
+  server: socketServer,
+  isSecure: false,
+  closeGreeting: () => {},
+};
+
+/** Listens on every address of the host. Rejects with an error that names the address and the cause. */
+export async function listenAt(create: () => Server, at: HostPort): Promise<Listening<Server>> {
+  try {
+    return await listenAtHost(create, at);
+  } catch (cause) {
+    const where = formatAddress(at);
+    const messages: Record<string, string> = {
+      EADDRINUSE: `cannot listen for members on ${where}: another process listens there already`,
+      EADDRNOTAVAIL: `cannot listen for members on ${where}: this machine does not have that address`,
+      EACCES: `cannot listen for members on ${where}: permission denied`,
+      ENOTFOUND: `cannot listen for members on ${where}: the name has no address`,
+    };
+    const { code = '' } = cause as NodeJS.ErrnoException;
+    throw new Error(messages[code] ?? `cannot listen for members on ${where}`, { cause });
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * Decides whether the certificate of a connection's other side is accepted, and whose it is. The rules are etcd's: any certificate of the
+ * CA file ends a chain, and a chain is refused if one of its certificates is revoked.
+ */
+import { X509Certificate } from 'node:crypto';
+import { lookup, lookupService, reverse } from 'node:dns/promises';
+import { isIP } from 'node:net';
+import { rootCertificates, type TLSSocket } from 'node:tls';
+import { isFitFor } from '@quorate/api/tls-files';
+import { chainTo, type Presented, presentedBy } from './chain.js';
+import type { TlsCredentials } from './credentials.js';
+import { certificateReason } from './errors.js';
+import { revocationIdOf } from './revocations.js';
+
+/** The verified certificate of a client or another member. */
+export interface Certified {
+  /** The certificate's common name; undefined without a certificate or a name. */
+  readonly name: string | undefined;
+  /** True if the certificate would also be accepted for connections between members. */
+  readonly isMember: boolean;
+}
+
+/** The credentials whose CAs and revocation lists apply to a connection. */
+export interface Trust {
+  readonly credentials: TlsCredentials;
+  /** Credentials for connections between members. A certificate that is valid for those connections is accepted on this port too. */
+  readonly members?: TlsCredentials | undefined;
+}
+
+/** An accepted connection. */
+export interface Admitted {
+  readonly who: Certified;
+  readonly leaf: X509Certificate | undefined;
+  /** The ids by which a revocation list would name the connection's certificates. */
+  readonly revocationIds: readonly string[];
+}
+
+export const REVOKED = 'its certificate is revoked';
+const ONLY_CLIENTS = 'its certificate is for the port between members';
+const NO_CHAIN = 'its chain of certificates has a link that is not valid';
+const ANONYMOUS: Admitted = { who: { name: undefined, isMember: false }, leaf: undefined, revocationIds: [] };
+
+/** Judges the client of an inbound connection. Returns the reason as a string if the client is refused. */
+export function judgeClient(socket: TLSSocket, trust: Trust): Admitted | string {
+  return guarded(() => {
+    const { credentials, members } = trust;
+    const unverified = (reason: string): Admitted | string => (credentials.requiresCertificate ? reason : ANONYMOUS);
+    const authorities = authoritiesOf(trust);
+    const presented = presentedBy(socket, authorities);
+    if (presented === undefined) return unverified('it has no certificate');
+    const { leaf, commonName } = presented;
+    // OpenSSL's servers cannot trust a leaf that is itself in the CA file. chainTo() checks the dates of that leaf.
+    const isListed = authorities.includes(leaf) && isFitFor(leaf, 'clientAuth');
+    if (!socket.authorized && !isListed) {
+      return unverified(`its certificate is not valid: ${certificateReason(String(socket.authorizationError))}`);
+    }
+    const asMember = members && chainTo(members.authorities, presented);
+    const asClient = clientChain(presented, trust);
+    if (asMember === undefined && asClient === undefined) return unverified(NO_CHAIN);
+    const revocationIds = idsOf(presented, asMember, asClient);
+    if (isRevoked(revocationIds, trust)) return REVOKED;
+    // If one CA signs all certificates, the key usage tells a member's certificate from a client's.
+    const isMember =
+      members !== undefined &&
+      asMember !== undefined &&
+      isFitFor(leaf, 'serverAuth') &&
+      nameRefusal(presented, members) === undefined;
+    if (asClient === undefined) {
+      return isMember ? { who: { name: undefined, isMember }, leaf, revocationIds } : unverified(ONLY_CLIENTS);
+    }
+    return nameRefusal(presented, credentials) ?? { who: { name: commonName, isMember }, leaf, revocationIds };
+  });
+}
+
+/** Judges the server of an outbound connection, after Node.js has done so. Returns the reason as a string if the server is refused. */
+export function judgeServer(socket: TLSSocket, trust: Trust): Pick<Admitted, 'revocationIds'> | string {
+  return guarded(() => {
+    const authorities = authoritiesOf(trust);
+    const presented = presentedBy(socket, authorities);
+    if (presented === undefined) return ANONYMOUS;
+    const chain = chainTo(authorities, presented);
+    if (chain === undefined && socket.authorized && authorities.length > 0) return NO_CHAIN;
+    const revocationIds = idsOf(presented, chain);
+    return isRevoked(revocationIds, trust) ? REVOKED : { revocationIds };
+  });
+}
+
+/** Checks the lists of both ports, so that a revoked member does not pass as a user. */
+export function isRevoked(revocationIds: readonly string[], { credentials, members }: Trust): boolean {
+  return revocationIds.some((id) => credentials.revoked.has(id) || members?.revoked.has(id) === true);
+}
+
+export function authoritiesOf({ credentials, members }: Trust): readonly X509Certificate[] {
+  return [...credentials.authorities, ...(members?.authorities ?? [])];
+}
+
+/** Refuses a certificate that OpenSSL has read but Node.js cannot, such as one with an unknown kind of key. */
+function guarded<T>(judge: () => T | string): T | string {
+  try {
+    return judge();
+  } catch {
+    return 'one of its certificates cannot be read';
+  }
+}
+
+let publicAuthorities: readonly X509Certificate[] | undefined;
+
+function clientChain(presented: Presented, trust: Trust): readonly X509Certificate[] | undefined {
+  const { authorities } = trust.credentials;
+  if (authorities.length > 0) return chainTo(authorities, presented);
+  // Without any CA file, OpenSSL has used the system's CAs alone, and its verdict is enough.
+  if (authoritiesOf(trust).length === 0) return [];
+  publicAuthorities ??= rootCertificates.map((pem) => new X509Certificate(pem));
+  return chainTo(publicAuthorities, presented);
+}
+
+function idsOf({ leaf, issuers }: Presented, ...chains: (readonly X509Certificate[] | undefined)[]): readonly string[] {
+  const all = new Set([leaf, ...issuers, ...chains.flatMap((chain) => chain ?? [])]);
+  return [...all].map(({ raw }) => revocationIdOf(raw));
+}
+
+function nameRefusal({ leaf, commonName }: Presented, { options }: TlsCredentials): string | undefined {
+  const { allowedNames = [], allowedHosts = [] } = options;
+  if (allowedNames.length > 0 && (commonName === undefined || !allowedNames.includes(commonName))) {
+    return `its certificate has the common name ${JSON.stringify(commonName ?? '')}, which is not allowed`;
+  }
+  if (allowedHosts.length > 0 && !allowedHosts.some((host) => isFor(leaf, host))) {
+    return 'its certificate is for no allowed host name';
+  }
+  return undefined;
+}
+
+function isFor(certificate: X509Certificate, host: string): boolean {
+  try {
+    return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
+  } catch {
+    // The host may be an answer of the name server, and Node.js throws if it is malformed.
+    return false;
+  }
+}
+
+/**
+ * Checks a connection's source address against its certificate, as etcd does, so that a stolen certificate is useless elsewhere. The
+ * address must match a listed IP address or DNS name. A certificate that lists neither is accepted from anywhere.
+ */
+export async function mayComeFrom(certificate: X509Certificate, address: string): Promise<boolean> {
+  const entries = (certificate.subjectAltName ?? '').split(', ');
+  const names = entries.flatMap((entry) => /^DNS:(.+)$/.exec(entry)?.[1] ?? []);
+  const hasAddresses = entries.some((entry) => entry.startsWith('IP Address:'));
+  if (names.length === 0 && !hasAddresses) return true;
+  const plain = address.replace(/^::ffff:/, '').replace(/%.*$/, '');
+  if (hasAddresses && isFor(certificate, plain)) return true;
+  if (names.length === 0) return false;
+  // Both calls are needed: reverse() omits the first name of a line in the hosts file, and lookupService() returns only that name.
+  for (const namesOf of [async () => [(await lookupService(plain, 0)).hostname], async () => await reverse(plain)]) {
+    const found = await namesOf().catch((): readonly string[] => []);
+    if (found.some((name) => isIP(name) === 0 && isFor(certificate, name.replace(/\.$/, '')))) return true;
+  }
+  for (const name of names.filter((one) => !one.startsWith('*'))) {
+    const leadsTo = await lookup(name, { all: true }).catch(() => []);
+    if (leadsTo.some((one) => one.address === plain)) return true;
+  }
+  return false;
+}

@@ -1,0 +1,253 @@
+/**
+ * A member's boot sequence, written as a generator. It yields steps, and the caller performs the I/O for each step.
+ *
+ *   does the folder belong to a member? --(no)--> create a cluster, alone or with others, or join one
+ *          |                                               |
+ *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
+ *
+ * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then resumes from whatever
+ * was written to the folder (bootstrap.ts).
+ */
+import { type Clock, type Disk, DiskError, type PeerAddress, type Random } from '../../seams/index.js';
+import { WAL_DIRECTORY } from '../../wal/format/segment.js';
+import { FORMER_IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
+import { SNAPSHOT_DIRECTORY } from '../../wal/snapshot-file.js';
+import type { WalOptions } from '../../wal/wal.js';
+import { VERSIONS, type Versions } from '../../wire/versions.js';
+import { outgrown } from '../state/command-version.js';
+import {
+  type Booting,
+  type Caller,
+  type FoundingList,
+  type JoinAnswer,
+  type JoiningMember,
+  type Membership,
+  StartRefused,
+  written,
+} from './boot-steps.js';
+import { foundingBatch, initialiseFolder } from './bootstrap.js';
+import { type FoundingTimes, meetListed } from './listed-start.js';
+import { mayBootstrap } from './may-bootstrap.js';
+import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
+import { planSoleMember } from './sole-member.js';
+
+/** How a member with an empty data folder finds or creates its cluster. */
+export type Beginning =
+  | { readonly kind: 'found' }
+  | { readonly kind: 'ask' }
+  | { readonly kind: 'listed'; readonly list: () => FoundingList };
+
+export interface BootOptions
+  extends Omit<JoiningMember, 'instance' | 'formerId'>,
+    Pick<WalOptions, 'onSync' | 'onWrite' | 'segmentBytes'> {
+  readonly beginning: Beginning;
+  /** See OpenOptions. */
+  readonly forceNewCluster: boolean;
+  /** Overrides of FOUNDING_TIMES, for simulations. */
+  readonly times?: Partial<FoundingTimes>;
+  /** Protocol versions that this member supports. Default: VERSIONS. */
+  readonly versions?: Versions | undefined;
+}
+
+export interface BootSeams extends RecoverySeams {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export interface Booted {
+  readonly identity: Identity;
+  /** Members to connect to until the log contains the configuration. */
+  readonly peers: readonly PeerAddress[];
+  /** True if the folder was initialised during this boot, with a preassigned member id. */
+  readonly isListed: boolean;
+  readonly recovered: RecoveredState;
+}
+
+/**
+ * Milliseconds that a new member waits for a connection from an existing cluster that may have just added the member. Such a cluster would
+ * connect within this time, because its members retry their connections within a second (tcp/limits.ts).
+ */
+const CALLER_MS = 1_500;
+/** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
+const INSTANCE_PARTS = 4;
+const INSTANCE_DIGITS = 8;
+
+/** An empty file that exists if the last start had `forceNewCluster`. */
+const FORCED_FILE = 'forced';
+
+/** The files and directories that hold a member's data, apart from its identity. */
+export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];
+
+/** Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the folder has lost acknowledged data. */
+export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
+  const { segmentBytes, onSync, onWrite } = options;
+  const present = yield* claimFolder(options.name, seams);
+  const isFresh = present.memberId === 0;
+  const membership = isFresh ? yield* findMembership(options, seams, present) : undefined;
+  if (membership !== undefined) {
+    yield written((done) => initialiseFolder(seams, membership.identity, segmentBytes, membership.batch, done));
+  }
+  const { identity, peers, isListed } = membership ?? { identity: present, peers: [], isListed: false };
+  const { clusterId, memberId } = identity;
+  const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: seams.clock };
+  const logOptions = { ...log, onSync, onWrite };
+  yield* forceOnce(seams, logOptions, options.forceNewCluster, isFresh);
+  const recovered = yield* recoverInSlices(seams, logOptions);
+  const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
+  if (refusal !== undefined) throw new StartRefused(refusal);
+  // Send no messages until the recovered log is known to be durable.
+  yield written((done) => recovered.wal.whenStarted(done));
+  return { identity, peers, isListed, recovered };
+}
+
+const RESTORE_ADVICE = 'if a restore was interrupted, delete the folder and restore again';
+
+const ETCD_DATA =
+  "the data directory holds etcd's data (member/snap/db or member/wal), which Quorate cannot read, and an empty store would hide it. " +
+  'Start Quorate on another directory, and copy the data from the running etcd with `quorate migrate` (docs/operating/replacing-etcd.md)';
+
+function holdsEtcdData(disk: Disk): boolean {
+  try {
+    // The data directory may also be etcd's `member` itself.
+    return disk.list('member').includes('wal') || ['member/snap', 'snap'].some((dir) => disk.list(dir).includes('db'));
+  } catch (error) {
+    // A plain file named `member` cannot be listed.
+    if (error instanceof DiskError && error.code === 'io') return false;
+    throw error;
+  }
+}
+
+/** Returns the folder's identity. If the folder is empty, creates an identity from the member's name and a new instance id. */
+function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
+  const present = readIdentity(disk, platform);
+  if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA);
+  if (present === undefined) {
+    if (disk.list(WAL_DIRECTORY).length > 0) {
+      throw new StartRefused(`the data folder has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
+    }
+    // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would make it seem that
+    // the restored data was lost.
+    if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
+      throw new StartRefused(`the data folder has a snapshot but no identity: ${RESTORE_ADVICE}`);
+    }
+    if (/\p{Cc}/u.test(name)) {
+      throw new StartRefused(`a new member's name has no control characters: ${JSON.stringify(name)}`);
+    }
+    const identity: Identity = { clusterId: 0, memberId: 0, name, instance: drawInstance(random) };
+    yield written((done) => writeIdentity(disk, platform, identity, done));
+    return identity;
+  }
+  if (present.name !== name) {
+    const [owner, given] = [present.name, name].map((one) => JSON.stringify(one));
+    throw new StartRefused(`the data folder belongs to member ${owner}, it cannot be started as ${given}`);
+  }
+  return present;
+}
+
+/** Joins or creates a cluster for a member whose data folder is empty. */
+function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
+  for (;;) {
+    const membership = yield* findOnce(options, seams, identity);
+    if (membership !== undefined) return membership;
+  }
+}
+
+/** Makes one attempt to join or create a cluster. Returns undefined if the join() callback supplied an outdated member list. */
+function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership | undefined> {
+  const { beginning, name, peerAddress, clientAddress, times } = options;
+  const former = readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE);
+  const hasBelonged = former !== undefined;
+  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), { times, hasBelonged });
+  if (beginning.kind === 'found') return found(options, seams, identity, hasBelonged);
+  const { instance } = identity;
+  const request = { name, peerAddress, clientAddress, instance, ...(former && { formerId: former.memberId }) };
+  const answer = (yield { kind: 'join', request }) as JoinAnswer;
+  if (answer.kind === 'joined') {
+    const { clusterId, memberId, members } = answer;
+    const peers = members.filter(({ id }) => id !== memberId);
+    return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: false };
+  }
+  if (answer.kind === 'found' && answer.list !== undefined) {
+    return yield* meetListed(seams, identity, answer.list, { times, hasBelonged, isFromJoin: true });
+  }
+  // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
+  if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
+  return found(options, seams, identity, hasBelonged);
+}
+
+/**
+ * Throws StartRefused if an existing cluster has just added this member. Without this check, the member would create a second cluster (a
+ * split brain).
+ */
+function* refuseIfKnown(): Booting<void> {
+  const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as Caller | undefined;
+  if (caller === undefined) return;
+  throw new StartRefused(
+    `join returned nothing, but member ${caller.from} of cluster ${caller.clusterId} knows this member already: ` +
+      "let join return the answer of cluster.join(), or { found: 'alone' } where there is no cluster",
+  );
+}
+
+/** Creates a single-member cluster. */
+function found(
+  { name, peerAddress, clientAddress }: BootOptions,
+  { random }: BootSeams,
+  identity: Identity,
+  hasBelonged: boolean,
+): Membership {
+  // Other members are no part of the evidence here: either the `join` callback has asked them, or there is nobody to ask.
+  const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, hasBelonged);
+  if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
+  const ids = random.stream('founding');
+  const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
+  const founder = { ...identity, clusterId: draw(), memberId: draw() };
+  const batch = foundingBatch(founder.memberId, { name, peerAddress, clientAddress }, identity.instance);
+  return { identity: founder, batch, peers: [], isListed: false };
+}
+
+function drawInstance(random: Random): string {
+  const stream = random.stream('instance');
+  const parts = Array.from({ length: INSTANCE_PARTS }, () => stream.integer(16 ** INSTANCE_DIGITS));
+  return parts.map((part) => part.toString(16).padStart(INSTANCE_DIGITS, '0')).join('');
+}
+
+/** Reads the folder in slices, so that the process can do other work. */
+function* recoverInSlices(seams: RecoverySeams, options: WalOptions): Booting<RecoveredState> {
+  const recovery = recover(seams, options);
+  for (let step = recovery.next(); ; step = recovery.next()) {
+    if (step.done === true) return step.value;
+    yield { kind: 'breathe' };
+  }
+}
+
+/**
+ * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a unit after a recovery would
+ * otherwise split the new cluster at the next restart.
+ */
+function* forceOnce(seams: RecoverySeams, options: WalOptions, isForced: boolean, isFresh: boolean): Booting<void> {
+  const { disk, trace } = seams;
+  const wasForced = disk.list('').includes(FORCED_FILE);
+  if (isForced && wasForced) {
+    const advice = `the last start had --force-new-cluster too: remove the flag. To force again, delete the file \`${FORCED_FILE}\` in the data directory`;
+    trace.event('force-ignored', { advice });
+  }
+  if (isForced === wasForced) return;
+  if (isForced && !isFresh) yield* becomeOnlyMember(seams, options);
+  yield written((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
+  yield written((done) => disk.syncDirectory('', done));
+}
+
+/** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
+function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions): Booting<void> {
+  const { initial, wal, state } = yield* recoverInSlices(seams, options);
+  yield written((done) => wal.whenStarted(done));
+  const plan = planSoleMember(initial, options.memberId, state.store.clusterVersion);
+  if (plan.kind === 'change') {
+    yield written((done) => wal.append(plan.batch, done));
+    seams.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });
+  }
+  yield written((done) => wal.close(done));
+  if (plan.kind === 'stranger') {
+    throw new StartRefused('the log in the data folder has no cluster with this member: there is nothing to force');
+  }
+}

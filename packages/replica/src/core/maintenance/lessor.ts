@@ -1,0 +1,100 @@
+/**
+ * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
+ * lease therefore survives if its renewal is applied first.
+ *
+ * The leader expires no leases during a grace period of one election timeout. The grace period starts in two cases:
+ * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
+ * - The leader is new. Clients need time to find it.
+ *
+ * The lease of a key with a TTL is abandoned when a range deletion removes the key. The leader expires abandoned leases together with those
+ * that are due. The deletion itself thus need not visit each key.
+ *
+ * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
+ *
+ * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
+ * applied. A mass expiry thus finishes quickly, in small entries that do not block other requests.
+ *
+ * Cluster time stops while all members are down, and resumes from the last timestamp in the log. Leases gain the time that has passed since
+ * that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the timestamp is TIME_MARK_MS old, provided that
+ * leases exist.
+ */
+
+import type { LeaseId, Store } from '@quorate/store';
+import type { Clock } from '../../seams/index.js';
+import { EXPIRED_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
+import type { ClusterTime } from './cluster-time.js';
+
+/** A gap between ticks longer than this many heartbeat intervals means that the process was paused [E31]. */
+const STANDSTILL_HEARTBEATS = 3;
+
+export interface LessorOptions {
+  readonly tickMs: number;
+  readonly heartbeatTicks: number;
+  readonly electionTicks: number;
+}
+
+export interface LessorOwner {
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  store(): Store;
+  /** The current term if this member is the leader and has applied an entry of that term; otherwise undefined. */
+  leaderTerm(): number | undefined;
+  /**
+   * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal succeeds or fails.
+   */
+  propose(leases: readonly LeaseId[], over: () => void): boolean;
+}
+
+export class Lessor {
+  readonly #options: LessorOptions;
+  readonly #owner: LessorOwner;
+  #term: number | undefined;
+  #lastTickMs: number;
+  /** End of the grace period, during which no lease expires. */
+  #graceUntilMs = 0;
+  #isUnderWay = false;
+
+  constructor(options: LessorOptions, owner: LessorOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#lastTickMs = owner.clock.nowMs();
+  }
+
+  /** Expires the leases that are due, if this member is the leader. Every member must call this at each tick. */
+  tick(): void {
+    const { tickMs, electionTicks } = this.#options;
+    const nowMs = this.#owner.clock.nowMs();
+    const term = this.#owner.leaderTerm();
+    if (term !== this.#term || this.#stoodStill(nowMs)) this.#graceUntilMs = nowMs + electionTicks * tickMs;
+    this.#lastTickMs = nowMs;
+    this.#term = term;
+    this.#endWhatIsDue(nowMs);
+  }
+
+  #stoodStill(nowMs: number): boolean {
+    const { tickMs, heartbeatTicks } = this.#options;
+    return nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs;
+  }
+
+  #endWhatIsDue(clockMs: number): void {
+    if (this.#term === undefined || this.#isUnderWay || clockMs < this.#graceUntilMs) return;
+    const { time } = this.#owner;
+    const store = this.#owner.store();
+    if (store.nextLeaseDeadline() === undefined) return;
+    const nowMs = time.nowMs;
+    const due = store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX);
+    due.push(...store.abandonedLeases(EXPIRED_AT_ONCE_MAX - due.length));
+    if (due.length === 0 && nowMs - store.timeMs < TIME_MARK_MS) return;
+    this.#isUnderWay = this.#owner.propose(due, () => this.#over(due));
+  }
+
+  #over([first]: readonly LeaseId[]): void {
+    this.#isUnderWay = false;
+    // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is active.
+    const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
+    const nowMs = this.#owner.clock.nowMs();
+    // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
+    // batch to the next tick, which starts a grace period without expiries.
+    if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * Decides when a member sweeps its store, and how much memory the store's readers may hold.
+ *
+ * Writes raise the store's debt of maintenance (packages/store/src/history/debt.ts), and each turn pays off a slice. Each tick adds a slice, so that an idle
+ * member finishes too. A store that is nearly full is swept in every turn, because its garbage counts towards the quota.
+ */
+
+import type { Store } from '@quorate/store';
+import type { ReaderLimits } from '@quorate/store/keyspace/readers';
+import { QUOTA_NEARLY_FULL, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
+import type { QuotaOptions } from '../common/options.js';
+import type { WorkMeter } from '../state/work-meter.js';
+
+/** Memory that readers may hold beyond the quota. A smaller quota is its own allowance. */
+const READERS_BYTES_MAX: number = 256 * 1024 * 1024;
+/** Heap that readers may hold beyond the heap quota, as a fraction of that quota. */
+const READERS_HEAP_SHARE = 0.5;
+
+export interface MaintenanceOwner {
+  readonly work: WorkMeter;
+  store(): Store;
+  /** The current quota in bytes, or a negative number if there is no quota. */
+  quotaBytes(): number;
+  requestTurn(): void;
+}
+
+export class Maintenance {
+  readonly #heapQuotaBytes: number;
+  readonly #owner: MaintenanceOwner;
+  /** The largest size that the store has had. */
+  #peakBytes = 0;
+
+  constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY }: QuotaOptions, owner: MaintenanceOwner) {
+    this.#heapQuotaBytes = heapQuotaBytes;
+    this.#owner = owner;
+  }
+
+  /** Returns the number of keys swept. */
+  tick(): number {
+    this.#owner.store().debt.raise(SWEEP_KEYS_PER_TICK);
+    return this.turn();
+  }
+
+  /** Pays off a slice of the debt, if one is due. Returns the number of keys swept. */
+  turn(): number {
+    const store = this.#owner.store();
+    const keys = Math.max(store.debt.dueKeys, this.#isUrgent(store) ? SWEEP_KEYS_PER_TICK : 0);
+    if (keys === 0) return 0;
+    this.#peakBytes = Math.max(this.#peakBytes, store.bytes);
+    store.readers.limits = this.#readerLimits;
+    this.#owner.work.sweep(() => store.sweep(keys));
+    if (store.debt.dueKeys > 0 || this.#isUrgent(store)) this.#owner.requestTurn();
+    return keys;
+  }
+
+  #isUrgent(store: Store): boolean {
+    if (store.isSwept) return false;
+    const quotaBytes = this.#owner.quotaBytes();
+    return (
+      quotaBytes >= 0 && Math.max(store.bytes / quotaBytes, store.heapBytes / this.#heapQuotaBytes) > QUOTA_NEARLY_FULL
+    );
+  }
+
+  /** Readers may hold what the quota leaves free, and an allowance beyond it. Without a quota, they may hold one copy of the store. */
+  readonly #readerLimits = (): ReaderLimits => {
+    const { bytes, heapBytes } = this.#owner.store();
+    const quotaBytes = this.#owner.quotaBytes();
+    return {
+      bytes:
+        quotaBytes < 0
+          ? this.#peakBytes + READERS_BYTES_MAX
+          : Math.max(0, quotaBytes - bytes) + Math.min(quotaBytes, READERS_BYTES_MAX),
+      heapBytes: Math.max(0, this.#heapQuotaBytes - heapBytes) + this.#heapQuotaBytes * READERS_HEAP_SHARE,
+    };
+  };
+}

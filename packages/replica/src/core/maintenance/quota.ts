@@ -1,0 +1,150 @@
+/**
+ * Enforces the store's quota: once keys, values and history use too much memory, writes that add data are refused.
+ *
+ * Three kinds of command add data: a put, a transaction with a put in any branch, and a lease grant. The leader checks the quota before
+ * proposing such a command, and refuses the command while the no-space alarm is active. Deletes, compactions, lease renewals, lease
+ * revocations and alarm commands are always allowed.
+ *
+ * The first write that exceeds the quota raises the alarm. The leader proposes the alarm and then the write, so that the alarm is already
+ * visible when the client gets the error. The state machine rejects that write, unless it is a lease grant.
+ *
+ * A write is charged the most that it can store (packages/store/src/write/cost.ts). The leader reserves that cost until the write is applied, so pending writes
+ * cannot take the store beyond the quota. A write that does not fit beside the reservations waits for them to end, because they are only
+ * upper bounds. Concurrent writes thus raise the alarm no sooner than the same writes would in sequence.
+ *
+ * A transaction that copies many values can cost far more than any request. While the largest request would still fit, such a transaction is
+ * refused without an alarm, because the store has room for all other writes.
+ *
+ * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
+ * first.
+ *
+ * A new leader may raise a limit, up to a maximum, if the store is already too large for that limit. Otherwise, upgrading from a release
+ * with a larger limit would stop all writes.
+ *
+ * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit. Without
+ * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had room, the alarm stays active.
+ */
+import { type Alarm, type Cost, type ErrorResponse, type Store } from '@quorate/store';
+import { COMMAND_BYTES_MAX, PENDING_WORK_BYTES_MAX, QUOTA_CLEAR, QUOTA_GROWTH } from '../common/limits.js';
+import type { QuotaOptions } from '../common/options.js';
+
+/**
+ * `full` means that the command would exceed the quota but the no-space alarm has not been raised yet. `wait` means that the verdict depends
+ * on pending writes.
+ */
+export type QuotaVerdict = 'fits' | 'wait' | 'refused' | 'full';
+
+type Amounts = Readonly<Pick<Cost, 'bytes' | 'heapBytes' | 'workBytes'>>;
+
+export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
+
+export class Quota {
+  readonly #options: QuotaOptions;
+  #bytesMax = 0;
+  #heapBytesMax = 0;
+  /**
+   * Ids of the members whose no-space alarms may be cleared automatically. This applies to alarms from an earlier term, and to alarms that
+   * were active while the store was nearly full.
+   */
+  #mine = new Set<number>();
+  /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
+  #lackedBytes = 0;
+
+  constructor(options: QuotaOptions, store: Store) {
+    this.#options = options;
+    this.#makeWay(store);
+  }
+
+  /** The current limit, or a negative number if there is no quota. */
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  get heapBytesMax(): number {
+    return this.#heapBytesMax;
+  }
+
+  /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
+  check(store: Store, cost: Amounts, reserved: Amounts): QuotaVerdict {
+    if (cost.bytes === 0) return 'fits';
+    if (this.#bytesMax >= 0 && noSpaceAlarms(store).length > 0) return 'refused';
+    if (cost.workBytes > 0 && reserved.workBytes > PENDING_WORK_BYTES_MAX) return 'wait';
+    if (this.#bytesMax < 0) return 'fits';
+    const freeBytes = this.#bytesMax - store.bytes - reserved.bytes;
+    const fitsHeap = store.heapBytes + reserved.heapBytes + cost.heapBytes <= this.#heapBytesMax;
+    if (fitsHeap && cost.bytes <= freeBytes) return 'fits';
+    if (reserved.bytes > 0) return 'wait';
+    if (fitsHeap && freeBytes >= COMMAND_BYTES_MAX) return 'refused';
+    // Remember the write's size, capped at the largest request and at half the quota. The no-space alarm is cleared only once that many
+    // bytes are free. Without the cap, a huge write could keep the alarm active forever.
+    this.#lackedBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
+    return 'full';
+  }
+
+  /** Call this when the leader's own alarm has been applied. The sweep may make room before review() has seen the store full. */
+  raised(member: number): void {
+    this.#mine.add(member);
+  }
+
+  /**
+   * Returns a no-space alarm that can now be cleared, if any. The leader calls this at every tick, with `isNew` true on the first tick of
+   * its term.
+   */
+  review(store: Store, isNew: boolean): Alarm | undefined {
+    if (isNew) {
+      this.#makeWay(store);
+      this.#lackedBytes = 0;
+    }
+    const standing = noSpaceAlarms(store);
+    if (standing.length === 0) {
+      this.#mine.clear();
+      return undefined;
+    }
+    const isRoomy = this.#isRoomy(store, 0);
+    if (isNew || !isRoomy) for (const { member } of standing) this.#mine.add(member);
+    const ended = isRoomy ? standing.find(({ member }) => this.#mine.has(member)) : undefined;
+    if (ended !== undefined) this.#lackedBytes = 0;
+    return ended;
+  }
+
+  /** Whether a no-space alarm stays active only because of the store's history. */
+  isFullOfHistory(store: Store): boolean {
+    return noSpaceAlarms(store).length > 0 && !this.#isRoomy(store, 0) && this.#isRoomy(store, store.historyBytes);
+  }
+
+  /** Whether the store has room enough to clear the alarm, once `freedBytes` are freed. They may all be on the heap. */
+  #isRoomy({ bytes, heapBytes }: Store, freedBytes: number): boolean {
+    return (
+      this.#bytesMax < 0 ||
+      (bytes - freedBytes < Math.min(this.#bytesMax * QUOTA_CLEAR, this.#bytesMax - this.#lackedBytes) &&
+        heapBytes - freedBytes < this.#heapBytesMax * QUOTA_CLEAR)
+    );
+  }
+
+  #makeWay(store: Store): void {
+    const {
+      quotaBytes,
+      quotaGrownBytes,
+      heapQuotaBytes = Number.POSITIVE_INFINITY,
+      heapQuotaGrownBytes,
+    } = this.#options;
+    this.#bytesMax = grown(store.bytes, quotaBytes, quotaGrownBytes);
+    // Raise the heap limit only for a store that is more than QUOTA_GROWTH times as large as the limit. Such a store must have been filled
+    // under a higher limit.
+    //
+    // If a merely full store qualified too, every election would raise the limit further. Eventually a follower would lack the memory to
+    // load a snapshot beside its old state.
+    const isOversized = store.heapBytes > heapQuotaBytes * QUOTA_GROWTH;
+    this.#heapBytesMax = isOversized ? grown(store.heapBytes, heapQuotaBytes, heapQuotaGrownBytes) : heapQuotaBytes;
+  }
+}
+
+function grown(bytes: number, bound: number, boundMax: number = bound): number {
+  return bound < 0 ? bound : Math.max(bound, Math.min(boundMax, Math.ceil(bytes * QUOTA_GROWTH)));
+}
+
+function noSpaceAlarms(store: Store): readonly Alarm[] {
+  const alarms = store.alarms();
+  // This runs on every write, so avoid allocating when there are no alarms.
+  return alarms.length === 0 ? alarms : alarms.filter(({ alarm }) => alarm === 'no-space');
+}

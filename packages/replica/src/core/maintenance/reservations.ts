@@ -1,0 +1,97 @@
+/**
+ * The cost of the entries in the leader's log that are not applied yet. The store does not show that cost, so the quota adds it.
+ *
+ * Costs are summed in two batches instead of being kept for each entry. The older batch is dropped once all its entries are applied, and
+ * the newer batch takes its place. The sum may therefore include applied entries, which only makes a command wait a little longer.
+ */
+import type { Entry } from '@quorate/raft';
+import { Cost, costOf, type Key, type Store } from '@quorate/store';
+import type { Platform } from '../../seams/index.js';
+import { containsCommand } from '../state/command-version.js';
+
+export interface PendingLog {
+  readonly applied: number;
+  readonly lastIndex: number;
+  entry(index: number): Entry;
+}
+
+export class Reservations {
+  readonly #platform: Platform;
+  readonly #store: () => Store;
+  #term: number | undefined;
+  #older = new Cost();
+  #newer = new Cost();
+  /** Index of the last entry in the older batch. */
+  #olderIndex = 0;
+  /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
+  readonly #grants = new Map<string, number[]>();
+
+  constructor(platform: Platform, store: () => Store) {
+    this.#platform = platform;
+    this.#store = store;
+  }
+
+  get bytes(): number {
+    return this.#older.bytes + this.#newer.bytes;
+  }
+
+  get heapBytes(): number {
+    return this.#older.heapBytes + this.#newer.heapBytes;
+  }
+
+  get workBytes(): number {
+    return this.#older.workBytes + this.#newer.workBytes;
+  }
+
+  /** Returns the number of pending entries in which `user` asks for a lease. */
+  grantsOf(user: string, { applied, lastIndex }: PendingLog): number {
+    const indexes = this.#grants.get(user) ?? [];
+    while ((indexes[0] ?? Number.POSITIVE_INFINITY) <= applied) indexes.shift();
+    // An index beyond the log belongs to a grant that was reserved, but then not proposed.
+    while ((indexes.at(-1) ?? 0) > lastIndex) indexes.pop();
+    return indexes.length;
+  }
+
+  /** Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have left. */
+  follow(log: PendingLog, term: number): void {
+    const isNew = term !== this.#term;
+    if (!isNew && log.applied < this.#olderIndex) return;
+    const isReleased = isNew || log.applied === log.lastIndex;
+    if (isReleased && this.#grants.size > 0) this.#grants.clear();
+    this.#older = isReleased ? new Cost() : this.#newer;
+    this.#newer = new Cost();
+    this.#olderIndex = log.lastIndex;
+    this.#term = term;
+    if (!isNew) return;
+    for (let index = log.applied + 1; index <= log.lastIndex; index++) {
+      const { type, data } = log.entry(index);
+      if (type === 'normal' && containsCommand(data)) this.#add(this.#older, this.costOf(data), index);
+    }
+  }
+
+  /** Returns the most that a command can cost if it is applied after the pending entries. */
+  costOf(data: Uint8Array): Cost {
+    return costOf(this.#platform, data, this.#presentBytes);
+  }
+
+  /** Reserves the cost of the command that the leader proposes next, at `index`. */
+  reserve(cost: Cost, index: number): void {
+    this.#add(this.#newer, cost, index);
+  }
+
+  #add(batch: Cost, cost: Cost, index: number): void {
+    batch.add(cost);
+    if (cost.leaseUser === undefined) return;
+    const indexes = this.#grants.get(cost.leaseUser) ?? [];
+    indexes.push(index);
+    this.#grants.set(cost.leaseUser, indexes);
+  }
+
+  /** Any pending put of a small value may have replaced the value, and every other pending put of the key may have lengthened it. */
+  readonly #presentBytes = (key: Key): number => {
+    const [older, newer] = [this.#older, this.#newer];
+    const storedBytes = this.#store().get(key)?.value.length ?? 0;
+    const grownBytes = (older.growth?.get(key) ?? 0) + (newer.growth?.get(key) ?? 0);
+    return Math.max(storedBytes, older.sentValueBytes, newer.sentValueBytes) + grownBytes;
+  };
+}

@@ -1,0 +1,286 @@
+/**
+ * Store maintenance that the leader proposes: lease expiry, compactions, alarms and cluster version upgrades. Only one proposal of each
+ * kind is in progress at a time.
+ *
+ * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its watchers need.
+ */
+import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
+import { authChangeIn, type Command, encodeCommand, type Response, type Store, SYSTEM } from '@quorate/store';
+import type { Clock, Platform, Tracer } from '../../seams/index.js';
+import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
+import { COMMAND_BYTES_MAX } from '../common/limits.js';
+import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
+import type { AdminOperation } from '../requests/admin.js';
+import { type NeededRevisions } from '../requests/admin.js';
+import type { Requests } from '../requests/requests.js';
+import type { WorkMeter } from '../state/work-meter.js';
+import { AuthLimits } from './auth-limits.js';
+import type { ClusterTime } from './cluster-time.js';
+import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
+import { HistoryKeeper } from './history.js';
+import { Lessor, type LessorOptions } from './lessor.js';
+import { Maintenance } from './maintenance.js';
+import { NO_SPACE, Quota } from './quota.js';
+import { Reservations } from './reservations.js';
+
+export interface StoreDutiesOptions extends ClusterVersionOptions, HistoryOptions, LessorOptions, QuotaOptions {
+  readonly requestTimeoutTicks: number;
+}
+
+export interface StoreDutiesOwner {
+  readonly raft: Raft;
+  readonly requests: Requests;
+  readonly clock: Clock;
+  readonly time: ClusterTime;
+  readonly platform: Platform;
+  readonly trace: Tracer;
+  readonly work: WorkMeter;
+  store(): Store;
+  /** Term of the last entry applied here. */
+  appliedTerm(): number;
+  /** Revisions that this member's watchers need. */
+  neededRevisions(): NeededRevisions;
+  /** Sends a membership request to the leader. */
+  administer(operation: AdminOperation, done: () => void): void;
+  /** The highest version that a member supports; undefined if it is not connected. */
+  versionOf(member: MemberId): number | undefined;
+  /** False for a member that was listed or added, but has never run. */
+  hasStarted(member: MemberId): boolean;
+  nameOf(member: MemberId): string;
+  requestTurn(): void;
+}
+
+interface Report extends NeededRevisions {
+  readonly untilTick: number;
+}
+
+/** Members report which revisions their watchers need. A report expires after this many reporting intervals. */
+const REPORT_INTERVALS = 4;
+
+export class StoreDuties {
+  /** The sweep, which every member runs. */
+  readonly maintenance: Maintenance;
+  readonly #options: StoreDutiesOptions;
+  readonly #owner: StoreDutiesOwner;
+  readonly #history: HistoryKeeper;
+  readonly #lessor: Lessor;
+  readonly #quota: Quota;
+  readonly #reservations: Reservations;
+  readonly #authLimits: AuthLimits;
+  readonly #version: ClusterVersion;
+  /** Each peer's latest report of the revisions that its watchers need. */
+  readonly #reports = new Map<MemberId, Report>();
+  #nowTick = 0;
+  #leaderTerm: number | undefined;
+  #leaderSinceTick = 0;
+  #isCompacting = false;
+  #isAlarming = false;
+  #isReporting = false;
+  #nextReportTick = 0;
+
+  constructor(options: StoreDutiesOptions, owner: StoreDutiesOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#history = new HistoryKeeper(options);
+    this.#quota = new Quota(options, owner.store());
+    this.#reservations = new Reservations(owner.platform, () => owner.store());
+    this.maintenance = new Maintenance(options, { ...owner, quotaBytes: () => this.quotaBytes });
+    this.#authLimits = new AuthLimits(options);
+    this.#version = new ClusterVersion(options, owner);
+    this.#lessor = new Lessor(options, {
+      clock: owner.clock,
+      time: owner.time,
+      store: () => owner.store(),
+      leaderTerm: () => this.#term(),
+      propose: (leases, over) => {
+        const timeMs = owner.time.nowMs;
+        return this.#propose({ kind: 'lease-expire', leases, timeMs }, over);
+      },
+    });
+  }
+
+  /** Runs the periodic store maintenance. Every member must call this at each tick. */
+  tick(nowTick: number): void {
+    this.#nowTick = nowTick;
+    const term = this.#term();
+    const isNew = term !== undefined && term !== this.#leaderTerm;
+    if (isNew) this.#leaderSinceTick = nowTick;
+    this.#leaderTerm = term;
+    const store = this.#owner.store();
+    this.#history.sample(store, this.#owner.clock.nowMs());
+    this.#lessor.tick();
+    if (term !== undefined && this.#version.raise(term)) this.#owner.requestTurn();
+    if (term === undefined) {
+      this.#report();
+      return;
+    }
+    this.#compact(store);
+    this.#reviewAlarms(store, isNew);
+  }
+
+  /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
+  refusalOf(data: Uint8Array): Failure | undefined {
+    if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
+    const change = authChangeIn(this.#owner.platform, data);
+    return this.#version.refusalOf(data) ?? (change && this.#authLimits.refusalOf(this.#owner.store().auth, change));
+  }
+
+  /** True if the command needs a cluster version that may be reached in a moment. */
+  isEarly(data: Uint8Array): boolean {
+    return this.#version.isEarly(data);
+  }
+
+  /** True if every member whose release counts is connected. */
+  get knowsAllVersions(): boolean {
+    return this.#version.knowsAllVersions;
+  }
+
+  /** Returns a reason to stop if this release does not support the cluster's version. */
+  get reasonToStop(): Failure | undefined {
+    return this.#version.reasonToStop;
+  }
+
+  /** The current quota in bytes, or a negative number if there is no quota. */
+  get quotaBytes(): number {
+    return this.#quota.bytesMax;
+  }
+
+  /**
+   * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
+   * active, a change to users or roles that exceeds their own memory limit, and a lease beyond its user's limit.
+   *
+   * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
+   * before that command (see quota.ts).
+   */
+  checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
+    const { raft } = this.#owner;
+    const store = this.#owner.store();
+    const change = authChangeIn(this.#owner.platform, data);
+    if (change !== undefined) {
+      const { lastIndex, applied } = raft.core.log;
+      return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : success(NO_SPACE);
+    }
+    const reservations = this.#reservations;
+    reservations.follow(raft.core.log, raft.term);
+    const cost = reservations.costOf(data);
+    if (cost.leaseUser !== undefined) {
+      const pending = reservations.grantsOf(cost.leaseUser, raft.core.log);
+      const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
+      if (refusal !== undefined) return refusal;
+    }
+    const verdict = this.#quota.check(store, cost, reservations);
+    if (verdict === 'wait') return verdict;
+    if (verdict === 'refused') return success(NO_SPACE);
+    if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
+    reservations.reserve(cost, raft.lastIndex + 1);
+    return undefined;
+  }
+
+  /** Leader only. Records which revisions the watchers on `member` need. */
+  keepRevisions(member: MemberId, { revision, pausedRevision }: NeededRevisions): void {
+    const untilTick = this.#nowTick + REPORT_INTERVALS * this.#reportTicks;
+    this.#reports.set(member, { revision, pausedRevision, untilTick });
+  }
+
+  /**
+   * Returns the current term if this member leads and has applied an entry of that term. All earlier entries are then applied too.
+   * Otherwise returns undefined.
+   */
+  #term(): number | undefined {
+    const { raft } = this.#owner;
+    return raft.role === 'leader' && this.#owner.appliedTerm() === raft.term ? raft.term : undefined;
+  }
+
+  get #reportTicks(): number {
+    return this.#options.electionTicks;
+  }
+
+  #report(): void {
+    if (this.#isReporting || this.#nowTick < this.#nextReportTick || this.#owner.raft.leader === NO_MEMBER) return;
+    const needed = this.#owner.neededRevisions();
+    if (needed.revision === undefined && needed.pausedRevision === undefined) return;
+    this.#nextReportTick = this.#nowTick + this.#reportTicks;
+    this.#isReporting = true;
+    this.#owner.administer({ kind: 'hold', member: this.#options.memberId, ...needed }, () => {
+      this.#isReporting = false;
+    });
+  }
+
+  /** The oldest revisions that are still needed by any watcher in the cluster. */
+  #needed(): NeededRevisions {
+    // A new leader keeps all revisions until the other members have had time to report what their watchers need.
+    if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
+    let { revision, pausedRevision } = this.#owner.neededRevisions();
+    for (const [member, report] of this.#reports) {
+      if (report.untilTick < this.#nowTick) this.#reports.delete(member);
+      else {
+        revision = lowest(revision, report.revision);
+        pausedRevision = lowest(pausedRevision, report.pausedRevision);
+      }
+    }
+    return { revision, pausedRevision };
+  }
+
+  #compact(store: Store): void {
+    if (this.#isCompacting) return;
+    // A compaction keeps the keys that its own revision deleted [B76]. If these keys fill the store, no put can create the later revision
+    // that a compaction needs to free them, so the leader skips a revision.
+    const mustSkip = store.compactRevision === store.revision && store.isSwept && this.#quota.isFullOfHistory(store);
+    const revision = mustSkip
+      ? store.revision
+      : this.#history.due(store, this.#owner.clock.nowMs(), () => this.#needed(), this.quotaBytes);
+    if (revision === undefined) return;
+    const over = (): void => {
+      this.#isCompacting = false;
+    };
+    this.#isCompacting = this.#propose({ kind: mustSkip ? 'raise-revision' : 'compact', revision }, over);
+    if (!this.#isCompacting) return;
+    this.#owner.trace.event('history-compacted', { revision: mustSkip ? revision + 1 : revision });
+  }
+
+  #reviewAlarms(store: Store, isNew: boolean): void {
+    const cleared = this.#quota.review(store, isNew);
+    if (cleared !== undefined) this.#changeAlarm(store, 'deactivate', cleared.member);
+  }
+
+  #changeAlarm(store: Store, action: 'activate' | 'deactivate', member: MemberId): void {
+    if (this.#isAlarming) return;
+    this.#isAlarming = this.#propose({ kind: 'alarm', action, alarm: 'no-space', member }, () => {
+      this.#isAlarming = false;
+      if (action === 'activate') this.#quota.raised(member);
+    });
+    if (!this.#isAlarming) return;
+    const { bytes, heapBytes } = store;
+    const { bytesMax, heapBytesMax } = this.#quota;
+    this.#owner.trace.event('no-space', {
+      action,
+      bytes,
+      quotaBytes: bytesMax,
+      heapBytes,
+      heapQuotaBytes: heapBytesMax,
+    });
+  }
+
+  #propose(operation: Command['operation'], over: () => void): boolean {
+    const author = this.#owner.store().auth.isEnabled ? SYSTEM : undefined;
+    const data = encodeCommand(this.#owner.platform, { operation, limits: undefined, author });
+    if (this.refusalOf(data) !== undefined) return false;
+    const result = this.#owner.raft.propose(data);
+    if (!result.accepted) return false;
+    const deadlineTick = this.#nowTick + this.#options.requestTimeoutTicks;
+    this.#owner.requests.propose(result.index, {
+      term: result.term,
+      deadlineTick,
+      applied: over,
+      overwritten: over,
+      fail: over,
+    });
+    this.#owner.requestTurn();
+    return true;
+  }
+}
+
+function lowest(one: number | undefined, other: number | undefined): number | undefined {
+  if (one === undefined) return other;
+  return other === undefined ? one : Math.min(one, other);
+}

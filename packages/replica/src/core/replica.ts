@@ -1,0 +1,650 @@
+/**
+ * The main loop of a cluster member. It does all its I/O through injected interfaces, called seams.
+ *
+ * One iteration of the loop is a turn. An input (a request, a frame from a peer, a tick or a finished disk write) only updates state and
+ * asks for a turn. The turn handles all inputs so far by processing ONE batch of Raft's output, called a Ready:
+ *
+ *   inputs ... -> turn:  all waiting reads share one read index
+ *                        send Ready.messages                      followers write while this member writes (thesis 10.2.1)
+ *                        snapshot, hardState, entries -> wal      one write and one sync for all of it (group commit)
+ *                        committedEntries -> state machine        answer requests, notify watchers
+ *                        readStates -> serve reads that are due
+ *   write ended ->       send messagesAfterPersist, call raft.persisted
+ *
+ * Raft requires this order (see Ready). A message that promises durability is sent only after the disk has confirmed the write. A snapshot
+ * transfer starts before later entries are applied, so that the state being sent matches the snapshot's index.
+ */
+import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
+import { configMembers, type Raft } from '@quorate/raft/internal';
+import type { Response } from '@quorate/store';
+import { WatchHub } from '@quorate/store';
+import type { Channel, DiskError, NetworkInput, PeerAddress } from '../seams/index.js';
+import type { SnapshotFile } from '../wal/snapshot-file.js';
+import type { Wal } from '../wal/wal.js';
+import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
+import { Applier } from './applier.js';
+import type { RecoveredState } from './boot/recovery.js';
+import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
+import { FORWARD_ID_BOUND, LEARNERS_MAX, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
+import { type ReplicaOptions, resultsMaxOf } from './common/options.js';
+import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
+import { ClusterTime } from './maintenance/cluster-time.js';
+import { EarlyCommands } from './maintenance/early-commands.js';
+import { LeaderDuties } from './maintenance/leader-duties.js';
+import { LogWindow } from './maintenance/log-window.js';
+import { Publishing } from './maintenance/publishing.js';
+import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/standing.js';
+import { StoreDuties } from './maintenance/store-duties.js';
+import { Departure } from './members/departure.js';
+import { type PeerView, peerViewOf, provesStart, tracesIn } from './members/peer-view.js';
+import { Peers } from './members/peers.js';
+import { openMemberRaft } from './open-raft.js';
+import { Outbox } from './outbox.js';
+import type { ReplicaOwner, ReplicaSeams } from './owner.js';
+import { Persistence } from './persistence.js';
+import type { AdminAnswer, AdminOperation } from './requests/admin.js';
+import { type ReadDone, Reads } from './requests/reads.js';
+import { RequestRouter } from './requests/request-router.js';
+import { type CommandWaiter, Requests } from './requests/requests.js';
+import type { ArrivedSnapshot } from './snapshots/snapshot-receiver.js';
+import { Snapshots } from './snapshots/snapshots.js';
+import { type ReplicaCounters, zeroCounters } from './state/counters.js';
+import type { FrozenState, StateMachine } from './state/state-machine.js';
+import { noWorkListener, WorkMeter } from './state/work-meter.js';
+import { FirstElection } from './timing/first-election.js';
+import { Leaderless } from './timing/leaderless.js';
+import { Rest } from './timing/rest.js';
+import { TurnMeter } from './turn-meter.js';
+
+export class Replica implements NetworkInput {
+  readonly #options: ReplicaOptions;
+  readonly #seams: ReplicaSeams;
+  readonly #owner: ReplicaOwner;
+  readonly #raft: Raft;
+  readonly #wal: Wal;
+  readonly #requests: Requests;
+  readonly #reads: Reads;
+  readonly #window: LogWindow;
+  readonly #snapshots: Snapshots;
+  readonly #duties: LeaderDuties;
+  readonly #storeDuties: StoreDuties;
+  readonly #peers: Peers;
+  readonly #router: RequestRouter;
+  readonly #publishing: Publishing;
+  #state: StateMachine;
+  readonly #persistence: Persistence;
+  readonly #outbox: Outbox;
+  /** The leader that was most recently passed to ReplicaOwner.leaderChanged(). */
+  #leader: MemberId = NO_MEMBER;
+  readonly #firstElection: FirstElection;
+  #nowTick = 0;
+  readonly #leaderless: Leaderless;
+  readonly #departure: Departure;
+  readonly #rest: Rest;
+  readonly #early: EarlyCommands;
+  #halted = false;
+  readonly counters: ReplicaCounters = zeroCounters();
+  /** Watchers of this member's store. */
+  readonly watches: WatchHub;
+  /** This member's estimate of cluster time. */
+  readonly time: ClusterTime;
+  readonly turns: TurnMeter;
+  readonly #work: WorkMeter;
+  readonly #applier: Applier;
+
+  constructor(options: ReplicaOptions, seams: ReplicaSeams, recovered: RecoveredState, owner: ReplicaOwner) {
+    this.#options = options;
+    this.#seams = seams;
+    this.#owner = owner;
+    this.turns = new TurnMeter(seams.clock, seams.trace, (milliseconds) => owner.turnEnded?.(milliseconds));
+    this.#work = new WorkMeter(seams.clock, owner.work ?? noWorkListener);
+    this.#state = recovered.state;
+    this.#wal = recovered.wal;
+    this.#requests = new Requests(1 + seams.random.stream('forward-ids').integer(FORWARD_ID_BOUND));
+    this.#reads = new Reads(seams.random.stream('read-contexts').integer(READ_CONTEXT_BOUND), owner);
+    const limits = { ...REPLICA_LIMITS, ...options.limits };
+    this.#window = new LogWindow(limits.logMemoryStepBytes);
+    this.#raft = openMemberRaft(options, limits, seams, recovered.initial, () => this.#state);
+    this.#window.appendedAll(recovered.initial.entries);
+    this.#persistence = new Persistence({
+      raft: this.#raft,
+      wal: this.#wal,
+      send: (message) => this.#outbox.send(message),
+      hasHalted: () => this.#halted,
+      written: () => {
+        // The leader is waiting for this member to acknowledge the write. Send the queued frames now instead of in the next iteration of
+        // the main loop.
+        seams.network.flush();
+        this.#requestTurnIfDue();
+      },
+      failed: (error) => this.#halt(error),
+    });
+    this.#outbox = new Outbox({
+      ...seams,
+      rounds: this.#raft.core.reads,
+      turns: this.turns,
+      isEncrypted: options.isPeerSecure === true,
+      sendSnapshot: (message) => this.#snapshots.send(message),
+      requestPostponed: () => owner.requestPostponed(),
+    });
+    this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
+    const isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
+    this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable });
+    this.#leaderless = new Leaderless(options);
+    this.#rest = new Rest(options);
+    this.#early = new EarlyCommands(options.requestTimeoutTicks, {
+      isEarly: (data) => this.#storeDuties.isEarly(data),
+      knowsAllVersions: () => this.#storeDuties.knowsAllVersions,
+      release: (data, waiter) => this.#submitNow(data, waiter),
+    });
+    const hasMet = (id: MemberId): boolean => this.#peers.met.has(id);
+    this.#firstElection = new FirstElection(options, hasMet, recovered.initial);
+    this.#snapshots = this.#makeSnapshots(recovered.snapshot);
+    this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
+    const resultsMax = resultsMaxOf(options);
+    this.watches = new WatchHub(() => this.#state.store, owner, { eventsPerRevisionMax: resultsMax });
+    this.#applier = new Applier({
+      raft: this.#raft,
+      requests: this.#requests,
+      counters: this.counters,
+      time: this.time,
+      watches: this.watches,
+      work: this.#work,
+      resultsMax,
+      workBytesMax: limits.committedBytesPerTurnMax,
+      applyConfig: (entry) => this.#applyConfig(entry),
+      published: () => this.#updatePeers(),
+    });
+    this.#storeDuties = this.#makeStoreDuties();
+    this.#duties = this.#makeDuties();
+    this.#router = this.#makeRouter();
+    this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
+    this.#updatePeers();
+    // A sole voter campaigns immediately, because no other member can be the leader.
+    if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
+    this.#owner.requestTurn();
+  }
+
+  get state(): StateMachine {
+    return this.#state;
+  }
+
+  /** The members that this one connects to, and their addresses. */
+  get peers(): readonly PeerAddress[] {
+    return this.#peers.connected;
+  }
+
+  get raft(): Raft {
+    return this.#raft;
+  }
+
+  get snapshots(): Snapshots {
+    return this.#snapshots;
+  }
+
+  /** The current quota in bytes, or a negative number if there is no quota. */
+  get quotaBytes(): number {
+    return this.#storeDuties.quotaBytes;
+  }
+
+  get requests(): Requests {
+    return this.#requests;
+  }
+
+  get reads(): Reads {
+    return this.#reads;
+  }
+
+  get wal(): Wal {
+    return this.#wal;
+  }
+
+  /** True once the member has halted and serves no more requests. */
+  get hasHalted(): boolean {
+    return this.#halted;
+  }
+
+  /** Returns a point-in-time view of the state. Release the view after use, because it pins old versions in memory. */
+  freeze(): FrozenState {
+    return this.#state.freeze();
+  }
+
+  // ---- inputs: requests ------------------------------------------------------------------------------------------
+
+  /**
+   * Proposes an encoded store command, here or at the leader; the caller must not use `data` afterwards. `done` is called once, possibly
+   * synchronously.
+   */
+  execute(data: Uint8Array, done: (result: Result<Response>) => void): void {
+    this.submit(data, { done });
+  }
+
+  /** Like execute(), but reports the result to a waiter object instead of a callback. */
+  submit(data: Uint8Array, waiter: CommandWaiter): void {
+    if (this.#halted || !this.#early.hold(data, waiter, this.#nowTick)) this.#submitNow(data, waiter);
+  }
+
+  #submitNow(data: Uint8Array, waiter: CommandWaiter): void {
+    const refusal = this.#storeDuties.refusalOf(data);
+    if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
+    else waiter.done(refusal);
+  }
+
+  administer(operation: AdminOperation, done: (result: Result<AdminAnswer>) => void): void {
+    this.#router.submit({ kind: 'admin', operation, done, deadlineTick: this.#deadline() });
+  }
+
+  /** Calls `done` once a read of the local state would be linearizable. */
+  read(done: ReadDone): void {
+    const refusal = this.#refusal();
+    if (refusal !== undefined) {
+      done(refusal);
+      return;
+    }
+    this.#reads.add(done, this.#deadline());
+    this.#owner.requestTurn();
+  }
+
+  // ---- inputs: network -------------------------------------------------------------------------------------------
+
+  frame(from: MemberId, _channel: Channel, frame: Uint8Array): void {
+    if (this.#halted || isStranger(from, this.#options.memberId, this.#state)) return;
+    this.#peers.heardFrom(from);
+    // A malformed frame throws a WireError here. The network layer then closes the connection to the sender.
+    const message = decodePeerMessage(this.#seams.platform, frame, { from, to: this.#options.memberId });
+    this.#receive(from, message);
+    this.#requestTurnIfDue();
+  }
+
+  unreachable(peer: MemberId): void {
+    if (this.#halted) return;
+    this.#peers.lost(peer);
+    this.#raft.reportUnreachable(peer);
+    // A peer does not answer a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
+    // Otherwise keep them pending: this member will ask the peer for their status.
+    if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
+    else this.#requests.disconnected(peer);
+  }
+
+  introduced(peer: PeerAddress, version: number): void {
+    if (this.#halted) return;
+    const isNew = this.#peers.introduced(peer, version);
+    this.#requests.reconnected(peer.id);
+    if (!this.#hasToStop() && isNew) this.#updatePeers();
+  }
+
+  /** Answers a membership query. `about` is the member id that the querying process intends to use. */
+  peerView(about: MemberId): PeerView {
+    const heardOf = [...this.#peers.met, ...tracesIn(this.#raft)];
+    return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
+  }
+
+  /** Current addresses of this member and its connected peers. */
+  get reachedAt(): Readonly<Record<MemberId, string>> {
+    return this.#peers.reachedAt(this.#options.peerAddress);
+  }
+
+  /** True if no leader has been heard from for an election timeout. One possible cause is that the peers' addresses have changed. */
+  get isLost(): boolean {
+    return this.#peers.isLost(this.#raft.leader, this.#options.electionTicks);
+  }
+
+  /** Updates peer addresses with those learned from other members. */
+  located(peers: readonly PeerAddress[]): void {
+    if (this.#halted || this.#hasToStop()) return;
+    const moved = peers.filter((peer) => this.#peers.located(peer));
+    if (moved.length > 0) this.#updatePeers();
+  }
+
+  refused(peer: MemberId, reason: 'removed' | 'other-cluster' | 'version', why?: string): void {
+    if (this.#halted) return;
+    // A peer reports this member's removal on every connection attempt. Log only the first such report.
+    const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
+    if (isNew) this.#seams.trace.event('refused-by-peer', { peer, reason, why });
+    this.#stopIfGivenUp();
+  }
+
+  // ---- inputs: time ----------------------------------------------------------------------------------------------
+
+  tick(): void {
+    if (this.#halted) return;
+    this.turns.begin();
+    this.#tick();
+    this.turns.end('tick');
+  }
+
+  #tick(): void {
+    this.#nowTick += 1;
+    this.#peers.tick(this.#nowTick);
+    this.#departure.tick(this.#nowTick);
+    this.#raft.tick();
+    const isDue = this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
+    if (isDue && this.#raft.campaign()) this.#firstElection.end();
+    this.#watchLeader();
+    this.#requests.expire(this.#nowTick);
+    this.#router.askAfterLost();
+    this.#reads.expire(this.#nowTick);
+    this.#reads.reissue(this.#nowTick - this.#options.electionTicks);
+    this.#duties.tick(this.#nowTick);
+    this.#storeDuties.tick(this.#nowTick);
+    this.#early.tick(this.#nowTick);
+    this.turns.keysSwept = this.#storeDuties.maintenance.tick();
+    this.#compactMemory();
+    if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
+    if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
+    this.#snapshots.tick();
+    this.#stopIfGivenUp();
+    this.#rest.tick(this.#raft.lastIndex, this.#awaitsTicks);
+    if (!this.#hasToStop()) this.#requestTurnIfDue();
+  }
+
+  get #awaitsTicks(): boolean {
+    const pending = this.#early.pending + this.#requests.pending + this.#reads.pending + this.#duties.pending;
+    return pending > 0 || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited;
+  }
+
+  /** Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next call to frame(). */
+  get ticksTogether(): number {
+    return this.#halted ? 0 : this.#rest.ticksTogether(this.#raft.idleTicks);
+  }
+
+  #stopIfGivenUp(): void {
+    const { removalReporters } = this.#peers;
+    // Even if peers report that this member was removed, keep running while a configuration change is unapplied. That change may add voters
+    // that cannot reach a quorum without this member.
+    if (removalReporters.size === 0 || this.#raft.core.hasUnappliedConfig) return;
+    if (isGivenUp(this.#state.config, removalReporters, this.#leaderless.ticks, this.#options.electionTicks))
+      this.#halt(removed);
+  }
+
+  /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
+  #hasToStop(): boolean {
+    if (this.#halted) return true;
+    const reason =
+      this.#storeDuties.reasonToStop ?? reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met);
+    // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
+    // needs the answer.
+    if (reason === undefined || (reason === removed && this.#requests.forwarded > 0)) return false;
+    this.#halt(reason);
+    return true;
+  }
+
+  // ---- the turn --------------------------------------------------------------------------------------------------
+
+  /**
+   * Schedules an iteration of the main loop only if there is work to do. A tick, a heartbeat or a completed write often creates no work.
+   *
+   * Components that are not checked here, such as the snapshot receiver, schedule iterations themselves.
+   */
+  #requestTurnIfDue(): void {
+    const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;
+    if (isDue || this.#departure.isAwaited) this.#owner.requestTurn();
+  }
+
+  turn(): void {
+    if (this.#halted) return;
+    const { turns, watches } = this;
+    turns.begin();
+    const { eventsDelivered } = watches;
+    this.#turn();
+    turns.watchEvents = watches.eventsDelivered - eventsDelivered;
+    turns.end('turn');
+  }
+
+  #turn(): void {
+    this.#reads.issue(this.#raft, this.#nowTick);
+    if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
+    this.turns.keysSwept = this.#storeDuties.maintenance.turn();
+    this.turns.snapshotBytes += this.#snapshots.turn();
+    // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
+    if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
+    if (this.#raft.hasReady()) this.#owner.requestTurn();
+    this.#checkDrained();
+  }
+
+  /** See ReplicaOwner.requestPostponed. */
+  sendPostponed(): void {
+    if (!this.#halted) this.#outbox.sendPostponed();
+  }
+
+  #carryOut(ready: Ready): void {
+    this.turns.entriesAppended += ready.entries.length;
+    if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
+    this.#outbox.sendReady(ready, this.#nowTick);
+    const installed = ready.snapshot && this.#install(ready.snapshot.index);
+    this.#window.appendedAll(ready.entries);
+    this.#persistence.write(ready, () => {
+      if (installed !== undefined) this.#snapshots.installed(installed);
+    });
+    this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
+    for (const state of ready.readStates) this.#reads.confirm(state);
+    const { pending } = this.#reads;
+    this.#reads.release(this.#state.appliedIndex);
+    this.turns.readsServed += pending - this.#reads.pending;
+  }
+
+  /** Replaces the whole state with a snapshot received from the leader. */
+  #install(index: number): ArrivedSnapshot {
+    const arrived = this.#snapshots.takeArrived(index);
+    this.#state.store.readers.abortAll();
+    this.#state = arrived.state;
+    this.#window.reset();
+    this.#requests.skippedTo(index);
+    this.#requests.release(index);
+    this.time.follow(this.#state.store.timeMs, false);
+    this.watches.replaced();
+    this.#updatePeers();
+    return arrived;
+  }
+
+  #applyConfig(entry: Entry): void {
+    const { learners } = this.#state.config;
+    this.#state.applyConfig(entry, this.#raft.applyConfigChange(entry));
+    const { voters } = this.#state.config;
+    this.counters.learnersPromoted += learners.filter((id) => voters.includes(id)).length;
+    this.#updatePeers();
+    const members = new Set(configMembers(this.#state.config));
+    this.#router.membersChanged(members);
+    this.#outbox.spares.reset();
+    this.#snapshots.membersChanged(members);
+    this.#seams.trace.event('configuration', { index: entry.index, config: this.#state.config });
+    this.#requests.applied(entry.index, entry.term, undefined);
+  }
+
+  // ---- requests --------------------------------------------------------------------------------------------------
+
+  #refusal(): Failure | undefined {
+    if (this.#halted) return stopping;
+    return this.#raft.leader === NO_MEMBER && this.#leaderless.isLong ? noLeader : undefined;
+  }
+
+  #deadline(): number {
+    return this.#nowTick + this.#options.requestTimeoutTicks;
+  }
+
+  // ---- leadership ------------------------------------------------------------------------------------------------
+
+  #roleChanged(leader: MemberId): void {
+    this.#seams.trace.event('role', { role: this.#raft.role, term: this.#raft.term, leader });
+    if (this.#raft.role !== 'leader') {
+      this.#snapshots.leadershipLost();
+      this.#outbox.leadershipLost();
+    }
+    this.#duties.leaderChanged(leader, this.#nowTick);
+    if (leader !== this.#leader) {
+      this.#leader = leader;
+      this.#owner.leaderChanged?.(leader);
+    }
+    if (leader === NO_MEMBER) return;
+    this.counters.leaderChanges += 1;
+    this.#leaderless.ended();
+    const isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
+    this.#requests.leaderChanged(leader, this.#nowTick + this.#options.electionTicks, isUnreachable);
+    this.#reads.reissue(this.#nowTick + 1);
+    this.#router.submitWaiting();
+  }
+
+  #watchLeader(): void {
+    this.#leaderless.tick(this.#raft.leader);
+    if (this.#raft.leader !== NO_MEMBER) {
+      this.#router.submitWaiting();
+      return;
+    }
+    if (this.#leaderless.isLong) {
+      this.#requests.failWaiting(noLeader);
+      this.#reads.failWaiting();
+    }
+    if (this.#leaderless.isVeryLong) this.#requests.failUndecided();
+  }
+
+  // ---- messages --------------------------------------------------------------------------------------------------
+
+  #receive(from: MemberId, message: PeerMessage): void {
+    switch (message.kind) {
+      case 'raft':
+        refuseNonsense(message.message);
+        if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
+        if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
+        break;
+      case 'forward':
+        this.#router.receive(from, message);
+        break;
+      case 'forward-reply':
+        this.#router.receiveReply(from, message);
+        break;
+      case 'snapshot-begin':
+        refuseNoSnapshot(message);
+        this.#snapshots.receive(from, message);
+        break;
+      case 'snapshot-chunk':
+      case 'snapshot-ack':
+        this.#snapshots.receive(from, message);
+        break;
+    }
+  }
+
+  // ---- upkeep ----------------------------------------------------------------------------------------------------
+
+  #compactMemory(): void {
+    const neededFrom = Math.min(this.#snapshots.floorIndex, this.#raft.slowestMatch);
+    const index = Math.min(this.#window.compactTo(neededFrom), this.#state.appliedIndex);
+    if (index > 0) this.#raft.compact(index);
+  }
+
+  #updatePeers(): void {
+    this.#peers.update(this.#state.directory, this.#state.config, this.#nowTick);
+  }
+
+  // ---- stopping --------------------------------------------------------------------------------------------------
+
+  /** Hands over leadership, and runs the callback when no request is in progress. Until then, the member keeps serving requests. */
+  drain(drained: () => void): void {
+    if (this.#halted) {
+      drained();
+      return;
+    }
+    this.#leaderless.endStartup();
+    this.#departure.begin(this.#nowTick, drained);
+    this.#owner.requestTurn();
+  }
+
+  /** Fails all pending work, writes the commit index and closes the log, then calls `closed`. */
+  stop(closed: () => void): void {
+    this.#halted = true;
+    this.#snapshots.abort();
+    this.#requests.failAll(stopping);
+    this.#early.failAll(stopping);
+    this.#duties.failAll(stopping);
+    this.#reads.failAll(stopping);
+    this.#persistence.end();
+    this.#wal.close(() => closed());
+  }
+
+  #checkDrained(): void {
+    if (!this.#departure.isAwaited || !this.#departure.isFree(this.#nowTick)) return;
+    if (this.#requests.pending + this.#reads.pending + this.#duties.pending === 0) this.#departure.end();
+  }
+
+  #halt(reason: Failure | DiskError): void {
+    if (this.#halted) return;
+    this.#halted = true;
+    this.#requests.failAll(stopping);
+    this.#early.failAll(stopping);
+    this.#duties.failAll(stopping);
+    this.#reads.failAll(stopping);
+    this.#owner.halted(reason);
+    this.#departure.end();
+  }
+
+  // ---- construction ----------------------------------------------------------------------------------------------
+
+  #makeSnapshots(newest: SnapshotFile | undefined): Snapshots {
+    return new Snapshots(this.#options, newest, {
+      ...this.#seams,
+      took: (work, milliseconds) => this.#owner.work?.took(work, milliseconds),
+      raft: this.#raft,
+      wal: this.#wal,
+      state: () => this.#state,
+      sendPeer: (to, message) => this.#outbox.sendPeer(to, message),
+      failed: (error) => this.#halt(error),
+      requestTurn: () => this.#owner.requestTurn(),
+    });
+  }
+
+  #makeRouter(): RequestRouter {
+    return new RequestRouter({
+      raft: this.#raft,
+      requests: this.#requests,
+      peers: this.#peers,
+      platform: this.#seams.platform,
+      electionTicks: this.#options.electionTicks,
+      refusal: () => this.#refusal(),
+      isRemoved: (member) => this.#state.directory.isRemoved(member),
+      appliedIndex: () => this.#state.appliedIndex,
+      nowTick: () => this.#nowTick,
+      deadlineTick: () => this.#deadline(),
+      send: (to, message) => this.#outbox.sendPeer(to, message),
+      sendCommitNotice: (to) => this.#outbox.notices.sendTo(to),
+      perform: (request) => this.#duties.perform(request),
+      stampMs: () => (this.#state.appliedTerm === this.#raft.term ? this.time.nowMs : undefined),
+      checkQuota: (data) => this.#storeDuties.checkQuota(data),
+      requestTurn: () => this.#owner.requestTurn(),
+      faulted: (error) => this.#owner.faulted(error),
+    });
+  }
+
+  #makeStoreDuties(): StoreDuties {
+    return new StoreDuties(this.#options, {
+      ...this.#seams,
+      raft: this.#raft,
+      requests: this.#requests,
+      time: this.time,
+      work: this.#work,
+      store: () => this.#state.store,
+      appliedTerm: () => this.#state.appliedTerm,
+      neededRevisions: () => this.watches.neededRevisions,
+      administer: (operation, done) => this.administer(operation, done),
+      versionOf: (member) => this.#peers.versionOf(member),
+      hasStarted: (member) => this.#peers.met.has(member) || provesStart(this.#state.directory.get(member) ?? {}),
+      nameOf: (member) => this.#state.directory.get(member)?.name ?? String(member),
+      requestTurn: () => this.#owner.requestTurn(),
+    });
+  }
+
+  #makeDuties(): LeaderDuties {
+    return new LeaderDuties(
+      { ...this.#options, learnersMax: this.#options.learnersMax ?? LEARNERS_MAX },
+      {
+        raft: this.#raft,
+        state: () => this.#state,
+        requests: this.#requests,
+        peers: this.#peers,
+        identifiers: this.#seams.random.stream('member-ids'),
+        trace: this.#seams.trace,
+        keepRevisions: (member, needed) => this.#storeDuties.keepRevisions(member, needed),
+        resubmit: (request) => this.#router.submit(request),
+        requestTurn: () => this.#owner.requestTurn(),
+      },
+    );
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Decides whether a member may serve clients yet.
+ *
+ * A member that has just started may lack any change to users and roles, even the one that enabled authentication. So the gate stays closed
+ * until the member has caught up once, and a call that arrives earlier waits for that.
+ *
+ * Without a majority, a member can never catch up. The operator then needs its status and a backup, which the member grants on the
+ * permissions that it knows. A member that gives way to a second cluster grants no more than that, because its data is about to be
+ * discarded. Probes, metrics and calls with a member's credentials do not pass this gate.
+ */
+import type { MemberId } from '@quorate/raft';
+import type { Store } from '@quorate/store';
+import { failure, type Result, success } from '../common/failure.js';
+import type { StateMachine } from '../state/state-machine.js';
+import type { ReadDone, Reads } from './reads.js';
+
+/** Describes a member that has not caught up since its start. The state of a `joining` member is older than its own membership. */
+export type Behind = 'joining' | 'restarted';
+
+/** Returns undefined once the member has caught up. */
+export function behindOf(
+  { reads, state }: { readonly reads: Reads; readonly state: StateMachine },
+  self: MemberId,
+): Behind | undefined {
+  if (reads.hasServed) return undefined;
+  return state.directory.get(self) === undefined ? 'joining' : 'restarted';
+}
+
+/** The part of a member's door that the gate needs. */
+export interface GatedDoor {
+  readonly behind?: Behind | undefined;
+  read(consistency: 'linearizable', done: ReadDone): void;
+  rights(): Pick<Store, 'auth'>;
+  hasLeader(): boolean;
+}
+
+/**
+ * What a call is for. All but `data` help to recover from a lost majority. A login counts as `backup`. A `local-backup` is one that a
+ * caller on the member's own machine asks for.
+ */
+export type Purpose = 'data' | 'status' | 'backup' | 'local-backup';
+
+export interface ClientGateOptions {
+  /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
+  readonly isAuthRequired?: boolean | undefined;
+  /** Returns true while the member gives way to a second cluster (second-cluster.ts). */
+  readonly isYielding?: (() => boolean) | undefined;
+}
+
+const PASSED = success(undefined);
+// All refusals have the code `no-leader`, because clients answer that code by trying another member.
+const BEHIND = failure('no-leader', 'rejected', 'this member has not caught up with its cluster since it started');
+const UNPROTECTED = failure('no-leader', 'rejected', 'this member serves no client until authentication is enabled');
+const YIELDING = failure('no-leader', 'rejected', 'this member gives way to a second cluster: /readyz says why');
+
+export class ClientGate {
+  readonly #door: GatedDoor;
+  readonly #isAuthRequired: boolean;
+  readonly #isYielding: () => boolean;
+
+  /** `door` is the member's own door, not that of a user. */
+  constructor(door: GatedDoor, { isAuthRequired = false, isYielding = (): boolean => false }: ClientGateOptions = {}) {
+    this.#door = door;
+    this.#isAuthRequired = isAuthRequired;
+    this.#isYielding = isYielding;
+  }
+
+  get isOpen(): boolean {
+    return this.#canJudge && !this.#isYielding();
+  }
+
+  get #canJudge(): boolean {
+    return this.#door.behind === undefined && !this.awaitsAuth;
+  }
+
+  /** Whether authentication is required and has never been enabled. Only enabling it creates the key for tokens. */
+  get awaitsAuth(): boolean {
+    return this.#isAuthRequired && this.#door.rights().auth.tokenKey.length === 0;
+  }
+
+  /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be judged afterwards. */
+  pass(purpose: Purpose, done: (result: Result<undefined>) => void): void {
+    const door = this.#door;
+    if (purpose === 'data' && this.#isYielding()) {
+      done(YIELDING);
+      return;
+    }
+    // A backup contains all secrets, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
+    // waits for no leader, because an operator asks several members with a short timeout.
+    const isImmediate = this.#canJudge
+      ? purpose === 'data' || purpose === 'status'
+      : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);
+    if (isImmediate) {
+      done(PASSED);
+      return;
+    }
+    door.read('linearizable', (result) => {
+      if (!result.ok && result.code === 'stopped') done(result);
+      else if (this.#canJudge || this.#helpsRecovery(purpose)) done(PASSED);
+      else done(result.ok ? UNPROTECTED : BEHIND);
+    });
+  }
+
+  #helpsRecovery(purpose: Purpose): boolean {
+    const door = this.#door;
+    if (purpose === 'data' || door.behind !== 'restarted' || door.hasLeader() || this.awaitsAuth) return false;
+    const { isEnabled, users } = door.rights().auth;
+    // The member cannot tell whether it missed `auth enable`. Users suggest that it did, and a backup would contain their password hashes.
+    // Without users, access to the member's machine is the only credential that it can ask for.
+    return isEnabled || purpose === 'status' || (purpose === 'local-backup' && users.size === 0);
+  }
+}

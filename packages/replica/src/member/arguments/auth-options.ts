@@ -1,0 +1,93 @@
+/** Validates the `auth` option of open(). Error messages omit any value that may contain a password. */
+
+import type { PermissionType } from '@quorate/store';
+import type { Bytes } from '../interface/api.js';
+import { bytes, type Check, invalidArgument, isObject, kind, listOf, oneOf, optional, record } from './kinds.js';
+
+/** One key, or a range of them. */
+export type AuthKeys =
+  | { readonly key: Bytes }
+  | { readonly prefix: Bytes }
+  | { readonly from: Bytes; readonly to?: Bytes };
+
+export interface AuthRole {
+  readonly name: string;
+  readonly permissions: readonly (AuthKeys & { readonly access: PermissionType })[];
+}
+
+export interface AuthUser {
+  readonly name: string;
+  /** If omitted, an existing user keeps the current password, and a new user can authenticate only with a client certificate. */
+  readonly password?: string;
+  /** The user's roles. Each must be `root` or be declared in `AuthOptions.roles`. */
+  readonly roles?: readonly string[];
+}
+
+export interface AuthOptions {
+  /** Password of the user `root`, who gets the role `root`. */
+  readonly rootPassword: string;
+  readonly roles?: readonly AuthRole[];
+  /** Users other than `root`. */
+  readonly users?: readonly AuthUser[];
+}
+
+function secret<T>(allowed: string, isOf: (value: unknown) => boolean, check: Check<T>): Check<T> {
+  return (name, value) => {
+    if (!isOf(value)) throw invalidArgument(`${name} is not ${allowed}`);
+    return check(name, value);
+  };
+}
+
+const FILLED = 'a text with at least one character';
+const isFilled = (value: unknown): boolean => typeof value === 'string' && value !== '';
+const filled = kind<string>(FILLED, isFilled);
+const password = secret(FILLED, isFilled, filled);
+const keyCopy = optional((name, value): Buffer => Buffer.from(bytes(name, value)));
+
+const permissionFields = record<{ access: PermissionType; key?: Buffer; prefix?: Buffer; from?: Buffer; to?: Buffer }>({
+  access: oneOf('read', 'write', 'readwrite'),
+  key: keyCopy,
+  prefix: keyCopy,
+  from: keyCopy,
+  to: keyCopy,
+});
+
+const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
+  const checked = permissionFields(name, value);
+  const { key, prefix, from, to } = checked;
+  if ([key, prefix, from].filter((one) => one !== undefined).length !== 1) {
+    throw invalidArgument(`${name} needs exactly one of key, prefix and from`);
+  }
+  if (key?.length === 0) throw invalidArgument(`${name}.key is empty`);
+  if (to !== undefined && (from === undefined || from.compare(to) >= 0)) {
+    throw invalidArgument(`${name}.to needs a from that is smaller`);
+  }
+  return checked as AuthRole['permissions'][number];
+};
+
+const role = record<AuthRole>({ name: filled, permissions: listOf(permission, 'a list of permissions') });
+const user = record<AuthUser>({
+  name: filled,
+  password: optional(password),
+  roles: optional(listOf(filled, 'a list of names')),
+});
+const USERS = 'a list of { name, password, roles }';
+const fields = record<AuthOptions>({
+  rootPassword: password,
+  roles: optional(listOf(role, 'a list of { name, permissions }')),
+  users: optional(secret(USERS, (value) => Array.isArray(value) && value.every(isObject), listOf(user, USERS))),
+});
+
+export const authOptions: Check<AuthOptions> = secret('an object with rootPassword', isObject, (name, value) => {
+  const checked = fields(name, value);
+  const { roles = [], users = [] } = checked;
+  if (new Set(['root', ...users.map((one) => one.name)]).size <= users.length) {
+    throw invalidArgument(`${name}.users has a name twice, or has root, which rootPassword declares`);
+  }
+  if (new Set(roles.map((one) => one.name)).size < roles.length) {
+    throw invalidArgument(`${name}.roles has a name twice`);
+  }
+  const declared = listOf(oneOf('root', ...roles.map((one) => one.name)), 'a list of names');
+  for (const [at, one] of users.entries()) declared(`${name}.users[${at}].roles`, one.roles ?? []);
+  return checked;
+});

@@ -1,0 +1,131 @@
+/** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
+
+import { overlongField } from '../../core/members/membership.js';
+import type {
+  AddByUrls,
+  Cluster,
+  JoinRequest,
+  JoinResult,
+  MemberAddress,
+  MemberInfo,
+  MemberStatus,
+  ReadOptions,
+  RemoveOptions,
+} from '../interface/api.js';
+import { readOptions } from './calls.js';
+import {
+  type Check,
+  flag,
+  foreignRecord,
+  integer,
+  invalidArgument,
+  isObject,
+  listOf,
+  optional,
+  optionsOf,
+  publishedUrls,
+  record,
+  type Shape,
+  text,
+} from './kinds.js';
+
+type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean };
+
+/** Validates a member id. Accepts 0, although no member has that id. */
+const memberId = integer(0);
+
+const JOIN: Shape<JoinRequest> = {
+  name: text,
+  peerAddress: text,
+  clientAddress: optional(text),
+  instance: optional(text),
+  formerId: optional(memberId),
+};
+
+/**
+ * Extends a validator with the limits on field lengths. The leader checks the same limits, but a request that is too long for a network
+ * frame would never reach the leader.
+ */
+function limited<Request extends JoinRequest>(check: Check<Request>): Check<Request> {
+  return (name, value) => {
+    const request = check(name, value);
+    const overlong = overlongField(request);
+    if (overlong !== undefined) throw invalidArgument(overlong);
+    return request;
+  };
+}
+
+const joinRequest = limited(foreignRecord(JOIN));
+const addRequest = limited(record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: optional(flag) }));
+const addByUrls = record<AddByUrls>({ peerUrls: publishedUrls, isLearner: optional(flag), isStrict: optional(flag) });
+const removeOptions = optionsOf<RemoveOptions>({ isStrict: optional(flag), mayRejoin: optional(flag) });
+const promoteOptions = optionsOf<{ readonly learnerOnly?: boolean }>({ learnerOnly: optional(flag) });
+
+export const memberAddresses: Check<readonly MemberAddress[]> = listOf(
+  foreignRecord<MemberAddress>({ id: memberId, peerAddress: text }),
+  'a list of { id, peerAddress }',
+);
+
+export class CheckedCluster implements Cluster {
+  readonly #cluster: Cluster;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  static direct(cluster: Cluster): Cluster {
+    return #cluster in cluster ? cluster.#cluster : cluster;
+  }
+
+  status(): MemberStatus {
+    const status = this.#cluster.status();
+    return {
+      ...status,
+      alarms: status.alarms.map((alarm) => ({ ...alarm })),
+      members: status.members.map(copyOfMember),
+      ...(status.reachedAt === undefined ? {} : { reachedAt: { ...status.reachedAt } }),
+    };
+  }
+
+  async members(options?: ReadOptions): Promise<readonly MemberInfo[]> {
+    const members = await this.#cluster.members(readOptions(options));
+    return members.map(copyOfMember);
+  }
+
+  /** Ignores unknown fields: the request may come from a process with a later version. */
+  async join(request: JoinRequest): Promise<JoinResult> {
+    return copyOfResult(await this.#cluster.join(joinRequest('', request)));
+  }
+
+  async add(request: AddRequest | AddByUrls): Promise<JoinResult> {
+    const isByUrls = isObject(request) && (request as Partial<AddByUrls>).peerUrls !== undefined;
+    const result = isByUrls ? this.#cluster.add(addByUrls('', request)) : this.#cluster.add(addRequest('', request));
+    return copyOfResult(await result);
+  }
+
+  async update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]> {
+    const members = await this.#cluster.update(memberId('id', id), publishedUrls('peerUrls', peerUrls));
+    return members.map(copyOfMember);
+  }
+
+  async promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void> {
+    await this.#cluster.promote(memberId('id', id), promoteOptions(options));
+  }
+
+  async remove(id: number, options?: RemoveOptions): Promise<void> {
+    await this.#cluster.remove(memberId('id', id), removeOptions(options));
+  }
+
+  async transferLeadership(target?: number): Promise<void> {
+    await this.#cluster.transferLeadership(optional(memberId)('target', target));
+  }
+}
+
+function copyOfResult(result: JoinResult): JoinResult {
+  return { ...result, members: result.members.map(copyOfMember) };
+}
+
+/** Copies a MemberInfo, including its URL arrays, so that callers cannot modify the internal member list. */
+function copyOfMember(member: MemberInfo): MemberInfo {
+  return { ...member, peerUrls: [...member.peerUrls], clientUrls: [...member.clientUrls] };
+}

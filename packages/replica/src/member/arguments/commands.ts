@@ -1,0 +1,176 @@
+/**
+ * Validates commands at run time, for callers that do not use TypeScript. Errors name the invalid field, and unknown fields are rejected.
+ * A field may be omitted if its type allows `false` or undefined.
+ */
+
+import {
+  type Command,
+  type Compare,
+  encodeCommand,
+  isReadOnly,
+  type Key,
+  type KeyRange,
+  type LeaseId,
+  type Operation,
+  type PutUpdate,
+  type RangeOperation,
+  type TxnOperation,
+} from '@quorate/store';
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { QuorateError } from '../interface/api.js';
+import { LIMITS } from './calls.js';
+import {
+  anyInteger,
+  bytesOnly,
+  type Check,
+  flag,
+  foreignRecord,
+  integer,
+  invalid,
+  invalidArgument,
+  isObject,
+  kind,
+  listOf,
+  oneOf,
+  optional,
+  record,
+  type Shape,
+} from './kinds.js';
+
+/** Any operation except an auth operation. Users and roles are changed through `member.auth` instead. */
+type AnyOperation = Exclude<Operation | Command['operation'], { readonly kind: 'auth' }>;
+type Checks<Each extends { readonly kind: string }> = {
+  readonly [Kind in Each['kind']]: Shape<Extract<Each, { readonly kind: Kind }>>;
+};
+
+const ONE_BYTE_CHARS = /^[\0-\xff]*$/;
+
+export const storeKey: Check<Key> = kind(
+  "a string with one char per byte, such as Buffer.from(text).toString('latin1')",
+  (value) => typeof value === 'string' && ONE_BYTE_CHARS.test(value),
+);
+
+export const leaseId: Check<LeaseId> = kind(
+  'a bigint of 64 bits',
+  (value) => typeof value === 'bigint' && BigInt.asIntN(64, value) === value,
+);
+
+export const unsetFlag: Check<boolean> = (name, value) => value !== undefined && flag(name, value);
+export const KEY_RANGE: Shape<KeyRange> = { key: storeKey, rangeEnd: optional(storeKey) };
+
+const kindIs = <T extends string>(name: T): Check<T> => oneOf(name);
+
+const COMPARED = {
+  ...KEY_RANGE,
+  result: oneOf('equal', 'greater', 'less', 'not-equal'),
+  target: oneOf('version', 'create', 'mod', 'value', 'lease'),
+} as const;
+
+const compare: Check<Compare> = (name, value) => {
+  const { target } = (value ?? {}) as { readonly target?: unknown };
+  const operand: Check<unknown> = target === 'value' ? bytesOnly : target === 'lease' ? leaseId : anyInteger;
+  return record<object>({ ...COMPARED, operand })(name, value) as Compare;
+};
+
+const OPERATIONS: Checks<AnyOperation> = {
+  put: {
+    kind: kindIs('put'),
+    key: storeKey,
+    value: bytesOnly,
+    lease: leaseId,
+    returnPrevious: unsetFlag,
+    ignoreValue: unsetFlag,
+    ignoreLease: unsetFlag,
+    update: optional(
+      record<PutUpdate>({ computation: optional(oneOf('increment', 'append', 'merge')), ttlMs: integer(0) }),
+    ),
+  },
+  delete: { ...KEY_RANGE, kind: kindIs('delete'), returnPrevious: unsetFlag },
+  range: {
+    ...KEY_RANGE,
+    kind: kindIs('range'),
+    limit: anyInteger,
+    revision: anyInteger,
+    sortOrder: oneOf('none', 'ascending', 'descending'),
+    sortTarget: oneOf('key', 'version', 'create', 'mod', 'value'),
+    keysOnly: unsetFlag,
+    countOnly: unsetFlag,
+    minModRevision: anyInteger,
+    maxModRevision: anyInteger,
+    minCreateRevision: anyInteger,
+    maxCreateRevision: anyInteger,
+  },
+  txn: {
+    kind: kindIs('txn'),
+    compares: listOf(compare, 'a list of compares'),
+    success: (name, value) => branch(name, value),
+    failure: (name, value) => branch(name, value),
+  },
+  compact: { kind: kindIs('compact'), revision: anyInteger },
+  'raise-revision': { kind: kindIs('raise-revision'), revision: integer(0) },
+  'lease-grant': { kind: kindIs('lease-grant'), lease: leaseId, ttlSeconds: anyInteger, timeMs: integer(0) },
+  'lease-renew': { kind: kindIs('lease-renew'), lease: leaseId, timeMs: integer(0) },
+  'lease-revoke': { kind: kindIs('lease-revoke'), lease: leaseId },
+  'lease-expire': { kind: kindIs('lease-expire'), leases: listOf(leaseId, 'a list of leases'), timeMs: integer(0) },
+  alarm: {
+    kind: kindIs('alarm'),
+    action: oneOf('activate', 'deactivate'),
+    alarm: oneOf('no-space', 'corrupt'),
+    member: integer(0),
+  },
+};
+
+/** Builds a validator that accepts only operations of the given kinds. */
+function operationOf<T extends AnyOperation>(...kinds: readonly T['kind'][]): Check<T> {
+  const known = oneOf(...kinds);
+  const checks = new Map(kinds.map((one) => [one, record(OPERATIONS[one] as unknown as Shape<T>)]));
+  return (name, value) => {
+    if (!isObject(value)) throw invalid(name, value, `an operation: ${kinds.join(', ')}`);
+    const check = checks.get(known(`${name}.kind`, (value as T).kind)) as Check<T>;
+    return check(name, value);
+  };
+}
+
+const branch = listOf(operationOf<Operation>('put', 'delete', 'range', 'txn'), 'a list of operations');
+
+export const rangeOperation: Check<RangeOperation> = operationOf<RangeOperation>('range');
+
+const txn = operationOf<TxnOperation>('txn');
+
+export const readOnlyTxn: Check<TxnOperation> = (name, value) => {
+  const operation = txn(name, value);
+  if (isReadOnly(operation)) return operation;
+  throw invalidArgument(`${name} may write: that is a command, see execute()`);
+};
+
+const command: Check<Command> = record<Omit<Command, 'author'>>({
+  operation: operationOf<AnyOperation & Command['operation']>(
+    'put',
+    'delete',
+    'txn',
+    'compact',
+    'raise-revision',
+    'lease-grant',
+    'lease-renew',
+    'lease-revoke',
+    'lease-expire',
+    'alarm',
+  ),
+  limits: optional(foreignRecord(LIMITS)),
+  // Accepted but ignored: the leader sets the timestamp.
+  timeMs: optional(integer(0)),
+});
+
+/** Throws a QuorateError that names the wrong field. */
+export function commandOf(given: unknown): Command {
+  try {
+    const { operation, limits } = command('', given);
+    // As a final check, make sure that the command can be encoded. A command that the codec rejects could not be read back from the log.
+    encodeCommand(nodePlatform, { operation, limits });
+    return { operation, limits };
+  } catch (error) {
+    if (error instanceof QuorateError) throw error;
+    // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that takes no limits.
+    throw invalidArgument(`this is no command: ${error instanceof Error ? error.message : String(error)}`, error);
+  }
+}

@@ -1,0 +1,43 @@
+/** The Member wrapper returned to applications, which validates their arguments. */
+import type { Cluster, Kv, Member, MemberDoor, MemberMetrics } from '../interface/api.js';
+import { CheckedCluster } from './cluster.js';
+import { CheckedDoor } from './door.js';
+import { kind, optional, optionsOf } from './kinds.js';
+
+export interface CloseOptions {
+  readonly timeoutMs?: number;
+}
+
+export const closeOptions: (given?: CloseOptions) => CloseOptions = optionsOf<CloseOptions>({
+  timeoutMs: optional(kind('a number of milliseconds from 0', (value) => typeof value === 'number' && value >= 0)),
+});
+
+export class CheckedMember implements Member {
+  /** Needs no validating wrapper, because StoreKv already validates its arguments. */
+  readonly kv: Kv;
+  readonly cluster: Cluster;
+  readonly door: MemberDoor;
+  readonly stopped: Promise<Error | undefined>;
+  readonly #member: Member;
+
+  /** `owner` is the member's door for the process that owns the member. */
+  constructor(member: Member, owner: MemberDoor) {
+    this.#member = member;
+    this.kv = member.kv;
+    this.cluster = new CheckedCluster(member.cluster);
+    this.door = new CheckedDoor(owner, member.door);
+    this.stopped = member.stopped;
+  }
+
+  metrics(): MemberMetrics {
+    return this.#member.metrics();
+  }
+
+  async ready(): Promise<void> {
+    await this.#member.ready();
+  }
+
+  async close(options?: CloseOptions): Promise<void> {
+    await this.#member.close(closeOptions(options));
+  }
+}

@@ -1,0 +1,366 @@
+/** The options of open(): units, defaults and checks. */
+
+import { parseAddress } from '../../adapters/tcp/sockets.js';
+import { CIPHER_SUITES } from '../../adapters/tls/ciphers.js';
+import type { TlsOptions } from '../../adapters/tls/options.js';
+import { LEARNERS_MAX, SNAPSHOT_LOG_BYTES_MIN } from '../../core/common/limits.js';
+import type { QuotaOptions } from '../../core/common/options.js';
+import type { Trace } from '../../seams/index.js';
+import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
+import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
+import { VERSIONS } from '../../wire/versions.js';
+import type { JoinRequest, JoinResult, MemberAddress } from '../interface/api.js';
+import { type AuthOptions, authOptions } from './auth-options.js';
+import {
+  type Check,
+  callback,
+  flag,
+  integer,
+  invalidArgument,
+  kind,
+  listOf,
+  memberName,
+  oneOf,
+  optional,
+  publishedAddress,
+  publishedUrls,
+  record,
+  type Shape,
+  signal,
+  text,
+} from './kinds.js';
+import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
+import { type StaticCluster, staticCluster } from './static-cluster.js';
+
+export interface PeerOptions {
+  /** host:port where this member listens for other members; port 0 takes a free one. */
+  readonly listen: string;
+  /** host:port at which other members reach this one; default: the address of `listen`. */
+  readonly advertise?: string;
+  /** More addresses to listen on. */
+  readonly alsoListen?: readonly string[];
+  /** Secret of all members, at least 16 characters. Members without certificates prove it to each other on every connection. */
+  readonly token?: string;
+  /** Whether other members must prove `token`. Use `optional` while a running cluster gets a new token. Default: `required`. */
+  readonly tokenProof?: 'required' | 'optional';
+}
+
+/** Return value of the `join` callback when no cluster exists yet. */
+export interface NewCluster {
+  /** The cluster to create: `alone` for a single-member cluster, or a static member list in the format of open()'s `cluster` option. */
+  readonly found: 'alone' | StaticCluster;
+}
+
+/** Options of open() that have a default. */
+export interface Tuning {
+  /** Member name, unique within the cluster and stored in the data folder. Default 'default'. */
+  readonly name: string;
+  /**
+   * Limit on learners: adding a learner by its peer URLs fails if the cluster already has this many. Only the leader's setting applies.
+   * Default 1.
+   */
+  readonly learnersMax: number;
+  /** Milliseconds between the leader's heartbeats. Default 100. */
+  readonly heartbeatMs: number;
+  /**
+   * Election timeout in milliseconds. A follower starts an election after hearing nothing from a leader for this long, plus a jitter of up
+   * to about a third. Default 500; must be at least 5 heartbeats, so that one lost heartbeat does not trigger an election.
+   */
+  readonly electionMs: number;
+  /** Milliseconds after which a request without an answer fails. Default 20,000. */
+  readonly requestTimeoutMs: number;
+  /**
+   * How the leader confirms that it is still the leader before serving a read.
+   * - `safe` (default): the leader asks a quorum, once per batch of reads.
+   * - `lease`: the leader relies on its lease. All members' clocks must then run at nearly the same rate.
+   *
+   * In `lease` mode, a leader may serve stale data after its machine was suspended, because suspension stops the clock.
+   */
+  readonly reads: 'safe' | 'lease';
+  /** Election priority, from 0 to 255. Default 100. A member with priority 0 never starts an election by itself. */
+  readonly priority: number;
+  /**
+   * Memory quota in bytes for keys, values and history.
+   *
+   * Once the quota is exceeded, writes that add data fail with `no-space` until 10% of the quota is free. Deletes, compactions, lease
+   * renewals and lease revocations are always allowed.
+   *
+   * Keys and leases have a second limit: about half of the JavaScript heap.
+   *
+   * Special values:
+   * - A negative value disables both limits.
+   * - 0 selects the default: (memory of the machine or container - 256 MiB) / 2, but at least 32 MiB and at most 2 GiB.
+   */
+  readonly quotaBytes: number;
+  /**
+   * Limit on the leases of each user who lacks the role root. Keys with `ttlMs` do not count. Only the leader's setting applies. Default:
+   * 100,000, or as many as fit into an eighth of the quota, whichever is less.
+   */
+  readonly userLeasesMax: number;
+  /**
+   * Mode of automatic compaction.
+   * - `periodic` (default): keeps history for the time given in `historyRetentionMs`.
+   * - `revision`: keeps the number of revisions given in `historyRetentionRevisions`.
+   * - `off`: keeps history regardless of its age.
+   *
+   * In every mode, including `off`, history is compacted when it exceeds the memory limit `historyBytesMax`. While a slow watch still needs the
+   * history, that limit is quadrupled, up to half of the quota that live data leaves free.
+   */
+  readonly historyMode: 'periodic' | 'revision' | 'off';
+  /**
+   * How long history is kept in `periodic` mode, in milliseconds. Default one hour. For comparison, Kubernetes compacts every 5 minutes.
+   */
+  readonly historyRetentionMs: number;
+  /** Number of revisions to keep when `historyMode` is `revision`. Default 1,000. */
+  readonly historyRetentionRevisions: number;
+  /** Memory limit for history in bytes, whatever the `historyMode`. Default: 64 MiB or a quarter of `quotaBytes`, whichever is smaller. */
+  readonly historyBytesMax: number;
+  /** Minimum growth of the log between snapshots, in bytes. Default 32 MiB. */
+  readonly snapshotLogBytesMin: number;
+  /** Rate limit for sending snapshots to other members, in bytes per second. Default 256 MiB. */
+  readonly snapshotBytesPerSecondMax: number;
+  /** Size of each log segment file, in bytes. Default 64 MiB. */
+  readonly segmentBytes: number;
+  /**
+   * Whether the main thread may wait for the disk.
+   * - `brief` (default): the main thread does small log writes itself, as long as the disk is fast and at most one request is in flight.
+   * - `never`: other threads do all writes.
+   *
+   * The default saves a thread switch, but lets a hung disk block the main thread.
+   */
+  readonly awaitDisk: 'brief' | 'never';
+  /**
+   * Upper limit for the cluster version while this member is in the cluster. Default: the highest version that this release supports.
+   *
+   * Set this option during an upgrade to keep a rollback possible. Once the cluster version has risen, members cannot return to the older
+   * release.
+   */
+  readonly clusterVersionMax: number;
+}
+
+export interface OpenOptions extends Partial<Tuning> {
+  /** The member's data folder, which cannot be shared. Created if missing, and locked while the member is open. */
+  readonly dir: string;
+  /** Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port. */
+  readonly peer?: PeerOptions;
+  /**
+   * Encrypts the connections between members. With `caFile`, only members with a certificate signed by that CA are accepted. Use a
+   * dedicated CA, because any certificate that it signs gives full access to the cluster.
+   */
+  readonly tls?: TlsOptions;
+  /**
+   * Users and roles that the cluster must have. open() waits for a quorum, then adds the missing users, roles and grants. It also updates
+   * changed passwords and enables authentication. It never removes anything.
+   */
+  readonly auth?: AuthOptions;
+  /** host:port of the HTTP interface, published to other members. */
+  readonly clientAddress?: string;
+  /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
+  readonly clientUrls?: readonly string[];
+  /**
+   * The fixed member list of this member's cluster. Requires `peer` and cannot be combined with `join`.
+   *
+   * Other members connect to the peer URLs in this list, not to the addresses in `peer`.
+   *
+   * If the data folder is empty, open() waits until this member has either created the cluster with the others or joined the cluster.
+   */
+  readonly cluster?: StaticCluster;
+  /**
+   * Disaster recovery: permanently removes all other members from the cluster, while this member keeps its data. Every entry in this
+   * member's log counts as committed. Has no effect if the data folder is empty.
+   */
+  readonly forceNewCluster?: boolean;
+  /** Cancels open() while it is waiting for other members. */
+  readonly signal?: AbortSignal;
+  /**
+   * Callback that finds a cluster when the data folder is empty. Without the callback, the member creates a new cluster. The callback
+   * returns one of these values:
+   * - The result of calling `cluster.join(request)` on an existing member.
+   * - A NewCluster, to create that cluster. If its members cannot reach each other within ten seconds, the callback runs again.
+   * - undefined, to create a cluster after a short wait.
+   *
+   * The short wait guards against creating a second cluster. If an existing cluster connects during the wait, that cluster has already
+   * added this member, and open() fails.
+   */
+  readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
+  /**
+   * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
+   * Needed when two members change address at the same time, because neither can then notify the other.
+   */
+  readonly locate?: (clusterId: number) => Promise<readonly MemberAddress[]>;
+  /** Receives operational events, for example for logging. */
+  readonly trace?: Trace;
+  /**
+   * Receives errors thrown by callbacks that were passed to `member.door`. The member keeps running, but the affected client may get no
+   * response. By default the error becomes an uncaught exception.
+   */
+  readonly onFault?: (error: unknown) => void;
+}
+
+const KiB = 1024;
+const MiB = 1024 * KiB;
+
+const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
+  name: 'default',
+  learnersMax: LEARNERS_MAX,
+  heartbeatMs: 100,
+  electionMs: 500,
+  requestTimeoutMs: 20_000,
+  reads: 'safe',
+  priority: 100,
+  quotaBytes: 0,
+  historyMode: 'periodic',
+  historyRetentionMs: 3_600_000,
+  historyRetentionRevisions: 1_000,
+  snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN,
+  snapshotBytesPerSecondMax: 256 * MiB,
+  segmentBytes: SEGMENT_BYTES_DEFAULT,
+  awaitDisk: 'brief',
+  clusterVersionMax: VERSIONS.highest,
+};
+
+/**
+ * Minimum number of ticks per heartbeat. Randomised election timeouts are whole numbers of ticks. Shorter ticks allow more distinct
+ * timeouts, so two members are less likely to time out together.
+ */
+const TICKS_PER_HEARTBEAT_MIN = 5;
+
+/** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */
+export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, Omit<QuotaOptions, keyof Tuning> {
+  readonly tickMs: number;
+  readonly heartbeatTicks: number;
+  readonly electionTicks: number;
+  readonly requestTimeoutTicks: number;
+}
+
+/**
+ * Validates the options of open() and fills in the defaults. Throws a QuorateError `invalid-argument` that names the wrong option, its
+ * value and what is allowed.
+ */
+export function memberSettings(given: OpenOptions): MemberSettings {
+  const options = { ...DEFAULTS, ...openOptions(given) };
+  const { heartbeatMs, electionMs, requestTimeoutMs } = options;
+  integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
+  // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make timeouts counted in ticks
+  // inaccurate.
+  const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
+  integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
+  const quota = quotaOptions(options.quotaBytes, memoryThere());
+  return {
+    historyBytesMax: historyBytesWithin(quota.quotaBytes),
+    ...options,
+    ...quota,
+    userLeasesMax: options.userLeasesMax ?? userLeasesWithin(quota),
+    tickMs,
+    heartbeatTicks: Math.round(heartbeatMs / tickMs),
+    electionTicks: Math.round(electionMs / tickMs),
+    requestTimeoutTicks: Math.ceil(requestTimeoutMs / tickMs),
+  };
+}
+
+export const folder: Check<string> = kind(
+  'the path of a folder',
+  (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
+);
+
+/** Builds a validator for a host:port address. Port 0 is allowed only for listening. */
+function address(portMin: 0 | 1): Check<string> {
+  const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535, of at most ${ADDRESS_CHARS_MAX} characters`;
+  return kind(allowed, (value) => typeof value === 'string' && isAddress(value, portMin));
+}
+
+function isAddress(value: string, portMin: 0 | 1): boolean {
+  try {
+    parseAddress(portMin === 0 ? value.replace(/:0$/, ':1') : value);
+    return value.length <= ADDRESS_CHARS_MAX;
+  } catch {
+    return false;
+  }
+}
+
+export const segmentBytes: Check<number> = integer(64 * KiB, 1024 * MiB);
+
+/** Checks a token without showing it in the error. */
+const peerToken: Check<string> = (name, value) => {
+  if (typeof value === 'string' && value.length >= 16) return value;
+  throw invalidArgument(`${name} must be a string of at least 16 characters`);
+};
+
+const PEER: Shape<PeerOptions> = {
+  listen: address(0),
+  advertise: optional(address(1)),
+  alsoListen: optional(listOf(address(1), 'a list of host:port')),
+  token: optional(peerToken),
+  tokenProof: optional(oneOf('required', 'optional')),
+};
+
+const tlsVersion: Check<'TLSv1.2' | 'TLSv1.3'> = oneOf('TLSv1.2', 'TLSv1.3');
+
+const file: Check<string> = kind(
+  'the path of a file',
+  (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
+);
+
+const TLS: Shape<TlsOptions> = {
+  certFile: file,
+  keyFile: file,
+  clientCertFile: optional(file),
+  clientKeyFile: optional(file),
+  caFile: optional(file),
+  requireCertificate: optional(flag),
+  crlFile: optional(file),
+  optionalCrlFile: optional(file),
+  allowedNames: optional(listOf(text, 'a list of common names')),
+  allowedHosts: optional(listOf(text, 'a list of host names')),
+  checkSource: optional(flag),
+  verifyServers: optional(flag),
+  minVersion: optional(tlsVersion),
+  maxVersion: optional(tlsVersion),
+  cipherSuites: optional(listOf(oneOf(...CIPHER_SUITES), 'a list of cipher suites')),
+  plain: optional(oneOf('refused', 'allowed')),
+};
+
+const OPEN: Shape<OpenOptions> = {
+  dir: folder,
+  name: optional(memberName),
+  peer: optional(record(PEER)),
+  tls: optional(record(TLS)),
+  auth: optional(authOptions),
+  clientAddress: optional(publishedAddress),
+  clientUrls: optional(publishedUrls),
+  cluster: optional(staticCluster),
+  forceNewCluster: optional(flag),
+  learnersMax: optional(integer(0, 1_000)),
+  signal: optional(signal),
+  join: optional(callback()),
+  locate: optional(callback()),
+  heartbeatMs: optional(integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
+  electionMs: optional(integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),
+  requestTimeoutMs: optional(integer(1, 3_600_000)),
+  reads: optional(oneOf('safe', 'lease')),
+  priority: optional(integer(0, 255)),
+  quotaBytes: optional(integer(Number.MIN_SAFE_INTEGER)),
+  userLeasesMax: optional(integer(0)),
+  historyMode: optional(oneOf('periodic', 'revision', 'off')),
+  historyRetentionMs: optional(integer(1)),
+  historyRetentionRevisions: optional(integer(0)),
+  historyBytesMax: optional(integer(0)),
+  snapshotLogBytesMin: optional(integer(1)),
+  snapshotBytesPerSecondMax: optional(integer(64 * KiB)),
+  segmentBytes: optional(segmentBytes),
+  awaitDisk: optional(oneOf('brief', 'never')),
+  clusterVersionMax: optional(integer(VERSIONS.lowest, VERSIONS.highest)),
+  trace: optional(
+    kind('an object with a function event', (value) => typeof (value as Trace | null)?.event === 'function'),
+  ),
+  onFault: optional(callback()),
+};
+
+const checked = record(OPEN);
+
+/**
+ * Validates the options of open() one by one, but not against each other, and returns a copy. Throws the same errors as memberSettings().
+ */
+export function openOptions(given: OpenOptions | undefined): OpenOptions {
+  return checked('', given ?? {});
+}

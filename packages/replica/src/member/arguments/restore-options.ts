@@ -1,0 +1,150 @@
+/** Validates the options of restore() and builds a restore plan, before anything is written. */
+import { parseAddress } from '../../adapters/tcp/sockets.js';
+import { Directory, type RecordedMember } from '../../core/members/directory.js';
+import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
+import { randomId } from '../interface/data-folder.js';
+import {
+  bytesOnly,
+  type Check,
+  flag,
+  integer,
+  invalid,
+  invalidArgument,
+  isObject,
+  listOf,
+  memberName,
+  optional,
+  publishedAddress,
+  publishedUrls,
+  record,
+  requireMembersFit,
+} from './kinds.js';
+import { folder, segmentBytes as segmentSize } from './options.js';
+
+/** Bytes of a snapshot: all at once, or as a stream of pieces. */
+export type SavedState = AsyncIterable<Uint8Array> | Iterable<Uint8Array> | Uint8Array;
+
+export interface RestoredMember {
+  /** Id of the member. Default: a random id, which works only for a single-member cluster. */
+  readonly id?: number;
+  readonly name: string;
+  /** host:port at which other members reach this one; '' for a single-member cluster that opens no port. */
+  readonly peerAddress: string;
+  readonly clientAddress?: string;
+  readonly peerUrls?: readonly string[];
+  readonly clientUrls?: readonly string[];
+}
+
+export interface RestoreOptions {
+  readonly source: SavedState;
+  /** Data folder to write; made if it does not exist. It must be empty. */
+  readonly dir: string;
+  /** Name of the member that will use this data folder; it must be listed in `members`. Default 'default', as for open(). */
+  readonly name?: string;
+  /**
+   * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and ids. Default: a
+   * single member, named by the `name` option.
+   */
+  readonly members?: readonly RestoredMember[];
+  /** Id of the new cluster. Must be the same on all members and differ from the old id. Default: random (single-member clusters only). */
+  readonly clusterId?: number;
+  /**
+   * Amount to add to the snapshot's revision. Must be the same on all members. Default 0.
+   *
+   * A nonzero amount also marks all earlier revisions as compacted. Choose an amount that raises the revision above the old cluster's last
+   * revision. A client that resumes from a revision of the old cluster then gets an error instead of wrong data.
+   */
+  readonly bumpRevision?: number;
+  readonly segmentBytes?: number;
+  /** Whether to require the trailing SHA-256 checksum that backups have. Default false. */
+  readonly requireDigest?: boolean;
+}
+
+/** Validates the snapshot argument, and returns an iterable that validates each chunk as it is read. */
+export const savedState: Check<SavedState> = (name, value) => {
+  if (value instanceof Uint8Array) return value;
+  const { [Symbol.iterator]: pieces, [Symbol.asyncIterator]: laterPieces } = (value ?? {}) as Iterable<Uint8Array> &
+    AsyncIterable<Uint8Array>;
+  const isIterable = (isObject(value) || Array.isArray(value)) && typeof (laterPieces ?? pieces) === 'function';
+  if (!isIterable) throw invalid(name, value, 'an iterable of Uint8Arrays, such as a stream');
+  return checkedPieces(name, value as Exclude<SavedState, Uint8Array>);
+};
+
+async function* checkedPieces(name: string, source: Exclude<SavedState, Uint8Array>): AsyncGenerator<Uint8Array> {
+  for await (const piece of source) yield bytesOnly(`a piece of ${name}`, piece);
+}
+
+const restoredMember = record<RestoredMember>({
+  id: optional(integer(1)),
+  name: memberName,
+  peerAddress: publishedAddress,
+  clientAddress: optional(publishedAddress),
+  peerUrls: optional(publishedUrls),
+  clientUrls: optional(publishedUrls),
+});
+
+const restoreOptions = record<RestoreOptions>({
+  source: savedState,
+  dir: folder,
+  name: optional(memberName),
+  members: optional(listOf(restoredMember, 'a list of members')),
+  clusterId: optional(integer(1)),
+  bumpRevision: optional(integer(0)),
+  segmentBytes: optional(segmentSize),
+  requireDigest: optional(flag),
+});
+
+/** The restore options, validated and with defaults filled in. */
+export interface RestorePlan {
+  readonly source: SavedState;
+  readonly dir: string;
+  readonly name: string;
+  readonly clusterId: number;
+  readonly memberId: number;
+  readonly members: readonly RecordedMember[];
+  readonly bumpRevision: number;
+  readonly segmentBytes: number;
+  readonly requireDigest: boolean;
+}
+
+/**
+ * Validates the options of restore() and fills in the defaults. Throws a QuorateError `invalid-argument` if an option or the member list is
+ * invalid.
+ */
+export function planRestore(given: RestoreOptions): RestorePlan {
+  const options = restoreOptions('', given);
+  const { source, dir, name = 'default', bumpRevision = 0, segmentBytes = SEGMENT_BYTES_DEFAULT } = options;
+  const { members = [{ name, peerAddress: '' }], requireDigest = false } = options;
+  const own = members.findIndex((one) => one.name === name);
+  if (own < 0) throw invalidArgument(`members has no "${name}"; allowed: a list that includes the member to restore`);
+  const isComplete = options.clusterId !== undefined && members.every((one) => one.id !== undefined);
+  if (members.length > 1 && !isComplete) {
+    throw invalidArgument(
+      'a cluster of several members needs clusterId and the ids of all members, the same for each folder',
+    );
+  }
+  const recorded = members.map(recordOf);
+  for (const { name: one, peerAddress } of recorded) requireAddress(one, peerAddress);
+  for (const field of ['name', 'id'] as const) {
+    if (new Set(recorded.map((one) => one[field])).size < recorded.length) {
+      throw invalidArgument(`two members have the same ${field}`);
+    }
+  }
+  const memberId = (recorded[own] as RecordedMember).id;
+  const clusterId = options.clusterId ?? randomId();
+  requireMembersFit(Directory.of(recorded).encode().length);
+  return { source, dir, name, clusterId, memberId, members: recorded, bumpRevision, segmentBytes, requireDigest };
+}
+
+function recordOf({ id: given = randomId(), clientAddress = '', ...rest }: RestoredMember): RecordedMember {
+  // Leave `instance` empty. That field is the id of the member's data folder, which does not exist yet.
+  return { ...rest, id: given, clientAddress, instance: '', promoteWhenCaughtUp: false };
+}
+
+function requireAddress(name: string, peerAddress: string): void {
+  try {
+    if (peerAddress !== '') parseAddress(peerAddress);
+  } catch {
+    throw invalid(`the peerAddress of "${name}"`, peerAddress, "host:port, or '' for a member that is alone");
+  }
+}

@@ -1,0 +1,576 @@
+/**
+ * The public interface of a member, for programs that run one in their own process.
+ *
+ * Keys and values are bytes; a string stands for its UTF-8 bytes. Results contain Buffers, so `value.toString()` is text again.
+ */
+import { StoreError } from '@quorate/api';
+import type {
+  Alarm,
+  Command,
+  ErrorResponse,
+  Store,
+  StoreHash,
+  Response as StoreResponse,
+  Watcher,
+  WatchOptions,
+  WatchSink,
+} from '@quorate/store';
+import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
+
+export type Bytes = string | Uint8Array;
+
+/**
+ * `linearizable`: sees every write that was acknowledged before the read began.
+ * `serializable`: reads this member's state without asking others, and may miss recent writes.
+ */
+export type Consistency = 'linearizable' | 'serializable';
+
+export interface CallOptions {
+  /** Aborting makes the call reject with `cancelled`. A write already in flight is not stopped, so its outcome is `unknown`. */
+  readonly signal?: AbortSignal;
+}
+
+export interface ReadOptions extends CallOptions {
+  /** Default `linearizable`. */
+  readonly consistency?: Consistency;
+}
+
+export interface GetOptions extends ReadOptions {
+  /** Revision to read at; default: the latest. */
+  readonly revision?: number;
+}
+
+/** One key with its value, as of the revision that was read. */
+export interface KeyValue {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  /** Lease that the key is attached to, 0n for none. Members always set it. */
+  readonly lease?: bigint;
+}
+
+/**
+ * Selects keys by `prefix`, or by `from` and `to`. If none of the three is set, selects every key.
+ *
+ * Passing undefined for one of them is an error, so that an unset variable cannot select every key by accident.
+ */
+export interface RangeOptions extends GetOptions {
+  /** First key of the range; default: the first key in the store. */
+  readonly from?: Bytes;
+  /** First key after the range; default: no end. */
+  readonly to?: Bytes;
+  /** Selects all keys that begin with these bytes. Cannot be combined with `from` or `to`. */
+  readonly prefix?: Bytes;
+  /** Largest number of keys in the answer; default: no limit. */
+  readonly limit?: number;
+  readonly keysOnly?: boolean;
+}
+
+type Field = 'prefix' | 'from' | 'to';
+
+/** The property names of a type, or `never` for `any` and for types with an index signature. */
+type Known<Given> = string extends keyof Given ? never : keyof Given;
+
+/**
+ * The names among `prefix`, `from` and `to` that the type `Given` declares as required. Those that `Given` declares as optional can be
+ * checked only at run time.
+ */
+type Present<Given> = {
+  [Name in Known<Given> & Field]-?: object extends Pick<Given, Name> ? never : Name;
+}[Known<Given> & Field];
+
+/**
+ * The options of range(), typed so that the compiler rejects:
+ * - a bound that is undefined;
+ * - `prefix` combined with `from` or `to`;
+ * - an unknown option.
+ */
+export type Selecting<Given> = RangeOptions & { readonly [Name in Present<Given>]: Bytes } & {
+  readonly [Name in 'prefix' extends Present<Given> ? 'from' | 'to' : never]?: undefined;
+} & { readonly [Name in Exclude<Known<Given>, keyof RangeOptions>]: never };
+
+export interface RangeResult {
+  readonly revision: number;
+  readonly keyValues: readonly KeyValue[];
+  readonly more: boolean;
+  readonly count: number;
+}
+
+/**
+ * Limits that one write must respect: key size, value size and the total number of keys in the store. They are checked when the write is
+ * applied, so that all members reach the same result.
+ */
+export interface Limits {
+  readonly keyBytesMax: number;
+  readonly valueBytesMax: number;
+  readonly keysMax: number;
+}
+
+export interface WriteOptions extends CallOptions {
+  readonly limits?: Limits;
+}
+
+export interface PutResult {
+  readonly revision: number;
+  /** True if the key did not exist before. */
+  readonly created: boolean;
+}
+
+/** The key-value API. Every failed call rejects with a QuorateError, whose `outcome` says whether a write may have been applied. */
+export interface Kv {
+  get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined>;
+  range<Given extends Selecting<Given>>(options?: Given): Promise<RangeResult>;
+  put(key: Bytes, value: Bytes, options?: WriteOptions): Promise<PutResult>;
+  /** Writes the value only if the key does not exist. `created` reports whether the value was written. */
+  create(key: Bytes, value: Bytes, options?: WriteOptions): Promise<PutResult>;
+  /** Writes the value only if the key's modRevision is `expectedModRevision`; 0 means that the key must not exist. */
+  compareAndSet(
+    key: Bytes,
+    expectedModRevision: number,
+    value: Bytes,
+    options?: WriteOptions,
+  ): Promise<{ readonly succeeded: boolean; readonly revision: number }>;
+  /** Deletes one key; `deleted` is 0 or 1. */
+  delete(key: Bytes, options?: CallOptions): Promise<{ readonly revision: number; readonly deleted: number }>;
+  /** Discards all versions that were replaced or deleted before `revision`. */
+  compact(revision: number, options?: CallOptions): Promise<void>;
+  /** Executes a command of the store, such as a transaction or the grant of a lease. */
+  execute(command: Command, options?: CallOptions): Promise<StoreResponse>;
+}
+
+export interface MemberInfo {
+  /** Unique member id. Ids are never reused. */
+  readonly id: number;
+  readonly name: string;
+  /** host:port of the Raft transport. */
+  readonly peerAddress: string;
+  /** host:port of the HTTP interface; '' until the member has published it. */
+  readonly clientAddress: string;
+  readonly voter: boolean;
+  /** True for a learner that becomes a voter as soon as it has caught up. */
+  readonly promoteWhenCaughtUp: boolean;
+  /** Peer URLs as they were given, such as `http://10.0.0.1:2380`; `peerAddress` comes from the first. */
+  readonly peerUrls: readonly string[];
+  /** Client URLs; empty until the member has published them. */
+  readonly clientUrls: readonly string[];
+}
+
+/** Adds a member by its URLs alone, as `etcdctl member add` does. Its name is empty until it has started. */
+export interface AddByUrls {
+  readonly peerUrls: readonly string[];
+  /**
+   * Whether to add the member as a learner. Default: false, which adds a voter. A voter counts toward the quorum even before its process
+   * has started.
+   */
+  readonly isLearner?: boolean;
+  /** Applies etcd's safety checks, like `RemoveOptions.isStrict`. Default false. */
+  readonly isStrict?: boolean;
+}
+
+export interface RemoveOptions {
+  /**
+   * Applies etcd's safety checks before removing a voter. The removal fails with:
+   * - `not-enough-started` if too few of the remaining voters have been started to form a quorum;
+   * - `unhealthy` if the voter to remove is live, and no quorum of the remaining voters has been connected for five seconds.
+   */
+  readonly isStrict?: boolean;
+  /** Lets the member rejoin by itself (QUORATE_REJOIN). By default, the member's data directory must be emptied first. */
+  readonly mayRejoin?: boolean;
+}
+
+export interface JoinRequest {
+  readonly name: string;
+  readonly peerAddress: string;
+  readonly clientAddress?: string;
+  /**
+   * Random id of the joining member's data folder, used to detect data loss. If an existing member joins again with a different `instance`,
+   * the cluster gives it a new member id in a single configuration change.
+   *
+   * If `instance` is omitted, an existing member is recognized by its name and address.
+   */
+  readonly instance?: string;
+  /** The member's id before its removal, if it rejoins. Such a member never bootstraps, and joins only if its removal allows it. */
+  readonly formerId?: number;
+}
+
+export interface JoinResult {
+  readonly clusterId: number;
+  readonly memberId: number;
+  readonly members: readonly MemberInfo[];
+}
+
+/** Address at which other members reach a member. */
+export interface MemberAddress {
+  readonly id: number;
+  /** host:port */
+  readonly peerAddress: string;
+}
+
+/** @deprecated Use MemberAddress. */
+export type MemberPlace = MemberAddress;
+
+export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'removed';
+
+/** State of the cluster as one member sees it. */
+export interface MemberStatus {
+  readonly clusterId: number;
+  readonly id: number;
+  readonly name: string;
+  readonly role: Role;
+  readonly term: number;
+  /** Id of the leader; 0 if unknown. */
+  readonly leaderId: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly lastIndex: number;
+  /** Term of the log entry at `lastIndex`. Releases before 0.4.0 do not send this field. */
+  readonly lastTerm?: number;
+  readonly firstIndex: number;
+  readonly persistedIndex: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keys: number;
+  /** Estimated memory of keys, values and history, in bytes. */
+  readonly storeBytes: number;
+  /** The portion of `storeBytes` used by history. */
+  readonly historyBytes: number;
+  /** Current quota in bytes, or a negative number if there is no quota. */
+  readonly quotaBytes: number;
+  /** Alarms that are active in the cluster. */
+  readonly alarms: readonly Alarm[];
+  readonly leases: number;
+  readonly logBytes: number;
+  readonly snapshotIndex: number;
+  readonly members: readonly MemberInfo[];
+  /** The cluster version: log entries may use commands up to this version. Release 0.1.0 does not send this field. */
+  readonly clusterVersion?: number;
+  /** The host:port at which this member currently reaches each member, by member id. Early releases omit this field. */
+  readonly reachedAt?: Readonly<Record<number, string>>;
+  /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */
+  readonly matchIndex: Readonly<Record<number, number>>;
+}
+
+export interface Cluster {
+  /** Returns this member's local view of the cluster, without contacting other members. */
+  status(): MemberStatus;
+  /** Returns the member list as of the last applied membership change. The read is linearizable by default. */
+  members(options?: ReadOptions): Promise<readonly MemberInfo[]>;
+  /** Adds a learner that becomes a voter once it has caught up. Idempotent, and can be called on any member. */
+  join(request: JoinRequest): Promise<JoinResult>;
+  /** Adds a learner. If `promoteWhenCaughtUp` is set, the learner is promoted to voter automatically. */
+  add(request: JoinRequest & { readonly promoteWhenCaughtUp?: boolean }): Promise<JoinResult>;
+  /**
+   * Adds a member by its peer URLs. Can fail with `member-exists` (another member has one of the URLs), `too-many-learners`,
+   * `not-enough-started`, `unhealthy` or `invalid-argument`.
+   */
+  add(request: AddByUrls): Promise<JoinResult>;
+  /** Replaces a member's peer URLs. Can fail with `member-not-found`, `member-exists` or `invalid-argument`. */
+  update(id: number, peerUrls: readonly string[]): Promise<readonly MemberInfo[]>;
+  /** Promotes a learner to voter. Promoting a voter has no effect, but fails with `not-a-learner` if `learnerOnly` is set. */
+  promote(id: number, options?: { readonly learnerOnly?: boolean }): Promise<void>;
+  remove(id: number, options?: RemoveOptions): Promise<void>;
+  /**
+   * Hands leadership to `target`, by default to the voter with the longest log. Resolves once another member is the leader. Fails with
+   * `bad-transferee` if the target is not a voter.
+   */
+  transferLeadership(target?: number): Promise<void>;
+}
+
+/** Header fields that etcd's protocol includes in every response. They are cheap to read. */
+export interface DoorHeader {
+  readonly clusterId: number;
+  readonly memberId: number;
+  /** Current revision of the store. */
+  readonly revision: number;
+  readonly raftTerm: number;
+}
+
+/** Read access to a member's store, without a round trip to other members. */
+export type StoreReader = Pick<
+  Store,
+  | 'revision'
+  | 'compactRevision'
+  | 'keyCount'
+  | 'bytes'
+  | 'historyBytes'
+  | 'streamBytes'
+  | 'slabBytes'
+  | 'timeMs'
+  | 'alarms'
+  | 'lease'
+  | 'leaseCount'
+  | 'leases'
+  | 'leaseKeys'
+  | 'nextLeaseDeadline'
+  | 'leasesDue'
+  | 'get'
+  | 'range'
+  | 'rangeInSlices'
+  | 'query'
+  | 'hash'
+  | 'stateHash'
+>;
+
+/** The store's interface for users and roles. */
+export type StoreRights = Pick<Store, 'auth' | 'refusalOf'>;
+
+/**
+ * A point-in-time snapshot of a member's state as a byte stream, which restore() and inspectSnapshot() can read.
+ *
+ * The stream uses the snapshot file format: a header (cluster, member, index, term, configuration), followed by checksummed blocks that
+ * hold the member list and the store.
+ */
+export interface StateSnapshot {
+  /** Revision of the store in this snapshot. */
+  readonly revision: number;
+  /** Estimated length of the stream in bytes. */
+  readonly bytesEstimate: number;
+  /**
+   * Produces the next piece of the stream, or undefined at the end. A piece may be empty, because each call does only limited work. Throws
+   * a `busy` error if the member has aborted the snapshot because it held too much memory.
+   */
+  next(): Uint8Array | undefined;
+  /** Frees the snapshot's memory. Call this after reading the snapshot, or when abandoning it. Idempotent. */
+  release(): void;
+}
+
+/** Callbacks for a caller that writes a key and needs only the resulting revision. Each request calls either put() or done(), once. */
+export interface PutWaiter {
+  /** The put was applied at this revision. */
+  put(revision: number): void;
+  /** Receives a failure or the store's full response. A successful put may be reported here instead of through put(). */
+  done(result: Result<StoreResponse>): void;
+}
+
+/**
+ * A member's low-level interface, for servers that expose the member through a network protocol. It uses callbacks to avoid the cost of a
+ * promise per call.
+ *
+ * Each callback is called once, possibly before the call returns. After the member has stopped, every request fails as `stopped`.
+ */
+export interface MemberDoor {
+  readonly header: DoorHeader;
+  /**
+   * Executes any command, including lease and alarm commands. A follower forwards the command to the leader. The leader fills in the
+   * command's timestamp field, if there is one.
+   */
+  execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
+  /** Like execute(), but takes a put command that is already encoded with encodeCommand(). */
+  put(command: Uint8Array, waiter: PutWaiter): void;
+  /**
+   * Waits until store() satisfies the requested consistency, then calls `done`. Read the store inside the callback, because the store may
+   * change afterwards.
+   */
+  read(consistency: Consistency, done: (result: Result<undefined>) => void): void;
+  /** The current state of this member. */
+  store(): StoreReader;
+  /**
+   * Returns the users, roles and permissions. Calls through `member.door` run with full rights, so a server must use this data to check its
+   * own clients' access.
+   *
+   * Commands sent through directDoor() are the exception. While authentication is enabled, each of them must name a permitted user as its
+   * `author`.
+   */
+  rights(): StoreRights;
+  /**
+   * Watches a range of keys. `sink` is always called asynchronously, and never after the member has stopped (see onStop()). Throws `busy`
+   * if `canWatch` is false.
+   */
+  watch(options: WatchOptions, sink: WatchSink): Watcher;
+  /** False if the member has reached its watcher limit. */
+  readonly canWatch: boolean;
+  /** Hashes all keys and their history up to `revision`, or up to the latest revision if it is 0 or less. Does not block other requests. */
+  hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void;
+  /** Estimate of the cluster's time in milliseconds. The remaining seconds of a lease are floor((deadlineMs - timeMs()) / 1000). */
+  timeMs(): number;
+  /** The store's quota and current usage in bytes. `bytesMax` is negative if there is no quota. */
+  quota(): { readonly bytesMax: number; readonly bytesUsed: number };
+  hasLeader(): boolean;
+  /**
+   * True if this member believes that it is the leader and has applied every committed entry. The member does not ask a quorum, so it may
+   * be unaware of a newly elected leader.
+   */
+  isCurrentLeader(): boolean;
+  /** Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log entry. */
+  countRenewal(): void;
+  /** True if this member has no vote. */
+  isLearner(): boolean;
+  /** Calls the listener with the id of each new leader; 0 means that none is known. Returns a function that removes the listener. */
+  onLeaderChange(listener: (leaderId: number) => void): () => void;
+  /**
+   * Calls the listener when the member stops serving, or immediately if it has already stopped. The listener is called at most once.
+   * Returns a function that removes the listener.
+   */
+  onStop(listener: () => void): () => void;
+  snapshot(): StateSnapshot;
+}
+
+export interface Member {
+  readonly kv: Kv;
+  readonly cluster: Cluster;
+  readonly door: MemberDoor;
+  /** Returns the member's counters and gauges. The call is cheap. */
+  metrics(): MemberMetrics;
+  /** Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. */
+  ready(): Promise<void>;
+  /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself (disk failure, removal). */
+  readonly stopped: Promise<Error | undefined>;
+  /**
+   * Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
+   *
+   * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway, and the folder stays
+   * locked until the disk answers or the process ends.
+   */
+  close(options?: { readonly timeoutMs?: number }): Promise<void>;
+}
+
+export interface MemberMetrics {
+  readonly leaderChanges: number;
+  readonly proposalsCommitted: number;
+  readonly proposalsApplied: number;
+  readonly proposalsPending: number;
+  readonly proposalsFailed: number;
+  readonly readIndexesFailed: number;
+  readonly heartbeatSendFailures: number;
+  readonly puts: number;
+  readonly deletes: number;
+  readonly ranges: number;
+  readonly txns: number;
+  /** Compactions applied since the start, both manual and automatic. */
+  readonly compactions: number;
+  readonly leasesGranted: number;
+  /**
+   * Number of lease renewals. Counts those that this member served without a log entry, and those that it committed to the log as the
+   * leader.
+   */
+  readonly leasesRenewed: number;
+  readonly leasesRevoked: number;
+  readonly leasesExpired: number;
+  /** Number of active watchers. */
+  readonly watchers: number;
+  /** Number of watchers that lag behind the store. */
+  readonly slowWatchers: number;
+  readonly watchersPending: number;
+  readonly watchEventsDelivered: number;
+  readonly walBytesWritten: number;
+  /** Number of times that the main thread wrote to the log synchronously. The `awaitDisk` option says when it does so. */
+  readonly walWritesAwaited: number;
+  readonly snapshotsTaken: number;
+  /** Seconds per sync of the log. */
+  readonly walSyncSeconds: HistogramSnapshot;
+  /** Seconds per turn of the member's event loop. A long turn delays all other work. */
+  readonly turnSeconds: HistogramSnapshot;
+  /** Number of event loop turns that took longer than 50 ms. Each is also reported as a `slow-turn` trace event. */
+  readonly slowTurns: number;
+  readonly peerBytesSent: Readonly<Record<number, number>>;
+  readonly peerBytesReceived: Readonly<Record<number, number>>;
+  /** Counts and durations of the member's work. Undefined for a member that runs without Raft. */
+  readonly work?: WorkMetrics | undefined;
+  /** Peers that this member is connected to or is trying to reach. */
+  readonly peers?: readonly PeerMetrics[] | undefined;
+}
+
+/** Counts and durations (in seconds) of the work that the member has done since it started. */
+export interface WorkMetrics {
+  /** Commands applied, by kind: `put`, `txn`, `lease-grant` and so on. */
+  readonly applied: readonly AppliedMetrics[];
+  /** Number of commands that took longer than 100 ms to apply. */
+  readonly slowApplies: number;
+  /** Seconds spent applying commands, per event loop turn. */
+  readonly batchSeconds: HistogramSnapshot;
+  /**
+   * Seconds spent delivering events to watchers, per event loop turn. `watchEventSeconds` is the same time divided by the number of events.
+   */
+  readonly watchSeconds: HistogramSnapshot;
+  readonly watchEventSeconds: HistogramSnapshot;
+  readonly walWriteSeconds: HistogramSnapshot;
+  /** Number of read index requests that had to be retried. */
+  readonly slowReadIndexes: number;
+  /** Total size of all put commands, in bytes. */
+  readonly putBytes: number;
+  readonly leaseSeconds: HistogramSnapshot;
+  readonly learnersPromoted: number;
+  /** Number of old key versions that have been freed. */
+  readonly versionsFreed: number;
+  /** Time of the last compaction in milliseconds since 1970, or undefined if none has run since the member started. */
+  readonly lastCompactionMs: number | undefined;
+  /** Seconds per step of the background sweep that frees memory after a compaction. `sweepSeconds` measures the whole sweep. */
+  readonly sweepSliceSeconds: HistogramSnapshot;
+  readonly sweepSeconds: HistogramSnapshot;
+  /** Number of point-in-time views of the store that are open for snapshots, backups or hashing. */
+  readonly openViews: number;
+  /** Total backlog of all slow watchers, in revisions that have yet to be delivered. */
+  readonly watchRevisionsPending: number;
+  /**
+   * Seconds spent encoding a local snapshot. `snapshotSyncSeconds` measures the final disk sync, and `snapshotSeconds` the whole snapshot.
+   */
+  readonly snapshotEncodeSeconds: HistogramSnapshot;
+  readonly snapshotSyncSeconds: HistogramSnapshot;
+  readonly snapshotSeconds: HistogramSnapshot;
+  /** Seconds spent on the final disk sync of a snapshot received from a leader. `receivedSeconds` measures the whole transfer. */
+  readonly receivedSyncSeconds: HistogramSnapshot;
+  readonly receivedSeconds: HistogramSnapshot;
+  readonly isReceivingSnapshot: boolean;
+}
+
+export interface AppliedMetrics {
+  readonly kind: string;
+  /** True for commands that succeeded, false for those that the store refused. */
+  readonly isDone: boolean;
+  readonly seconds: HistogramSnapshot;
+}
+
+export interface PeerMetrics {
+  readonly id: number;
+  readonly isConnected: boolean;
+  /** Number of connections to this peer that were lost. */
+  readonly disconnects: number;
+  /** Number of dropped messages plus failed connection attempts. */
+  readonly sendFailures: number;
+  readonly roundTripSeconds: HistogramSnapshot;
+  readonly snapshotsSent: number;
+  readonly snapshotSendFailures: number;
+  readonly snapshotsReceived: number;
+}
+
+export interface HistogramSnapshot {
+  readonly bounds: readonly number[];
+  /** For each entry of `bounds`, the number of observations up to that bound. One extra element at the end holds the total count. */
+  readonly cumulative: readonly number[];
+  readonly sum: number;
+}
+
+export type Outcome = FailureOutcome;
+
+/** The code of a QuorateError: a FailureCode or one of the following. */
+export type ErrorCode =
+  | FailureCode
+  | 'key-empty'
+  | 'key-too-long'
+  | 'value-too-long'
+  | 'too-many-keys'
+  /** Authentication is enabled, and the user lacks the required permission. */
+  | 'permission-denied'
+  /** The store has reached its quota and takes only commands that free space. */
+  | 'no-space'
+  /** Members were found to have inconsistent data. The cluster rejects writes until an operator clears the alarm. */
+  | 'corrupt'
+  | 'compacted'
+  | 'future-revision'
+  /** The caller aborted the call through its AbortSignal. `cause` is the abort reason. */
+  | 'cancelled'
+  | 'disk'
+  /** Opening the member failed for an external reason, such as a port in use or a failed `join` callback. See `cause`. */
+  | 'not-opened';
+
+/** The error thrown by any failed call to a member. */
+export class QuorateError extends StoreError {
+  declare readonly code: ErrorCode;
+
+  constructor(code: ErrorCode, outcome: Outcome, message: string, options?: ErrorOptions) {
+    super(code, outcome, message, options);
+    this.name = 'QuorateError';
+  }
+}

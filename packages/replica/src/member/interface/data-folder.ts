@@ -1,0 +1,23 @@
+/** Helpers for work on a data folder. */
+import { randomInt } from 'node:crypto';
+import type { DiskDone } from '../../seams/index.js';
+import { QuorateError } from './api.js';
+
+/** Random id of a cluster or a member, from 1 to 2^53 - 1. */
+export function randomId(): number {
+  return 1 + randomInt(2 ** 48 - 2) + randomInt(31) * 2 ** 48;
+}
+
+export function unusable(error: unknown, advice = ''): QuorateError {
+  const detail = error instanceof Error ? error.message : String(error);
+  return new QuorateError('data-folder', 'rejected', `the data folder cannot be used: ${detail}${advice}`, {
+    cause: error,
+  });
+}
+
+/** Turns a disk operation into a promise. */
+export function done(operation: (callback: DiskDone) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    operation((error) => (error === undefined ? resolve() : reject(error)));
+  });
+}

@@ -1,0 +1,57 @@
+/** Turns failures and errors from inside a member into QuorateErrors. */
+import { LostEntriesError } from '@quorate/raft';
+import { StoreVersionError } from '@quorate/store';
+import { StartRefused } from '../../core/boot/boot-steps.js';
+import type { Failure, Result } from '../../core/common/failure.js';
+import { EscapedError, type HaltReason } from '../../core/driver.js';
+import { DiskError } from '../../seams/index.js';
+import { WalError } from '../../wal/format/errors.js';
+import { QuorateError } from './api.js';
+import { unusable } from './data-folder.js';
+
+export function toError({ code, outcome, message }: Failure): QuorateError {
+  return new QuorateError(code, outcome, message);
+}
+
+/** Callback that resolves or rejects a promise with a result. */
+export function settler<T>(resolve: (value: T) => void, reject: (error: Error) => void): (result: Result<T>) => void {
+  return (result) => (result.ok ? resolve(result.value) : reject(toError(result)));
+}
+
+/** Builds the error reported when a member stops on its own. */
+export function haltError(reason: HaltReason): QuorateError {
+  if (reason instanceof DiskError) {
+    const message = `the disk failed, this member stops: ${reason.message}`;
+    return new QuorateError('disk', 'unknown', message, { cause: reason });
+  }
+  if (reason instanceof EscapedError) {
+    if (reason.cause instanceof LostEntriesError) {
+      return new QuorateError('data-folder', 'unknown', reason.message, { cause: reason.cause });
+    }
+    if (reason.cause instanceof StoreVersionError) {
+      return new QuorateError('data-folder', 'unknown', reason.message, { cause: reason.cause });
+    }
+    const message = `this member stops after an internal error: ${reason.message}`;
+    return new QuorateError('stopped', 'unknown', message, { cause: reason.cause });
+  }
+  return toError(reason);
+}
+
+const DAMAGE_ADVICE =
+  '; nothing was changed: start this member with an empty folder, so that it joins again and gets everything from the others, or restore a snapshot';
+
+function isDamage({ code }: WalError): boolean {
+  return code === 'corrupt' || code === 'gap' || code === 'missing';
+}
+
+/** Converts a startup failure into the error that open() rejects with. */
+export function openError(error: unknown, signal: AbortSignal | undefined): QuorateError {
+  const isStopped = signal?.aborted === true;
+  if (error instanceof QuorateError && !(isStopped && error.code === 'cancelled')) return error;
+  if (error instanceof StartRefused) return toError(error.failure);
+  if (error instanceof WalError) return unusable(error, isDamage(error) ? DAMAGE_ADVICE : '');
+  if (error instanceof DiskError) return new QuorateError('disk', 'rejected', error.message, { cause: error });
+  const reason: unknown = isStopped ? signal.reason : error;
+  const message = reason instanceof Error ? reason.message : String(reason);
+  return new QuorateError(isStopped ? 'stopped' : 'not-opened', 'rejected', message, { cause: error });
+}

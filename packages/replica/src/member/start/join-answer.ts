@@ -1,0 +1,35 @@
+/** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
+
+import type { FoundingList, JoinAnswer } from '../../core/boot/boot-steps.js';
+import { foreignRecord, integer, isObject, listOf, text } from '../arguments/kinds.js';
+import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
+
+const NAME = 'the answer of join';
+
+const joined = foreignRecord({
+  clusterId: integer(1),
+  memberId: integer(1),
+  members: listOf(foreignRecord({ id: integer(1), peerAddress: text }), 'a list of members'),
+});
+
+/** Throws a QuorateError `invalid-argument` for an answer of the wrong form. */
+export function checkedAnswer(given: unknown): JoinAnswer {
+  if (given === undefined) return { kind: 'nothing' };
+  if (isObject(given) && 'found' in given) {
+    const { found } = given;
+    return found === 'alone'
+      ? { kind: 'found' }
+      : { kind: 'found', list: foundingList(staticCluster(`${NAME}: found`, found)) };
+  }
+  const { clusterId, memberId, members } = joined(NAME, given);
+  return {
+    kind: 'joined',
+    clusterId,
+    memberId,
+    members: members.map(({ id, peerAddress: address }) => ({ id, address })),
+  };
+}
+
+export function foundingList(cluster: StaticCluster): FoundingList {
+  return { ...staticIds(cluster), state: cluster.state };
+}

@@ -1,0 +1,62 @@
+/** A data folder locked by this process, accessed through the Disk interface. */
+import { isAbsolute, resolve } from 'node:path';
+import { FileDisk } from '../../adapters/disk/file-disk.js';
+import { type FolderLock, lockFolder } from '../../adapters/disk/folder-lock.js';
+import { makeFolder } from '../../adapters/disk/make-folder.js';
+import type { Tenure } from '../../core/ownership/tenure.js';
+import { unusable } from '../interface/data-folder.js';
+
+export class OpenFolder {
+  readonly disk: FileDisk;
+  readonly #lock: FolderLock;
+  /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the folder. */
+  escaped: (error: unknown) => void = () => {};
+
+  private constructor(lock: FolderLock, disk: FileDisk) {
+    disk.guardBy(lock);
+    disk.escaped = (error) => this.escaped(error);
+    this.#lock = lock;
+    this.disk = disk;
+  }
+
+  /** This member's renewable lock on the data folder. */
+  get tenure(): Tenure {
+    return this.#lock;
+  }
+
+  /** Creates the folder if necessary, and locks it. Rejects with a QuorateError if the folder is unusable or already in use. */
+  static async claim(dir: string): Promise<OpenFolder> {
+    try {
+      const root = absolute(dir);
+      await makeFolder(root);
+      let folder: OpenFolder | undefined;
+      const lock = await lockFolder(root, { lost: (error) => folder?.escaped(error) });
+      folder = new OpenFolder(lock, new FileDisk(root));
+      return folder;
+    } catch (error) {
+      throw unusable(error);
+    }
+  }
+
+  /**
+   * Waits for all disk operations to finish, and then unlocks the folder. This order keeps a write from landing after another process has
+   * taken over the folder.
+   */
+  leave(): Promise<void> {
+    return new Promise((resolve) => {
+      this.disk.close(() => {
+        this.#lock.release();
+        resolve();
+      });
+    });
+  }
+}
+
+/**
+ * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and `.` can be different
+ * folders if `link` is a symbolic link.
+ */
+function absolute(dir: string): string {
+  if (isAbsolute(dir)) return dir;
+  return process.platform === 'win32' ? resolve(dir) : `${process.cwd()}/${dir}`;
+}

@@ -1,0 +1,326 @@
+/** Reads backups (saved-state.ts) and restores them into data folders for a new cluster. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
+import { FileDisk } from '../../adapters/disk/file-disk.js';
+import { isClaim } from '../../adapters/disk/folder-claim.js';
+import { type FolderLock, lockFolder } from '../../adapters/disk/folder-lock.js';
+import { makeFolder } from '../../adapters/disk/make-folder.js';
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { RestoredFolder } from '../../core/boot/restored-folder.js';
+import { Directory } from '../../core/members/directory.js';
+import { RESTORED_PREFIX } from '../../core/members/restores.js';
+import { restoredPosition } from '../../core/state/restore.js';
+import { encodeHead } from '../../core/state/state-stream.js';
+import type { DiskError } from '../../seams/index.js';
+import { WAL_DIRECTORY } from '../../wal/format/segment.js';
+import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
+import { IDENTITY_FILE } from '../../wal/identity.js';
+import { SNAPSHOT_DIRECTORY, TEMPORARY_SUFFIX } from '../../wal/snapshot-file.js';
+import {
+  planRestore,
+  type RestoreOptions,
+  type RestorePlan,
+  type SavedState,
+  savedState,
+} from '../arguments/restore-options.js';
+import { QuorateError } from '../interface/api.js';
+import { done, unusable } from '../interface/data-folder.js';
+import { SavedStateReader } from './saved-state.js';
+
+export interface SnapshotSummary {
+  /** Ids of the cluster and the member where the backup was taken. */
+  readonly clusterId: number;
+  readonly memberId: number;
+  readonly index: number;
+  readonly term: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keys: number;
+  readonly leases: number;
+  /** Hash of the keys and their history; equal to a member's hash at that revision. */
+  readonly hash: number;
+  /** Size of the backup in bytes, including its SHA-256 digest. */
+  readonly bytes: number;
+  /** True if the backup ended with a SHA-256 digest, which has been verified. */
+  readonly hasDigest: boolean;
+}
+
+export interface RestoreResult {
+  readonly clusterId: number;
+  readonly memberId: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keys: number;
+}
+
+const DIGEST_MISSING =
+  "the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
+/** Names of the files and folders that restore() creates. */
+const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
+/** Bytes read or written at a time. */
+const PIECE_BYTES = 1024 * 1024;
+/** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
+const WRITES_MAX = 16;
+
+/** Reads and checks a saved state. Rejects with `invalid-argument` if it is damaged. */
+export async function inspectSnapshot(source: SavedState): Promise<SnapshotSummary> {
+  const state = new StateSummary(nodePlatform);
+  const reader = new SavedStateReader(state);
+  const { ids, metadata, hasDigest } = await understood(async () => {
+    for await (const piece of piecesOf(savedState('source', source))) reader.push(piece);
+    return reader.finish();
+  });
+  const { revision, compactRevision, keys, leases, hash } = state;
+  const { index, term } = metadata;
+  return { ...ids, index, term, revision, compactRevision, keys, leases, hash, bytes: reader.bytes, hasDigest };
+}
+
+/**
+ * Restores a backup into a new data folder. If the restore is interrupted, the folder's files are safe to delete, because no member owns
+ * the folder yet.
+ */
+export async function restore(options: RestoreOptions): Promise<RestoreResult> {
+  const plan = planRestore(options);
+  const output = new Output();
+  output.add(encodeHead(Directory.of(plan.members).encode()));
+  const copy = new RestoredCopy(plan, () => reader.header, output);
+  const reader: SavedStateReader = new SavedStateReader(copy);
+  const target = new Target(plan);
+  try {
+    for await (const piece of understoodPieces(plan.source)) {
+      if (target.failure !== undefined) throw target.failure;
+      await understood(() => reader.push(piece));
+      if (output.full.length > 0) await target.write(output);
+    }
+    const { hasDigest } = await understood(() => reader.finish());
+    if (plan.requireDigest && !hasDigest) throw refused(DIGEST_MISSING);
+    output.end();
+    await target.write(output);
+    await target.finish();
+  } catch (error) {
+    // Report a failed write even if the source has failed since then.
+    const cause = target.failure ?? error;
+    await target.abort();
+    throw cause;
+  }
+  const { revision, compactRevision, keys } = copy;
+  return { clusterId: plan.clusterId, memberId: plan.memberId, revision, compactRevision, keys };
+}
+
+/** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
+class RestoredCopy extends StateCopy {
+  readonly #plan: RestorePlan;
+  readonly #saved: () => SnapshotHeader | undefined;
+
+  constructor(plan: RestorePlan, saved: () => SnapshotHeader | undefined, output: Output) {
+    super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
+    this.#plan = plan;
+    this.#saved = saved;
+  }
+
+  override header(...[header, ...rest]: Parameters<StateCopy['header']>): void {
+    const { clusterId, bumpRevision } = this.#plan;
+    if (this.#saved()?.ids.clusterId === clusterId) {
+      throw refused(`clusterId is ${clusterId}, the id of the old cluster; the new one needs another`);
+    }
+    const { revision } = header;
+    const bumpMax = Math.max(0, REVISION_MAX - revision);
+    if (bumpRevision > bumpMax) {
+      throw refused(`bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`);
+    }
+    super.header(header, ...rest);
+  }
+}
+
+/** Buffers small writes into chunks of PIECE_BYTES. */
+class Output {
+  readonly full: Uint8Array[] = [];
+  /** Buffers that can be filled again. A new buffer for each chunk would cause many full garbage collections. */
+  readonly #free: Uint8Array[] = [];
+  #piece: Uint8Array = new Uint8Array(PIECE_BYTES);
+  #usedBytes = 0;
+
+  add(bytes: Uint8Array): void {
+    for (let at = 0; at < bytes.length; ) {
+      const part = bytes.subarray(at, at + PIECE_BYTES - this.#usedBytes);
+      this.#piece.set(part, this.#usedBytes);
+      this.#usedBytes += part.length;
+      at += part.length;
+      if (this.#usedBytes === PIECE_BYTES) this.end();
+    }
+  }
+
+  /** Moves the current chunk to the list of finished chunks (`full`), even if the chunk is only partly filled. */
+  end(): void {
+    this.full.push(this.#piece.subarray(0, this.#usedBytes));
+    this.#piece = this.#free.pop() ?? new Uint8Array(PIECE_BYTES);
+    this.#usedBytes = 0;
+  }
+
+  /** Takes back a finished chunk after the disk has written that chunk. */
+  reuse(piece: Uint8Array): void {
+    this.#free.push(new Uint8Array(piece.buffer));
+  }
+}
+
+interface OpenTarget {
+  readonly lock: FolderLock;
+  readonly disk: FileDisk;
+  readonly folder: RestoredFolder;
+}
+
+/** The data folder being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
+class Target {
+  readonly #plan: RestorePlan;
+  #open: OpenTarget | undefined;
+  #isNew = false;
+  /** Disk writes that may still be in progress, oldest first. */
+  readonly #writing: Promise<void>[] = [];
+  /** The error of the first write that failed. */
+  failure: unknown;
+
+  constructor(plan: RestorePlan) {
+    this.#plan = plan;
+  }
+
+  async write(output: Output): Promise<void> {
+    const isFirst = this.#open === undefined;
+    const { folder } = this.#open ?? (await this.#make());
+    for (const piece of output.full.splice(0)) {
+      if (this.#writing.length === WRITES_MAX) await this.#writing.shift();
+      const writing = written((callback) => folder.write(piece, callback)).then(() => output.reuse(piece));
+      writing.catch((error: unknown) => {
+        this.failure ??= error;
+      });
+      this.#writing.push(writing);
+    }
+    // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from founding an empty cluster here.
+    if (isFirst) await this.#writing[0];
+  }
+
+  async finish(): Promise<void> {
+    await Promise.all(this.#writing);
+    await written((callback) => this.#open?.folder.finish(callback));
+    await this.#close();
+  }
+
+  /** Deletes everything written so far, so that a retry starts with an empty folder. */
+  async abort(): Promise<void> {
+    const { dir } = this.#plan;
+    await Promise.allSettled(this.#writing);
+    await this.#close(async ({ lock }) => {
+      // Delete nothing if another machine may have taken over the folder while this process was paused.
+      if (lock.isDoubtful) return;
+      for (const name of WRITTEN) await rm(join(dir, name), { recursive: true, force: true });
+    });
+    if (this.#isNew) await rmdir(dir).catch(() => {});
+  }
+
+  async #make(): Promise<OpenTarget> {
+    const { dir, clusterId, memberId, name, members, segmentBytes } = this.#plan;
+    this.#isNew = !existsSync(dir);
+    const lock = await claim(dir);
+    const disk = new FileDisk(dir);
+    disk.guardBy(lock);
+    try {
+      // Check again, because another process may have written files just before this process locked the folder.
+      requireEmpty(dir);
+    } catch (error) {
+      disk.close(() => lock.release());
+      throw error;
+    }
+    const identity = { clusterId, memberId, name, instance: RESTORED_PREFIX + randomBytes(16).toString('hex') };
+    const seams = { disk, platform: nodePlatform };
+    const folder = new RestoredFolder(seams, identity, restoredPosition(members), segmentBytes);
+    this.#open = { lock, disk, folder };
+    return this.#open;
+  }
+
+  async #close(last: (open: OpenTarget) => Promise<void> = async () => {}): Promise<void> {
+    const open = this.#open;
+    this.#open = undefined;
+    if (open === undefined) return;
+    await new Promise<void>((resolve) => open.disk.close(resolve));
+    // Ignore cleanup errors, so that they do not mask the restore's original error.
+    await last(open).catch(() => {});
+    open.lock.release();
+  }
+}
+
+async function claim(dir: string): Promise<FolderLock> {
+  try {
+    await makeFolder(dir);
+    requireEmpty(dir);
+    return await lockFolder(dir);
+  } catch (error) {
+    throw error instanceof QuorateError ? error : unusable(error);
+  }
+}
+
+/** Throws unless the folder is empty. Ignores `lost+found` and the leftovers of an interrupted restore. */
+function requireEmpty(dir: string): void {
+  const [first, ...others] = readdirSync(dir).filter(
+    (name) => name !== 'lost+found' && !isClaim(name) && !isUnfinished(dir, name),
+  );
+  if (first === undefined) return;
+  const found = others.length === 0 ? first : `${first} and ${others.length} more`;
+  const message = `the data folder is not empty: ${dir} holds ${found}; a state is restored into an empty one`;
+  throw new QuorateError('data-folder', 'rejected', message);
+}
+
+/**
+ * Returns true if `name` is a snapshot folder that holds only temporary files from an interrupted restore. Such files are harmless, because
+ * the next restore overwrites them.
+ */
+function isUnfinished(dir: string, name: string): boolean {
+  if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;
+  return readdirSync(join(dir, name)).every((file) => file.endsWith(TEMPORARY_SUFFIX));
+}
+
+function asDiskError(error: unknown): QuorateError {
+  const { message } = error as DiskError;
+  return new QuorateError('disk', 'rejected', `the folder could not be written: ${message}`, { cause: error });
+}
+
+async function written(operation: Parameters<typeof done>[0]): Promise<void> {
+  try {
+    await done(operation);
+  } catch (error) {
+    throw asDiskError(error);
+  }
+}
+
+/** Splits the backup into chunks of at most PIECE_BYTES. Small chunks limit how much data is buffered for the disk. */
+async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> {
+  for await (const piece of source instanceof Uint8Array ? [source] : source) {
+    for (let at = 0; at < piece.length; at += PIECE_BYTES) yield piece.subarray(at, at + PIECE_BYTES);
+  }
+}
+
+async function* understoodPieces(source: SavedState): AsyncGenerator<Uint8Array> {
+  try {
+    yield* piecesOf(source);
+  } catch (error) {
+    throw unreadable(error);
+  }
+}
+
+async function understood<T>(work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw unreadable(error);
+  }
+}
+
+function unreadable(error: unknown): QuorateError {
+  if (error instanceof QuorateError) return error;
+  return refused(`the snapshot cannot be used: ${error instanceof Error ? error.message : String(error)}`, error);
+}
+
+function refused(message: string, cause?: unknown): QuorateError {
+  return new QuorateError('invalid-argument', 'invalid', message, { cause });
+}

@@ -1,0 +1,63 @@
+/**
+ * Parses a backup and streams the store's data to a sink. Accepts the trailing zero padding and SHA-256 digest found in files from `etcdctl
+ * snapshot save`.
+ */
+import { createHash } from 'node:crypto';
+import { StateReader, type StateSink } from '@quorate/store';
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { StateStream } from '../../core/state/state-stream.js';
+import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
+import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
+
+const DIGEST_BYTES = 32;
+const PAGE_BYTES = 512;
+
+export class SavedStateReader {
+  readonly #unframer: SnapshotUnframer;
+  readonly #stream: StateStream;
+  readonly #store: StateReader;
+  readonly #digest = createHash('sha256');
+  /** The last bytes read. If the backup ends here, they may be the SHA-256 digest of everything before them. */
+  #tail: Buffer = Buffer.alloc(0);
+  bytes = 0;
+
+  constructor(sink: StateSink) {
+    this.#store = new StateReader(nodePlatform, sink);
+    this.#stream = new StateStream(this.#store);
+    this.#unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block) => this.#stream.push(block));
+  }
+
+  /** The snapshot's header; undefined until it has been read. */
+  get header(): SnapshotHeader | undefined {
+    return this.#unframer.header;
+  }
+
+  push(chunk: Uint8Array): void {
+    this.#unframer.push(chunk);
+    this.bytes += chunk.length;
+    const end = Math.max(0, chunk.length - DIGEST_BYTES);
+    const last = Buffer.concat([this.#tail, chunk.subarray(end)]);
+    const keep = Math.min(last.length, DIGEST_BYTES);
+    // Hash everything except the last bytes, which may be the digest. The parts are hashed separately to avoid copying the whole chunk.
+    if (end > 0) this.#digest.update(this.#tail).update(chunk.subarray(0, end));
+    else this.#digest.update(last.subarray(0, last.length - keep));
+    this.#tail = last.subarray(last.length - keep);
+  }
+
+  /** Throws if the backup is truncated or corrupt. `hasDigest` is true if a SHA-256 digest was present and verified. */
+  finish(): SnapshotHeader & { readonly hasDigest: boolean } {
+    const { trailer, ...header } = this.#unframer.finish();
+    const hasDigest = trailer.length > 0;
+    if (hasDigest && !isFilled(trailer)) throw new Error('the bytes after its end are no SHA-256');
+    if (hasDigest && !this.#digest.digest().equals(this.#tail)) throw new Error('its SHA-256 does not match');
+    this.#stream.finish();
+    this.#store.finish();
+    return { ...header, hasDigest };
+  }
+}
+
+/** Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter than PAGE_BYTES. */
+function isFilled(trailer: Uint8Array): boolean {
+  const fillBytes = trailer.length - DIGEST_BYTES;
+  return fillBytes >= 0 && fillBytes < PAGE_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);
+}

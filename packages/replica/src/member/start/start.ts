@@ -1,0 +1,134 @@
+/** Performs the I/O for a member's boot steps (core/boot/boot.ts): disk operations, the `join` callback and peer queries. */
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { sleep } from '../../adapters/system/timeouts.js';
+import { soon } from '../../adapters/system/timers.js';
+import { askPeer, QueryListener } from '../../adapters/tcp/query.js';
+import { parseAddress, type Transport } from '../../adapters/tcp/sockets.js';
+import type { Booted } from '../../core/boot/boot.js';
+import type { BootAnswer, Booting, BootStep, Caller, Consulted, Question } from '../../core/boot/boot-steps.js';
+import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
+import type { OpenOptions } from '../arguments/options.js';
+import { until } from '../interface/cancellation.js';
+import { done } from '../interface/data-folder.js';
+import { checkedAnswer } from './join-answer.js';
+import type { OpenFolder } from './open-folder.js';
+
+const ASK_TIMEOUT_MS = 1_000;
+
+export interface StartOptions extends Pick<OpenOptions, 'join' | 'signal'> {
+  readonly folder: OpenFolder;
+  readonly transport: Transport;
+  /** Addresses at which this member listens for others. */
+  readonly listen: readonly string[];
+}
+
+/** Runs the boot sequence. Stops and rejects as soon as a step fails. */
+export async function start(booting: Booting<Booted>, options: StartOptions): Promise<Booted> {
+  const listener = new StartListener(options.listen, options.transport);
+  try {
+    for (let step = booting.next(); ; ) {
+      if (step.done === true) return step.value;
+      const answer = await carriedOut(step.value, options, listener);
+      step = booting.next(answer);
+    }
+  } finally {
+    await listener.close();
+  }
+}
+
+/** Runs a boot step. Rejects immediately if the data folder fails or is lost, even while the step is waiting for something else. */
+function carriedOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
+  return new Promise((resolve, reject) => {
+    options.folder.escaped = reject;
+    carryOut(step, options, listener).then(resolve, reject);
+  });
+}
+
+async function carryOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
+  const { join, signal } = options;
+  switch (step.kind) {
+    case 'join':
+      return checkedAnswer(await until(signal, 'rejected', async () => await join?.(step.request)));
+    case 'await-caller':
+      return await until(signal, 'rejected', () => listener.caller(step.forMs));
+    case 'consult':
+      await until(signal, 'rejected', () => sleep(step.pauseMs));
+      await listener.answer(step.own);
+      return await until(signal, 'rejected', () => ask(step, options));
+    case 'write':
+      // Close the temporary listener, because the member is about to listen on the same ports.
+      await listener.close();
+      await done(step.begin);
+      break;
+    case 'breathe':
+      await new Promise((resolve) => soon(resolve));
+      break;
+  }
+  return undefined;
+}
+
+async function ask(
+  { others, about }: Question,
+  { signal, transport }: Pick<StartOptions, 'signal' | 'transport'>,
+): Promise<Consulted> {
+  const views = new Map<number, PeerView>();
+  const problems: string[] = [];
+  const askOne = async (id: number, address: string): Promise<void> => {
+    try {
+      const view = await askPeer(nodePlatform, address, about, ASK_TIMEOUT_MS, signal, transport);
+      views.set(id, decodePeerView(view));
+    } catch (error) {
+      problems.push(`${address}: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  };
+  await Promise.all(others.map(({ id, address }) => askOne(id, address)));
+  return { views, problems: problems.join('; ') };
+}
+
+/** A temporary listener on the peer ports, used until the member's own network starts. */
+class StartListener {
+  readonly #addresses: readonly string[];
+  readonly #transport: Transport;
+  #listener: QueryListener | undefined;
+  #view: Uint8Array = new Uint8Array(0);
+  #called: (caller: Caller) => void = () => {};
+
+  constructor(addresses: readonly string[], transport: Transport) {
+    this.#addresses = addresses;
+    this.#transport = transport;
+  }
+
+  /** Starts listening, and answers the peers' membership queries with the given view. */
+  async answer(own: PeerView): Promise<void> {
+    this.#view = encodePeerView(own);
+    await this.#listen();
+  }
+
+  /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
+  async caller(forMs: number): Promise<Caller | undefined> {
+    const called = new Promise<Caller>((resolve) => {
+      this.#called = resolve;
+    });
+    await this.#listen();
+    return await Promise.race([called, sleep(forMs).then(() => undefined)]);
+  }
+
+  /** Resolves when the ports are free again. */
+  async close(): Promise<void> {
+    const listener = this.#listener;
+    this.#listener = undefined;
+    await listener?.close();
+  }
+
+  async #listen(): Promise<void> {
+    if (this.#listener !== undefined) return;
+    const listener = new QueryListener(
+      nodePlatform,
+      () => this.#view,
+      (caller) => this.#called(caller),
+      this.#transport,
+    );
+    this.#listener = listener;
+    for (const address of this.#addresses) await listener.listen(parseAddress(address));
+  }
+}

@@ -1,0 +1,82 @@
+/** Tests graceful shutdown: which member leads next, and stopping a whole cluster. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ELECTION_MS, HEARTBEAT_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+/** Starts a graceful shutdown with drain(). The returned `isOver` becomes true when draining has finished. */
+function depart(member: VirtualMember): { isOver: boolean } {
+  const departure = { isOver: false };
+  member.replica?.drain(() => {
+    departure.isOver = true;
+  });
+  return departure;
+}
+
+function highestTerm(cluster: VirtualCluster): number {
+  return Math.max(...cluster.members.map(({ replica }) => replica?.raft.term ?? 0));
+}
+
+describe('a departure', () => {
+  it('hands leadership to another member at once', () => {
+    const cluster = new VirtualCluster(3);
+    const leader = cluster.theLeader;
+    const departure = depart(leader);
+    const tookMs = cluster.until(() => departure.isOver);
+    assert.ok(tookMs < 3 * HEARTBEAT_MS, `${tookMs} ms`);
+    assert.notEqual(cluster.theLeader, leader);
+    assert.equal(leader.replica?.raft.role, 'follower');
+  });
+
+  it('stopping all members, one after the other, does not hand leadership on in a circle', () => {
+    for (const pauseMs of [0, 5, 20, 40, 150]) {
+      const cluster = new VirtualCluster(3);
+      const before = highestTerm(cluster);
+      const [second, third] = cluster.followers;
+      const leaving = [cluster.theLeader, second, third].map((member) => {
+        const departure = depart(member as VirtualMember);
+        cluster.run(pauseMs);
+        return departure;
+      });
+      const tookMs = cluster.until(() => leaving.every(({ isOver }) => isOver));
+      assert.ok(tookMs < 3 * ELECTION_MS, `${tookMs} ms when they are stopped ${pauseMs} ms apart`);
+      assert.ok(highestTerm(cluster) <= before + 2, `term ${highestTerm(cluster)} after ${before}`);
+    }
+  });
+
+  it('asks the next member if the first one does not take over', () => {
+    const cluster = new VirtualCluster(3);
+    const [leaving, staying] = cluster.followers as [VirtualMember, VirtualMember];
+    const leader = cluster.theLeader;
+    // Give the departing follower a longer log than the other follower, so that it is the leader's first choice of successor.
+    cluster.network.cut(leader.id, staying.id);
+    leader.put('a', 'b');
+    cluster.network.heal();
+    depart(leaving);
+    const departure = depart(leader);
+    cluster.until(() => departure.isOver);
+    cluster.until(() => cluster.leader === staying);
+  });
+
+  it('does not wait long for a first leader to confirm a read', () => {
+    const cluster = new VirtualCluster(3);
+    const member = cluster.theLeader;
+    for (const each of cluster.members) each.kill();
+    member.start();
+    cluster.until(() => member.replica !== undefined);
+    const outcomes: string[] = [];
+    member.replica?.read((result) => outcomes.push(result.ok ? 'ok' : result.code));
+    const departure = depart(member);
+    const tookMs = cluster.until(() => departure.isOver);
+    assert.ok(tookMs < 2 * ELECTION_MS, `${tookMs} ms`);
+    assert.deepEqual(outcomes, ['no-leader']);
+  });
+
+  it('the stop of a member whose peers are gone ends while it still leads', () => {
+    const cluster = new VirtualCluster(3);
+    const leader = cluster.theLeader;
+    for (const follower of cluster.followers) follower.kill();
+    const departure = depart(leader);
+    const tookMs = cluster.until(() => departure.isOver);
+    assert.ok(tookMs < 3 * ELECTION_MS, `${tookMs} ms`);
+  });
+});

@@ -1,0 +1,174 @@
+/** Tests that a key or value of the wrong type is refused before anything is written, and that the member keeps running. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { runInNewContext } from 'node:vm';
+import { type Bytes, type Command, type Member, open, openStandalone, putOf, rangeOf } from '../../src/index.js';
+
+const folders: string[] = [];
+
+async function openMember(dir?: string): Promise<Member> {
+  const at = dir ?? mkdtempSync(path.join(tmpdir(), 'quorate-values-'));
+  if (dir === undefined) folders.push(at);
+  return await open({ dir: at, heartbeatMs: 10, electionMs: 50 });
+}
+
+after(() => {
+  for (const made of folders) rmSync(made, { recursive: true, force: true });
+});
+
+function transferred(): Uint8Array {
+  const value = new Uint8Array([1, 2, 3]);
+  structuredClone(value.buffer, { transfer: [value.buffer] });
+  return value;
+}
+
+const NO_BYTES: readonly unknown[] = [
+  5,
+  0,
+  Number.NaN,
+  5n,
+  true,
+  null,
+  undefined,
+  Symbol('value'),
+  {},
+  { x: 1 },
+  { length: 3 },
+  [1, 2, 3],
+  () => 'value',
+  new Date(0),
+  new Map([['a', 1]]),
+  new URL('http://a/'),
+  new String('text'),
+  new ArrayBuffer(8),
+  new DataView(new ArrayBuffer(8)),
+  new Uint16Array([0x1234]),
+  new Uint8ClampedArray([1]),
+  transferred(),
+];
+
+const INVALID = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid' };
+
+describe('keys and values', () => {
+  it('must be strings or Uint8Arrays: all other types are refused, and the log stays intact', async () => {
+    const member = await openMember();
+    const alone = openStandalone();
+    for (const { kv } of [member, alone]) {
+      for (const wrong of NO_BYTES as readonly Bytes[]) {
+        await assert.rejects(kv.put('a', wrong), INVALID);
+        await assert.rejects(kv.create('a', wrong), INVALID);
+        await assert.rejects(kv.compareAndSet('a', 0, wrong), INVALID);
+        await assert.rejects(kv.put(wrong, 'value'), INVALID);
+        await assert.rejects(kv.get(wrong), INVALID);
+        await assert.rejects(kv.delete(wrong), INVALID);
+        await assert.rejects(kv.range({ prefix: wrong }), INVALID);
+        const command = { operation: putOf('a', wrong as Uint8Array), limits: undefined };
+        await assert.rejects(kv.execute(command), INVALID);
+      }
+      assert.equal((await kv.range()).revision, 1);
+      const puts = Array.from({ length: 20 }, (_, at) => kv.put(`key ${at}`, `value ${at}`));
+      assert.ok((await Promise.all(puts)).every(({ created }) => created));
+    }
+    await member.close();
+    await alone.close();
+    const again = await openMember(folders[0]);
+    const { keyValues } = await again.kv.range();
+    assert.deepEqual(
+      keyValues.map(({ key, value }) => `${key.toString()}=${value.toString()}`).toSorted(),
+      Array.from({ length: 20 }, (_, at) => `key ${at}=value ${at}`).toSorted(),
+    );
+    await again.close();
+  });
+
+  it('cause errors that name the argument and its type', async () => {
+    const alone = openStandalone();
+    const { kv } = alone;
+    const number = 5 as unknown as Bytes;
+    await assert.rejects(kv.put('a', number), { message: /^value is a number; allowed: a string or a Uint8Array/ });
+    await assert.rejects(kv.get(new Map() as unknown as Bytes), { message: /^key is an object \(Map\); allowed/ });
+    await alone.close();
+  });
+
+  it('may come from another realm, as in the sandboxes of test runners', async () => {
+    const alone = openStandalone();
+    const { kv } = alone;
+    await kv.put('a', runInNewContext('new Uint8Array([104, 105])') as Uint8Array);
+    assert.equal((await kv.get('a'))?.value.toString(), 'hi');
+    await alone.close();
+  });
+
+  it('are copied by the call', async () => {
+    const member = await openMember();
+    const key = Buffer.from('key');
+    const value = Buffer.from('value');
+    const put = member.kv.put(key, value);
+    const created = member.kv.create(Buffer.concat([key, key]), value);
+    key.fill(0);
+    value.fill(0);
+    await Promise.all([put, created]);
+    assert.equal((await member.kv.get('key'))?.value.toString(), 'value');
+    assert.equal((await member.kv.get('keykey'))?.value.toString(), 'value');
+    await member.close();
+  });
+});
+
+function txn(parts: object): unknown {
+  return { operation: { kind: 'txn', compares: [], success: [], failure: [], ...parts } };
+}
+
+describe('commands', () => {
+  it('that could not be decoded again are refused, with the name of the wrong field', async () => {
+    const member = await openMember();
+    const value = Buffer.from('1');
+    const compare = { key: 'a', rangeEnd: undefined, target: 'version', operand: 0 } as const;
+    const wrong: readonly (readonly [RegExp, unknown])[] = [
+      [/^operation\.compares\[0\]\.result is '='; allowed: equal or/, txn({ compares: [{ ...compare, result: '=' }] })],
+      [
+        /^operation\.success\[0\]\.sortOrder is undefined/,
+        txn({ success: [{ kind: 'range', key: 'a', limit: 0, revision: 0 }] }),
+      ],
+      [/^operation\.success\[0\]\.kind is 'compact'/, txn({ success: [{ kind: 'compact', revision: 1 }] })],
+      [/^operation\.kind is 'range'/, { operation: rangeOf('a', undefined) }],
+      [
+        /there is no option 'rangeend'; did you mean rangeEnd\?/,
+        { operation: { kind: 'delete', key: 'a', rangeend: 'b' } },
+      ],
+      [/^operation\.key is 'ключ'; allowed: a string with one char per byte/, { operation: putOf('ключ', value) }],
+      [/^operation\.lease is 5; allowed: a bigint/, { operation: { ...putOf('a', value), lease: 5 } }],
+      [/^operation\.lease is 18446744073709551616n/, { operation: putOf('a', value, { lease: 2n ** 64n }) }],
+      [/^operation is undefined/, {}],
+      [/^the argument is undefined/, undefined],
+    ];
+    for (const [message, command] of wrong) {
+      await assert.rejects(member.kv.execute(command as Command), { ...INVALID, message });
+    }
+    // A command may omit any field whose type allows false or undefined.
+    const short = { operation: { kind: 'delete', key: 'a' } } as unknown as Command;
+    assert.deepEqual(await member.kv.execute(short), { kind: 'delete', revision: 1, deleted: 0, previous: [] });
+    await member.close();
+    const again = await openMember(folders.at(-1));
+    assert.equal((await again.kv.put('a', '')).revision, 2);
+    await again.close();
+  });
+
+  it('accept limits from an object with more fields', async () => {
+    const alone = openStandalone();
+    const settings = { keyBytesMax: 1, valueBytesMax: 1, keysMax: 1, serverAddress: 'a:1' };
+    await alone.kv.put('a', '', { limits: settings });
+    const operation = putOf('b', Buffer.alloc(0));
+    assert.deepEqual(await alone.kv.execute({ operation, limits: settings }), { kind: 'error', code: 'too-many-keys' });
+    await alone.close();
+  });
+
+  it('refuse a transaction that contains itself', async () => {
+    const alone = openStandalone();
+    const { kv } = alone;
+    const operation = { kind: 'txn' as const, compares: [], success: [] as unknown[], failure: [] };
+    operation.success.push(operation);
+    await assert.rejects(kv.execute({ operation, limits: undefined } as unknown as Command), INVALID);
+    await alone.close();
+  });
+});

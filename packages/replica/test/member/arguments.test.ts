@@ -1,0 +1,281 @@
+/** A member rejects invalid arguments from JavaScript callers before doing anything, and copies valid ones. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it, test } from 'node:test';
+import { encodeCommand } from '@quorate/store';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+import {
+  type Command,
+  inspectSnapshot,
+  type JoinRequest,
+  type Kv,
+  type Member,
+  type MemberDoor,
+  open,
+  openStandalone,
+  putOf,
+  type RestoreOptions,
+  rangeOf,
+  restore,
+  staticIds,
+  type WatchOptions,
+  type WatchSink,
+} from '../../src/index.js';
+import { nodePlatform } from '../../src/internal.js';
+
+const INVALID = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid' };
+const folders: string[] = [];
+
+function folder(): string {
+  const made = mkdtempSync(path.join(tmpdir(), 'quorate-arguments-'));
+  folders.push(made);
+  return made;
+}
+
+/** Casts any value to any type. */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters
+function as<T>(value: unknown): T {
+  return value as T;
+}
+
+let member: Member;
+let alone: Member;
+
+before(async () => {
+  member = await open({ dir: folder(), heartbeatMs: 10, electionMs: 50 });
+  alone = openStandalone();
+  await member.ready();
+});
+
+after(async () => {
+  await member.close();
+  await alone.close();
+  for (const made of folders) rmSync(made, { recursive: true, force: true });
+});
+
+describe('options of calls', () => {
+  it('with a misspelt name are refused, with a suggestion', async () => {
+    const misspelt: readonly (readonly [string, (kv: Kv) => Promise<unknown>])[] = [
+      ["there is no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
+      ["there is no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
+      ["there is no option 'ttl'; there are signal, limits", (kv) => kv.put('a', 'b', as({ ttl: 60 }))],
+      ["there is no option 'Signal'; did you mean signal?", (kv) => kv.delete('a', as({ Signal: 1 }))],
+    ];
+    for (const [message, call] of misspelt) {
+      await assert.rejects(call(member.kv), { ...INVALID, message });
+      await assert.rejects(call(alone.kv), { ...INVALID, message });
+    }
+    await assert.rejects(member.cluster.members(as({ consistancy: 'serializable' })), INVALID);
+    await assert.rejects(member.cluster.promote(1, as({ learneronly: true })), INVALID);
+    await assert.rejects(member.close(as({ timeout: 5 })), INVALID);
+    assert.equal((await member.kv.range()).revision, 1);
+  });
+
+  it('that are undefined do not select every key', async () => {
+    const user: { readonly prefix?: string } = {};
+    for (const { kv } of [member, alone]) {
+      // @ts-expect-error: it may be undefined
+      await assert.rejects(kv.range({ prefix: user.prefix }), INVALID);
+      // @ts-expect-error: it may be undefined
+      await assert.rejects(kv.range({ from: user.prefix }), INVALID);
+      // @ts-expect-error: one excludes the other
+      await assert.rejects(kv.range({ prefix: 'a', to: 'b' }), INVALID);
+    }
+  });
+});
+
+describe('a signal', () => {
+  it('ends a call; a write that has begun then has an unknown outcome', async () => {
+    const { kv } = member;
+    const reason = new Error('enough');
+    for (const call of [
+      (signal: AbortSignal) => kv.put('signal', '1', { signal }),
+      (signal: AbortSignal) => kv.create('signal', '1', { signal }),
+      (signal: AbortSignal) =>
+        kv.execute({ operation: putOf('signal', Buffer.alloc(1)), limits: undefined }, { signal }),
+    ]) {
+      const controller = new AbortController();
+      const ended = call(controller.signal);
+      controller.abort(reason);
+      await assert.rejects(ended, { name: 'QuorateError', code: 'cancelled', outcome: 'unknown', cause: reason });
+      await assert.rejects(call(controller.signal), { code: 'cancelled', outcome: 'rejected', cause: reason });
+    }
+    const reading = new AbortController();
+    const read = kv.range({ signal: reading.signal });
+    reading.abort();
+    await assert.rejects(read, { code: 'cancelled', outcome: 'rejected' });
+    // Writes are applied in order. Wait for one more put, so that any earlier write that was cancelled too late has taken effect.
+    await kv.put('last', '');
+    assert.equal((await kv.get('signal', { signal: new AbortController().signal }))?.version, 2);
+    await assert.rejects(kv.get('a', { signal: as(new AbortController()) }), INVALID);
+  });
+});
+
+test('many calls may share a signal without a warning', async () => {
+  const warnings: Error[] = [];
+  const onWarning = (warning: Error): unknown => warnings.push(warning);
+  process.on('warning', onWarning);
+  const { signal } = new AbortController();
+  await Promise.all(Array.from({ length: 20 }, () => member.kv.get('a', { signal })));
+  process.off('warning', onWarning);
+  assert.deepEqual(warnings, []);
+});
+
+describe('member.cluster', () => {
+  it('refuses requests without a valid member', async () => {
+    const requests: readonly unknown[] = [undefined, null, 'a', [], {}, { name: 'b' }, { name: 5, peerAddress: 'b:1' }];
+    const { members } = member.cluster.status();
+    for (const request of requests) {
+      await assert.rejects(member.cluster.join(as<JoinRequest>(request)), INVALID);
+      await assert.rejects(member.cluster.add(as<JoinRequest>(request)), INVALID);
+    }
+    await assert.rejects(member.cluster.add(as({ peerUrls: ['http://b:1'], islearner: true })), INVALID);
+    await assert.rejects(member.cluster.add(as({ peerUrls: 'http://b:1' })), INVALID);
+    for (const id of ['1', 1.5, Number.NaN, null, {}, -1]) {
+      await assert.rejects(member.cluster.remove(as(id)), INVALID);
+      await assert.rejects(member.cluster.transferLeadership(as(id)), INVALID);
+    }
+    assert.deepEqual(member.cluster.status().members, members);
+  });
+
+  it('returns copies of its members', () => {
+    const [first] = member.cluster.status().members;
+    as<string[]>(first?.clientUrls).push('http://nobody:1');
+    assert.deepEqual(member.cluster.status().members[0]?.clientUrls, []);
+  });
+});
+
+function told(
+  call: (done: (result: { readonly ok: boolean; readonly code?: string }) => void) => void,
+): Promise<string> {
+  return new Promise((resolve) => {
+    call((result) => resolve(result.ok ? 'ok' : (result.code ?? '')));
+  });
+}
+
+const WATCH: WatchOptions = {
+  key: 'w',
+  rangeEnd: 'x',
+  startRevision: 0,
+  previous: true,
+  noPut: false,
+  noDelete: false,
+};
+
+describe('member.door', () => {
+  it('reports wrong arguments to the callback, and throws in calls without one', async () => {
+    const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('1')), limits: undefined });
+    const range = { operation: rangeOf('a', undefined) };
+    for (const { door } of [member, alone]) {
+      const { revision } = door.header;
+      assert.equal(await told((done) => door.execute(as<Command>(range), done)), 'invalid-argument');
+      const limits = { keyBytesMax: 10, valueBytesMax: 10, keysMax: 10 };
+      const grant = { operation: { kind: 'lease-grant', lease: 5n, ttlSeconds: 60, timeMs: 0 }, limits } as const;
+      assert.equal(await told((done) => door.execute(grant, done)), 'invalid-argument');
+      await assert.rejects(member.kv.execute(grant), { ...INVALID, message: /limits on a lease-grant/ });
+      assert.equal(await told((done) => door.read(as('linearisable'), done)), 'invalid-argument');
+      assert.equal(await told((done) => door.hash(as('now'), done)), 'invalid-argument');
+      for (const bytes of [undefined, 'text', put.subarray(1), Uint8Array.from([...put, 0])]) {
+        assert.equal(
+          await told((done) => door.put(as(bytes), { put: () => done({ ok: true }), done })),
+          'invalid-argument',
+        );
+      }
+      const calls: readonly (() => unknown)[] = [
+        () => door.execute({ operation: putOf('a', Buffer.alloc(1)), limits: undefined }, as(undefined)),
+        () => door.put(put, as({ put: () => {} })),
+        () => door.onStop(as(5)),
+        () => door.onLeaderChange(as(undefined)),
+        () => door.watch(as({ ...WATCH, rangeend: 'x' }), { events: () => true, compacted: () => {} }),
+        () => door.watch({ ...WATCH, rangeEnd: 'a' }, { events: () => true, compacted: () => {} }),
+        () => door.watch(WATCH, as<WatchSink>({ events: () => true })),
+        () => door.watch(WATCH, as<WatchSink>({ events: () => true, compacted: () => {}, caughtUp: true })),
+        () => door.store().range(as({ key: 'a' })),
+        () => door.store().get(as(5)),
+        () => door.store().query({ kind: 'txn', compares: [], success: [putOf('a', Buffer.alloc(1))], failure: [] }),
+      ];
+      for (const call of calls) assert.throws(call, INVALID);
+      assert.equal(door.header.revision, revision);
+    }
+  });
+
+  it('copies bytes on their way in and out', async () => {
+    for (const { door, kv } of [member, alone]) {
+      await kv.put('w', 'value');
+      const events = seen(door);
+      const command = encodeCommand(nodePlatform, { operation: putOf('w', Buffer.from('after')), limits: undefined });
+      const answered = told((done) => door.put(command, { put: () => done({ ok: true }), done }));
+      command.fill(0);
+      assert.equal(await answered, 'ok');
+      await waitUntil(() => events.length > 0);
+      const store = door.store();
+      const range = store.range(rangeOf('w', undefined));
+      const previous = await kv.execute({
+        operation: putOf('w', Buffer.from('last'), { returnPrevious: true }),
+        limits: undefined,
+      });
+      const values = [
+        events[0],
+        store.get('w')?.value,
+        range.kind === 'range' ? range.keyValues[0]?.value : undefined,
+        previous.kind === 'put' ? previous.previous?.value : undefined,
+      ];
+      const texts = values.map((value) => Buffer.from(value ?? []).toString());
+      assert.deepEqual(texts, ['after', 'last', 'after', 'after']);
+      for (const value of values) value?.fill(0);
+      assert.equal((await kv.get('w'))?.value.toString(), 'last');
+      assert.equal((await kv.get('w', { revision: store.revision - 1 }))?.value.toString(), 'after');
+    }
+  });
+});
+
+/**
+ * Starts a watch and collects the values of its events. Also overwrites each event's previous value with zeros, so that a test can check
+ * that the store is unaffected.
+ */
+function seen(door: MemberDoor): Uint8Array[] {
+  const values: Uint8Array[] = [];
+  door.watch(WATCH, {
+    events: (events) => {
+      for (const { keyValue, previous } of events) {
+        values.push(keyValue.value);
+        previous?.value.fill(0);
+      }
+      return true;
+    },
+    compacted: () => {},
+  });
+  return values;
+}
+
+describe('a saved state', () => {
+  it('is restored with valid ids, names and numbers; otherwise the folder stays unchanged', async () => {
+    const pieces: Uint8Array[] = [];
+    const snapshot = member.door.snapshot();
+    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(new Uint8Array(piece));
+    snapshot.release();
+    const dir = folder();
+    const options: RestoreOptions = { source: pieces, dir, name: 'a' };
+    const wrong: readonly (readonly [RegExp, unknown])[] = [
+      [/^clusterId is 'abc'; allowed: an integer/, { ...options, clusterId: 'abc' }],
+      [/^name is ''; allowed: a text that is not empty/, { ...options, name: '' }],
+      [/^name is 'x+'\.\.\. .*; allowed: .* at most 10000 characters/, { ...options, name: 'x'.repeat(70_000) }],
+      [/^dir is undefined/, { source: pieces, name: 'a' }],
+      [/^source is 'backup'; allowed: an iterable/, { ...options, source: 'backup' }],
+      [/a piece of source is a string/, { ...options, source: ['text'] }],
+      [/^bumpRevision is 1.5/, { ...options, bumpRevision: 1.5 }],
+      [/did you mean bumpRevision/, { ...options, bumprevision: 5 }],
+      [/^members\[0\]\.id is 0/, { ...options, members: [{ name: 'a', id: 0, peerAddress: 'a:1' }] }],
+      [/^segmentBytes is 5/, { ...options, segmentBytes: 5 }],
+    ];
+    for (const [message, given] of wrong) {
+      await assert.rejects(restore(as<RestoreOptions>(given)), { ...INVALID, message });
+      assert.deepEqual(readdirSync(dir), []);
+    }
+    await assert.rejects(inspectSnapshot(as(undefined)), INVALID);
+    assert.throws(() => staticIds(as({ token: 't' })), INVALID);
+    assert.equal((await restore(options)).revision, member.cluster.status().revision);
+  });
+});

@@ -1,0 +1,129 @@
+/** Tests that an error in a member's own code, or in the caller's trace callback, neither ends the process nor disturbs other members. */
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+import { directDoor, type Member, type OpenOptions, open, QuorateError } from '../../src/index.js';
+
+const root = mkdtempSync(path.join(tmpdir(), 'quorate-halt-'));
+after(() => rmSync(root, { recursive: true, force: true }));
+
+const QUICK = { heartbeatMs: 20, electionMs: 100, peer: { listen: '127.0.0.1:0' } } as const;
+
+function optionsOf(name: string): OpenOptions {
+  return { ...QUICK, name, dir: mkdtempSync(path.join(root, 'member-')) };
+}
+
+/** Makes every command fail on this member. */
+function breakStore(member: Member): void {
+  Object.assign(directDoor(member.door).store(), {
+    apply: () => {
+      throw new Error('the store is broken');
+    },
+  });
+}
+
+describe('a folder restored from an older copy', () => {
+  it('stops its member with advice, and the others go on', async () => {
+    const first = await open(optionsOf('node1'));
+    const join: OpenOptions['join'] = (request) => first.cluster.join(request);
+    const options = optionsOf('node2');
+    const second = await open({ ...options, join });
+    const third = await open({ ...optionsOf('node3'), join });
+    for (const member of [second, third]) await waitUntil(() => member.cluster.status().role === 'follower');
+    await second.close();
+    const copy = `${options.dir}-copy`;
+    cpSync(options.dir, copy, { recursive: true });
+    const again = await open(options);
+    await again.ready();
+    for (let n = 0; n < 10; n += 1) await first.kv.put('a', `${n}`);
+    await waitUntil(() => again.cluster.status().persistedIndex >= first.cluster.status().commitIndex);
+    await again.close();
+    rmSync(options.dir, { recursive: true });
+    cpSync(copy, options.dir, { recursive: true });
+    const expected = { name: 'QuorateError', code: 'data-folder', outcome: 'unknown' };
+    const reason = await open(options).then(
+      (old) => old.stopped,
+      (error: unknown) => error as Error,
+    );
+    assert.ok(reason instanceof QuorateError);
+    assert.deepEqual({ name: reason.name, code: reason.code, outcome: reason.outcome }, expected);
+    assert.match(reason.message, /^this member has lost a part of its log: .* start it with an empty folder/);
+    await first.kv.put('b', 'c');
+    await Promise.all([first.close({ timeoutMs: 500 }), third.close({ timeoutMs: 500 })]);
+  });
+});
+
+describe('an error in a turn', () => {
+  it('stops the member with a reason, which the trace gets, too, and ends its requests', async () => {
+    const events: [string, unknown][] = [];
+    const options = {
+      ...optionsOf('alone'),
+      trace: { event: (name: string, data: unknown) => events.push([name, data]) },
+    };
+    const member = await open(options);
+    await member.kv.put('a', 'b');
+    breakStore(member);
+    // This test has made store.apply() throw. Use create() to trigger the error, because a plain put bypasses store.apply().
+    await assert.rejects(member.kv.create('c', 'd'), { name: 'QuorateError', outcome: 'unknown' });
+    const reason = await member.stopped;
+    assert.ok(reason instanceof QuorateError);
+    assert.match(reason.message, /this member stops after an internal error: the store is broken/);
+    assert.equal((reason.cause as Error).message, 'the store is broken');
+    assert.deepEqual(events.at(-1), ['halted', { reason: reason.message }]);
+    await assert.rejects(member.kv.put('e', 'f'), { code: 'stopped', outcome: 'rejected' });
+    await member.close();
+    const again = await open(options);
+    assert.equal((await again.kv.get('c'))?.value.toString(), 'd');
+    await again.close();
+  });
+
+  it('does not leave a leader that cannot apply: the others elect another one', async () => {
+    const first = await open(optionsOf('node1'));
+    const join: OpenOptions['join'] = (request) => first.cluster.join(request);
+    const others = [await open({ ...optionsOf('node2'), join }), await open({ ...optionsOf('node3'), join })];
+    for (const member of others) await waitUntil(() => member.cluster.status().role === 'follower');
+    breakStore(first);
+    await assert.rejects(first.kv.create('a', 'b'), { outcome: 'unknown' });
+    assert.ok((await first.stopped) instanceof QuorateError);
+    const [second] = others as readonly Member[] as [Member];
+    await waitUntil(() => second.door.hasLeader() && second.cluster.status().leaderId !== first.cluster.status().id);
+    await second.kv.put('c', 'd');
+    assert.equal((await second.kv.get('a'))?.value.toString(), 'b');
+    await Promise.all(others.map((member) => member.close({ timeoutMs: 1_000 })));
+  });
+});
+
+describe('a trace that throws', () => {
+  const trace = {
+    event: (name: string): void => {
+      throw new Error(`no event is liked, ${name} neither`);
+    },
+  };
+
+  it('does not disturb the member, and reaches onFault', async () => {
+    const faults: unknown[] = [];
+    const member = await open({ ...optionsOf('alone'), trace, onFault: (error) => faults.push(error) });
+    await member.kv.put('a', 'b');
+    assert.equal((await member.kv.get('a'))?.value.toString(), 'b');
+    await member.close();
+    assert.ok(faults.length > 1);
+    for (const fault of faults) assert.match((fault as Error).message, /no event is liked/);
+  });
+
+  it('causes one warning of the process if there is no onFault', async () => {
+    const warnings: Error[] = [];
+    const onWarning = (warning: Error): void => {
+      if (warning.name === 'QuorateWarning') warnings.push(warning);
+    };
+    process.on('warning', onWarning);
+    const member = await open({ ...optionsOf('alone'), trace });
+    await member.kv.put('a', 'b');
+    await member.close();
+    process.off('warning', onWarning);
+    assert.deepEqual(warnings.length, 1);
+    assert.match(warnings[0]?.message ?? '', /the trace of a Quorate member has thrown, the member goes on/);
+  });
+});

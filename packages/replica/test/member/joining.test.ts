@@ -1,0 +1,109 @@
+/** Tests the values that the `join` callback may return when a member starts with an empty folder. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { type Member, type OpenOptions, open, type StaticCluster, staticIds } from '../../src/index.js';
+
+const root = mkdtempSync(path.join(tmpdir(), 'quorate-joining-'));
+const opened: Member[] = [];
+after(async () => {
+  await Promise.all(opened.map((member) => member.close({ timeoutMs: 500 })));
+  rmSync(root, { recursive: true, force: true });
+});
+
+const LISTEN = '127.0.0.1:0';
+
+async function start(options: Partial<OpenOptions>): Promise<Member> {
+  const dir = mkdtempSync(path.join(root, 'member-'));
+  const member = await open({ dir, peer: { listen: LISTEN }, heartbeatMs: 20, electionMs: 100, ...options });
+  opened.push(member);
+  return member;
+}
+
+/** Returns a `join` callback that resolves to `answer`. The answer may have a wrong type, as it could in plain JavaScript. */
+function answering(answer: unknown): NonNullable<OpenOptions['join']> {
+  return () => Promise.resolve(answer as undefined);
+}
+
+function rejecting(): Promise<never> {
+  return Promise.reject(new Error('nobody there'));
+}
+
+describe('a member that joins', () => {
+  it('founds no second cluster if `join` has asked one but forgot to return its answer', async () => {
+    const first = await start({ name: 'a' });
+    const join: OpenOptions['join'] = async (request) => {
+      await first.cluster.join(request);
+    };
+    const { clusterId, id } = first.cluster.status();
+    await assert.rejects(start({ name: 'b', join }), {
+      name: 'QuorateError',
+      code: 'data-folder',
+      outcome: 'rejected',
+      message: new RegExp(`join returned nothing, but member ${id} of cluster ${clusterId} knows this member`),
+    });
+  });
+
+  it('founds a cluster if `join` returns nothing and no cluster knows the member', async () => {
+    const member = await start({ join: answering(undefined) });
+    await member.ready();
+    assert.equal(member.cluster.status().members.length, 1);
+  });
+
+  it('founds a cluster alone or with a list of members, as `join` says', async () => {
+    const alone = await start({ join: answering({ found: 'alone' }) });
+    await alone.ready();
+
+    const names = ['a', 'b', 'c'];
+    const ports = await freePorts(names.length);
+    const members = names.map((name, n) => ({ name, peerUrls: [`http://127.0.0.1:${ports[n]}`] }));
+    const found: StaticCluster = { token: 't', members, state: 'new' };
+    const starting = names.map((name, n) =>
+      start({ name, peer: { listen: `127.0.0.1:${ports[n]}` }, join: answering({ found }) }),
+    );
+    const together = await Promise.all(starting);
+    await Promise.all(together.map((member) => member.ready()));
+    const { clusterId } = staticIds(found);
+    assert.deepEqual(
+      together.map((member) => member.cluster.status().clusterId),
+      names.map(() => clusterId),
+    );
+  });
+
+  it('refuses an invalid answer, and the folder can still be used', async () => {
+    const dir = mkdtempSync(path.join(root, 'refused-'));
+    const answers: readonly (readonly [unknown, RegExp])[] = [
+      [null, /^the answer of join is null; allowed: an object with clusterId, memberId, members$/],
+      ['<html>', /^the answer of join is '<html>'; /],
+      [{ error: 'not-found' }, /^the answer of join.clusterId is undefined; allowed: an integer from 1 /],
+      [{ clusterId: 1, memberId: '2', members: [] }, /^the answer of join.memberId is '2'; /],
+      [
+        { clusterId: 1, memberId: 2, members: [{ id: 3 }] },
+        /^the answer of join.members\[0\].peerAddress is undefined; /,
+      ],
+      [{ found: true }, /^the answer of join: found is true; allowed: /],
+    ];
+    for (const [answer, message] of answers) {
+      const expected = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid', message };
+      await assert.rejects(start({ dir, join: answering(answer) }), expected);
+    }
+    const member = await start({ dir });
+    await member.ready();
+  });
+
+  it('ends when its signal is aborted, however long `join` takes', async () => {
+    const controller = new AbortController();
+    const join: OpenOptions['join'] = () => {
+      controller.abort(new Error('no more time'));
+      return new Promise(() => {});
+    };
+    const expected = { code: 'stopped', outcome: 'rejected', message: 'no more time' };
+    await assert.rejects(start({ join, signal: controller.signal }), expected);
+    // The signal is already aborted, so nothing waits for the promise that `join` returns. The rejection of that promise must not end the
+    // process.
+    await assert.rejects(start({ join: rejecting, signal: controller.signal }), expected);
+  });
+});

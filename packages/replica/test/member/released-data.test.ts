@@ -1,0 +1,115 @@
+/**
+ * Tests opening data folders written by earlier releases. Each file in `fixtures` holds one folder as a gzipped JSON object. The object
+ * maps each file's path to its content in Base64.
+ */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { gunzipSync } from 'node:zlib';
+import { FileDisk } from '../../src/adapters/disk/file-disk.js';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
+import { directDoor, type Member, open } from '../../src/index.js';
+import { recoverWal } from '../../src/wal/wal.js';
+
+// Tests run from dist, but the fixtures are in the source folder.
+const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
+
+async function withFolder(fixture: string, run: (folder: string) => Promise<void>): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'quorate-released-'));
+  try {
+    const files = JSON.parse(gunzipSync(readFileSync(new URL(fixture, FIXTURES))).toString()) as Record<string, string>;
+    for (const [path, bytes] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, path)), { recursive: true });
+      writeFileSync(join(folder, path), Buffer.from(bytes, 'base64'));
+    }
+    await run(folder);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+/**
+ * The member that wrote this fixture made 400 puts to the keys key/0 through key/99, and deleted key/7. It then restarted, wrote the keys
+ * later/0 through later/19, and was killed. The fixture contains a snapshot, three log segments and a stale lock file.
+ */
+test('[D1] a killed member of version 0.1.0 restarts with all its data', () =>
+  withFolder('member-0.1.0.json.gz', async (dir) => {
+    let member = await open({ dir, name: 'm' });
+    try {
+      const valueOf = async (key: string): Promise<string | undefined> => (await member.kv.get(key))?.value.toString();
+      const keys = [...Array(100).keys()].filter((n) => n !== 7);
+      for (const n of keys) {
+        assert.equal(await valueOf(`key/${n}`), `value ${300 + n} `.padEnd(500, '.'));
+      }
+      assert.equal(await valueOf('key/7'), undefined);
+      for (let n = 0; n < 20; n += 1) assert.equal(await valueOf(`later/${n}`), String(n));
+      await member.kv.put('new', 'x');
+      await member.close();
+      member = await open({ dir, name: 'm' });
+      assert.equal((await member.kv.get('new'))?.modRevision, 423);
+    } finally {
+      await member.close();
+    }
+  }));
+
+/** In this fixture's log, the hard state record (with term 9) comes after a reset record and some entries. */
+test('[D1] a log of version 0.1.0 opens when entries come before the hard state', () =>
+  withFolder('reset-log-0.1.0.json.gz', async (dir) => {
+    const disk = new FileDisk(dir);
+    const options = { segmentBytes: 1024, clusterId: 77, memberId: 5 };
+    const recovery = recoverWal(disk, nodePlatform, options, { index: 50, term: 8 });
+    const indexes: number[] = [];
+    let step = recovery.next();
+    for (; step.done !== true; step = recovery.next()) for (const { index } of step.value) indexes.push(index);
+    const { hardState, entries, wal } = step.value;
+    assert.deepEqual([...indexes, ...entries.map(({ index }) => index)], [51, 52, 53, 54]);
+    assert.deepEqual(hardState, { term: 9, vote: 4, commit: 52 });
+    await new Promise((resolve) => wal.close(resolve));
+    await new Promise<void>((resolve) => disk.close(resolve));
+  }));
+
+/** Returns the id of each lease, followed by its user. */
+function leasesOf({ door }: Member): string[] {
+  const leases = directDoor(door).store().leases();
+  return leases.map(({ lease, user = '' }) => `${lease}${user}`).toSorted();
+}
+
+/**
+ * Authentication is enabled in this fixture. Its snapshot has anna's lease 1 with the key `leased`, lease 2 of the key `kept` with a TTL,
+ * and lease 3 of a key with a TTL that a range deletion removed. Its log adds anna's lease 4, lease 5 like lease 3, and an early expiry of
+ * leases 3 and 5, which had no effect.
+ */
+test('the leases of version 0.3.0 stay as they are until the cluster version rises', { timeout: 60_000 }, () =>
+  withFolder('leases-0.3.0.json.gz', async (dir) => {
+    const formats = (): number[] =>
+      readdirSync(dir, { recursive: true, encoding: 'utf8' })
+        .filter((name) => name.endsWith('.snap'))
+        .map((name) => readFileSync(join(dir, name)))
+        .map((bytes) => bytes[bytes.indexOf('QSTR') + 4] as number);
+    assert.deepEqual(formats(), [4]);
+    let member = await open({ dir, name: 'm', clusterVersionMax: 3 });
+    try {
+      assert.deepEqual(leasesOf(member), ['1', '2', '3', '4', '5']);
+      await member.close();
+      const snapshots: string[] = [];
+      const trace = { event: (name: string) => void (name === 'snapshot-end' && snapshots.push(name)) };
+      member = await open({ dir, name: 'm', snapshotLogBytesMin: 1, trace });
+      while (leasesOf(member).length > 3) await sleep(10);
+      const operation = { kind: 'lease-grant', lease: 6n, ttlSeconds: 1_000, timeMs: 0 } as const;
+      const command = { operation, limits: undefined, author: { user: 'anna', revision: 100 } };
+      await new Promise((resolve) => directDoor(member.door).execute(command, resolve));
+      // The first snapshot that ends from now on may have begun before the grant.
+      for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
+      await member.close();
+      assert.equal(formats().at(-1), 5);
+      member = await open({ dir, name: 'm' });
+      assert.deepEqual(leasesOf(member), ['1', '2', '4', '6anna']);
+      assert.deepEqual([(await member.kv.get('leased'))?.lease, (await member.kv.get('kept'))?.lease], [1n, 2n]);
+    } finally {
+      await member.close();
+    }
+  }),
+);

@@ -1,0 +1,21 @@
+/** Tests that a standalone in-memory store revokes all expired leases, even if very many expire at once. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+import { Standalone } from '../../src/member/standalone.js';
+
+const LEASES = 1_000;
+
+test('one search ends all leases that are due', async (t) => {
+  t.mock.timers.enable({ apis: ['setInterval'] });
+  let nowMs = 0;
+  const member = new Standalone('a', '', assert.ifError, () => nowMs);
+  t.after(() => member.close());
+  for (let lease = 1n; lease <= LEASES; lease++) {
+    await member.execute({ operation: { kind: 'lease-grant', lease, ttlSeconds: 1, timeMs: 0 }, limits: undefined });
+  }
+  assert.equal(member.store().leaseCount, LEASES);
+  nowMs = 2_000;
+  t.mock.timers.tick(500);
+  await waitUntil(() => member.store().leaseCount === 0);
+});

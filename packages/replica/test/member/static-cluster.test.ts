@@ -1,0 +1,318 @@
+/**
+ * Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data folders, and recovering a cluster
+ * from its last remaining member.
+ */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { type Member, type MemberStore, open, QuorateError, type StaticMember, staticIds } from '../../src/index.js';
+
+const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
+after(() => rmSync(root, { recursive: true, force: true }));
+
+/** Ids computed by an earlier release. They must never change, because a cluster's initial members may run different releases. */
+const CLUSTER_ID = 3_764_072_658_132_413;
+const MEMBER_IDS = [900_150_130_033_546, 4_346_866_036_667_896];
+
+let clusters = 0;
+
+/** A group of members that run in this process. A member keeps its data folder when it is stopped. */
+class StaticMembers {
+  readonly #members: StaticMember[];
+  readonly #folder: string;
+  readonly #open = new Map<string, Member>();
+
+  private constructor(members: StaticMember[]) {
+    clusters += 1;
+    this.#folder = path.join(root, `cluster${clusters}`);
+    this.#members = members;
+  }
+
+  static async use(size: number, use: (members: StaticMembers) => Promise<void>): Promise<void> {
+    const ports = await freePorts(size);
+    const list = ports.map((port, i) => ({ name: `node${i + 1}`, peerUrls: [`http://127.0.0.1:${port}`] }));
+    const members = new StaticMembers(list);
+    try {
+      await use(members);
+    } finally {
+      await Promise.all([...members.#open.values()].map((member) => member.close({ timeoutMs: 500 })));
+    }
+  }
+
+  get list(): StaticMember[] {
+    return this.#members;
+  }
+
+  async start(
+    name: string,
+    options: { state?: 'existing'; force?: boolean; list?: StaticMember[]; electionMs?: number } = {},
+  ): Promise<Member> {
+    const members = options.list ?? this.#members;
+    const self = members.find((one) => one.name === name) as StaticMember;
+    const address = (self.peerUrls[0] as string).slice('http://'.length);
+    const member = await open({
+      dir: path.join(this.#folder, name),
+      name,
+      peer: { listen: address },
+      clientUrls: [`http://${name}:2379`],
+      clientAddress: `${name}:2379`,
+      cluster: { token: 'a token', members, state: options.state ?? 'new' },
+      forceNewCluster: options.force ?? false,
+      heartbeatMs: 20,
+      electionMs: options.electionMs ?? 100,
+      requestTimeoutMs: 5_000,
+    });
+    this.#open.set(name, member);
+    return member;
+  }
+
+  async startAll(): Promise<Member[]> {
+    const members = await Promise.all(this.#members.map(({ name }) => this.start(name)));
+    await Promise.all(members.map((member) => member.ready()));
+    return members;
+  }
+
+  async stop(name: string): Promise<void> {
+    await this.#open.get(name)?.close({ timeoutMs: 500 });
+    this.#open.delete(name);
+  }
+
+  wipe(name: string): void {
+    rmSync(path.join(this.#folder, name), { recursive: true });
+  }
+}
+
+/** Resolves when all members have published their names and URLs. */
+async function published(member: Member, count: number): Promise<void> {
+  const isPublished = (): boolean =>
+    member.cluster.status().members.filter(({ clientUrls }) => clientUrls.length > 0).length === count;
+  await waitUntil(isPublished, 'everybody has published itself');
+}
+
+describe('a new cluster', () => {
+  it('takes users at once, even while one of three members has never started', () =>
+    StaticMembers.use(3, async (members) => {
+      const [first] = (await Promise.all([members.start('node1'), members.start('node2')])) as [MemberStore, Member];
+      await first.ready();
+      await first.auth.addRole('early');
+      const late = (await members.start('node3')) as MemberStore;
+      await late.auth.addRole('late');
+      assert.deepEqual(await late.auth.roles(), ['early', 'late']);
+    }));
+});
+
+describe('unusual names and addresses', () => {
+  it('a member finds its cluster even if the names fill more than 64 KiB', () =>
+    StaticMembers.use(2, async (members) => {
+      const [first] = (await members.startAll()) as [Member];
+      for (const [n, port] of (await freePorts(7)).entries()) {
+        await first.cluster.add({
+          name: String(n).repeat(10_000),
+          peerAddress: `127.0.0.1:${port}`,
+          promoteWhenCaughtUp: false,
+        });
+      }
+      await published(first, 2);
+      await members.stop('node2');
+      members.wipe('node2');
+      await assert.rejects(members.start('node2'), /already been bootstrapped/);
+    }));
+
+  it('a member whose host name is beyond latin1 keeps running and replicating', () =>
+    StaticMembers.use(2, async (members) => {
+      const [first, second] = (await members.startAll()) as [Member, Member];
+      await published(first, 2);
+      // Write the host with full-width Unicode digits. It still resolves to 127.0.0.1.
+      const url = String(members.list[1]?.peerUrls[0]).replace('127', '\uff11\uff12\uff17');
+      await first.cluster.update(second.cluster.status().id, [url]);
+      await second.kv.put('a', '1');
+      await members.stop('node1');
+      await (await members.start('node1')).ready();
+      await second.kv.put('b', '2');
+    }));
+});
+
+describe('the ids of a static cluster', () => {
+  const members = [
+    { name: 'a', peerUrls: ['http://10.0.0.1:2380', 'http://10.0.0.1:7001'] },
+    { name: 'b', peerUrls: ['http://10.0.0.2:2380'] },
+  ];
+  const ids = staticIds({ token: 't', members });
+
+  it('[M5] do not depend on the order of the list, and never change between versions', () => {
+    const turned = members.map((one) => ({ ...one, peerUrls: one.peerUrls.toReversed() })).toReversed();
+    assert.deepEqual(staticIds({ token: 't', members: turned }), ids);
+    assert.deepEqual([ids.clusterId, ...ids.members.map(({ id }) => id)], [CLUSTER_ID, ...MEMBER_IDS]);
+  });
+
+  it('depend on the token, the names and the URLs', () => {
+    assert.notEqual(staticIds({ token: 'u', members }).clusterId, ids.clusterId);
+    const renamed = staticIds({ token: 't', members: members.map((one) => ({ ...one, name: `${one.name}x` })) });
+    assert.notEqual(renamed.clusterId, ids.clusterId);
+    assert.deepEqual(
+      renamed.members.map(({ id }) => id),
+      ids.members.map(({ id }) => id),
+    );
+  });
+
+  it('are refused for invalid URLs, and for two members with the same ones', () => {
+    assert.throws(() => staticIds({ token: 't', members: [{ name: 'a', peerUrls: ['unix://x:1'] }] }), QuorateError);
+    const twice = ['a', 'b'].map((name) => ({ name, peerUrls: ['http://x:1'] }));
+    assert.throws(() => staticIds({ token: 't', members: twice }), /same peer URLs/);
+  });
+});
+
+describe('a static cluster', () => {
+  it('is founded by all its members at once, without a designated first one', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const members = await cluster.startAll();
+      await members[0]?.kv.put('key', 'value');
+      for (const member of members) {
+        assert.equal((await member.kv.get('key'))?.value.toString(), 'value');
+        await published(member, 3);
+      }
+      const { clusterId, members: ids } = staticIds({ token: 'a token', members: cluster.list });
+      const shown = members.map((member) => member.cluster.status());
+      assert.deepEqual(new Set(shown.map((status) => status.clusterId)), new Set([clusterId]));
+      assert.deepEqual(
+        shown[0]?.members.map(({ id, name, peerUrls, clientUrls, voter }) => ({
+          id,
+          name,
+          peerUrls,
+          clientUrls,
+          voter,
+        })),
+        ids.map((member) => ({ ...member, clientUrls: [`http://${member.name}:2379`], voter: true })),
+      );
+    }));
+
+  it('elects its first leader without waiting for an election timeout', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const options = { electionMs: 60_000 };
+      const members = await Promise.all(cluster.list.map(({ name }) => cluster.start(name, options)));
+      await waitUntil(() => members.every((member) => member.cluster.status().leaderId !== 0), 'all know a leader');
+    }));
+
+  it('is founded by a majority, and the last member may start later', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const [first] = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
+      await first.ready();
+      for (let i = 0; i < 20; i += 1) await first.kv.put(`key${i}`, 'value');
+      const third = await cluster.start('node3');
+      await third.ready();
+      assert.equal((await third.kv.get('key19'))?.value.toString(), 'value');
+      await published(third, 3);
+    }));
+
+  it('may have a single member', () =>
+    StaticMembers.use(1, async (cluster) => {
+      const [member] = await cluster.startAll();
+      await member?.kv.put('key', 'value');
+      await cluster.stop('node1');
+      const again = await cluster.start('node1');
+      assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
+    }));
+
+  it('[M4] refuses a member that has lost its folder, and accepts it as a new member', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const [first] = (await cluster.startAll()) as [Member, Member, Member];
+      await first.kv.put('key', 'value');
+      await published(first, 3);
+      const lost = staticIds({ token: 'a token', members: cluster.list }).members.find(({ name }) => name === 'node3');
+      await cluster.stop('node3');
+      cluster.wipe('node3');
+      await assert.rejects(cluster.start('node3'), /has already been bootstrapped/);
+      await first.cluster.remove(lost?.id as number);
+      await assert.rejects(cluster.start('node3'), /permanently removed/);
+      const added = await first.cluster.add({ peerUrls: lost?.peerUrls ?? [] });
+      assert.equal(added.members.find(({ id }) => id === added.memberId)?.name, '');
+      const again = await cluster.start('node3', { state: 'existing' });
+      await again.ready();
+      assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
+      assert.equal(again.cluster.status().id, added.memberId);
+      await published(first, 3);
+      // The member restarts with its bootstrap options, but the existing data folder takes precedence.
+      await cluster.stop('node3');
+      const restarted = await cluster.start('node3');
+      assert.equal(restarted.cluster.status().id, added.memberId);
+    }));
+
+  it('refuses a member that was not added, or that is listed with other URLs', () =>
+    StaticMembers.use(2, async (cluster) => {
+      const [one] = cluster.list as [StaticMember];
+      const first = await cluster.start('node1', { list: [one] });
+      await first.ready();
+      await assert.rejects(cluster.start('node2', { state: 'existing' }), /error validating peerURLs: no member/);
+      assert.equal(first.cluster.status().members.length, 1);
+    }));
+
+  it('becomes a cluster of one with all its data if one member is forced to', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const members = await cluster.startAll();
+      for (let i = 0; i < 20; i += 1) await members[i % 3]?.kv.put(`key${i}`, 'value');
+      await published(members[0] as Member, 3);
+      await members[0]?.kv.get('key1');
+      for (const { name } of cluster.list) await cluster.stop(name);
+      const left = await cluster.start('node1', { force: true });
+      await left.ready();
+      assert.equal((await left.kv.range({ keysOnly: true })).count, 20);
+      const { members: now, clusterId } = left.cluster.status();
+      assert.deepEqual(
+        now.map(({ name }) => name),
+        ['node1'],
+      );
+      // The `force` option makes a member the only one in its cluster. This member already is, so the option must have no effect.
+      for (const force of [true, false]) {
+        await cluster.stop('node1');
+        const again = await cluster.start('node1', { force });
+        await again.kv.put('more', 'x');
+        assert.equal(again.cluster.status().clusterId, clusterId);
+        assert.equal(again.cluster.status().members.length, 1);
+      }
+      const former = await cluster.start('node2');
+      const reason = await former.stopped;
+      assert.equal(reason instanceof QuorateError && reason.code, 'removed');
+    }));
+
+  it('[M7] goes on without a member that was forced to be a cluster of one, also after a restart', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const [, second, third] = (await cluster.startAll()) as [Member, Member, Member];
+      await published(second, 3);
+      await cluster.stop('node1');
+      const severed = await cluster.start('node1', { force: true });
+      await severed.kv.put('of', 'node1');
+      // The other two members still regard node1 as a peer, and contact it at least once per second. Wait long enough for that to happen.
+      await waitUntil(() => second.cluster.status().leaderId !== 0, 'the others have a leader');
+      await delay(1_500);
+      await third.kv.put('of', 'the others');
+      for (const name of ['node2', 'node3']) await cluster.stop(name);
+      const again = await cluster.start('node2');
+      await delay(1_500);
+      await cluster.start('node3');
+      await again.ready();
+      assert.equal((await again.kv.get('of'))?.value.toString(), 'the others');
+      assert.equal((await severed.kv.get('of'))?.value.toString(), 'node1');
+    }));
+
+  it('follows a member to new peer URLs', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const [first] = (await cluster.startAll()) as [Member];
+      await published(first, 3);
+      const moved = first.cluster.status().members.find(({ name }) => name === 'node3');
+      const [port = 0] = await freePorts(1);
+      const peerUrls = [`http://127.0.0.1:${port}`];
+      await first.cluster.update(moved?.id as number, peerUrls);
+      await cluster.stop('node3');
+      const list = cluster.list.map((one) => (one.name === 'node3' ? { ...one, peerUrls } : one));
+      const again = await cluster.start('node3', { list });
+      await again.ready();
+      await first.kv.put('key', 'value');
+      assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
+      assert.deepEqual(again.cluster.status().members.find(({ name }) => name === 'node3')?.peerUrls, peerUrls);
+    }));
+});

@@ -1,0 +1,217 @@
+/** Implements etcd's Auth service: users, roles and logins [E39]. rights.ts lists the permission that each method requires. */
+import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
+import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
+import { type Callers, nameOf, textOf } from '../../auth/callers.js';
+import { newTokenKey } from '../../auth/signed-tokens.js';
+import { etcdFailure, invalidArgument, memberFailure, storeFailure } from '../common/errors.js';
+import { loginFailure, passwordFailure } from '../common/login-failures.js';
+import type { EtcdOwner } from '../common/owner.js';
+import { type CallContext, type Reply, type RpcFailure, type Served, unary } from '../common/service.js';
+import { keyBytes, keyOf, rangeEndOf } from '../common/translate.js';
+
+const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = {
+  READ: 'read',
+  WRITE: 'write',
+  READWRITE: 'readwrite',
+};
+
+/** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
+const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
+
+type Header = ReturnType<EtcdOwner['headers']['now']>;
+type LoginReply = Pick<Reply<{ header: Header; token: string }>, 'ok' | 'fail'>;
+
+export class AuthService {
+  readonly #owner: EtcdOwner;
+  readonly #callers: Callers;
+
+  constructor(owner: EtcdOwner, callers: Callers) {
+    this.#owner = owner;
+    this.#callers = callers;
+  }
+
+  methods(): readonly Served[] {
+    return [...this.#switches(), ...this.#users(), ...this.#roles()];
+  }
+
+  #switches(): readonly Served[] {
+    const methods = SERVICES['etcdserverpb.Auth'];
+    return [
+      unary(methods.AuthStatus, (_, _call, reply) =>
+        this.#read(reply, ({ isEnabled, revision }, header) =>
+          reply.ok({ header, enabled: isEnabled, authRevision: revision }),
+        ),
+      ),
+      unary(methods.AuthEnable, (_, _call, reply) =>
+        this.#change({ change: 'enable', tokenKey: newTokenKey() }, reply),
+      ),
+      unary(methods.AuthDisable, (_, _call, reply) => this.#change({ change: 'disable' }, reply)),
+      unary(methods.Authenticate, ({ name, password }, call, reply) => this.#logIn(name, password, call, reply)),
+    ];
+  }
+
+  #users(): readonly Served[] {
+    const methods = SERVICES['etcdserverpb.Auth'];
+    return [
+      unary(methods.UserAdd, ({ name, password, options }, _call, reply) => {
+        const user = nameOf(name);
+        if (options?.noPassword === true) this.#change({ change: 'add-user', user, passwordHash: '' }, reply);
+        else if (user === '') reply.fail(etcdFailure('UserEmpty'));
+        else {
+          this.#readAsRoot(reply, ({ users }) => {
+            if (users.has(user)) reply.fail(etcdFailure('UserAlreadyExists'));
+            else
+              this.#hash(password, reply, (hash) =>
+                this.#change({ change: 'add-user', user, passwordHash: hash }, reply),
+              );
+          });
+        }
+      }),
+      unary(methods.UserList, (_, _call, reply) =>
+        this.#read(reply, ({ users }, header) => reply.ok({ header, users: namesOf(users) })),
+      ),
+      unary(methods.UserGet, ({ name }, _call, reply) =>
+        this.#read(reply, ({ users }, header) => {
+          const user = users.get(nameOf(name));
+          if (user === undefined) reply.fail(etcdFailure('UserNotFound'));
+          else reply.ok({ header, roles: user.roles.map(textOf) });
+        }),
+      ),
+      unary(methods.UserDelete, ({ name }, _call, reply) =>
+        this.#change({ change: 'delete-user', user: nameOf(name) }, reply),
+      ),
+      unary(methods.UserChangePassword, ({ name, password }, _call, reply) => {
+        const user = nameOf(name);
+        this.#readAsRoot(reply, ({ users }) => {
+          if (!users.has(user)) reply.fail(etcdFailure('UserNotFound'));
+          else {
+            this.#hash(password, reply, (hash) =>
+              this.#change({ change: 'change-password', user, passwordHash: hash }, reply),
+            );
+          }
+        });
+      }),
+      unary(methods.UserGrantRole, ({ user, role }, _call, reply) =>
+        this.#change({ change: 'grant-role', user: nameOf(user), role: nameOf(role) }, reply),
+      ),
+      unary(methods.UserRevokeRole, ({ name, role }, _call, reply) =>
+        this.#change({ change: 'revoke-role', user: nameOf(name), role: nameOf(role) }, reply),
+      ),
+    ];
+  }
+
+  #roles(): readonly Served[] {
+    const methods = SERVICES['etcdserverpb.Auth'];
+    return [
+      unary(methods.RoleAdd, ({ name }, _call, reply) =>
+        this.#change({ change: 'add-role', role: nameOf(name) }, reply),
+      ),
+      unary(methods.RoleList, (_, _call, reply) =>
+        this.#read(reply, ({ roles }, header) => reply.ok({ header, roles: namesOf(roles) })),
+      ),
+      unary(methods.RoleGet, ({ role }, _call, reply) =>
+        this.#read(reply, ({ roles }, header) => {
+          const found = roles.get(nameOf(role));
+          if (found === undefined) reply.fail(etcdFailure('RoleNotFound'));
+          else reply.ok({ header, perm: found.permissions.map(permissionMessage) });
+        }),
+      ),
+      unary(methods.RoleDelete, ({ role }, _call, reply) =>
+        this.#change({ change: 'delete-role', role: nameOf(role) }, reply),
+      ),
+      unary(methods.RoleGrantPermission, ({ name, perm }, _call, reply) => {
+        const type = perm && TYPES[perm.permType];
+        if (perm === undefined || type === undefined) reply.fail(etcdFailure('PermissionNotGiven'));
+        else this.#change({ change: 'grant-permission', role: nameOf(name), type, ...rangeOf(perm) }, reply);
+      }),
+      unary(methods.RoleRevokePermission, (request, _call, reply) =>
+        this.#change({ change: 'revoke-permission', role: nameOf(request.role), ...rangeOf(request) }, reply),
+      ),
+    ];
+  }
+
+  #read(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState, header: Header) => void): void {
+    const { door, headers } = this.#owner;
+    door.read('linearizable', (result) => {
+      if (result.ok) then(door.rights().auth, headers.now());
+      else reply.fail(memberFailure(result));
+    });
+  }
+
+  /** Judges the caller again after the read, because the answer reveals whether a user exists. */
+  #readAsRoot(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState) => void): void {
+    this.#read(reply, (auth) => {
+      const refusal = this.#owner.refusalOf?.({ kind: 'root' });
+      if (refusal === undefined) then(auth);
+      else reply.fail(refusal);
+    });
+  }
+
+  #change(change: AuthChange, reply: Reply<{ header: Header }>): void {
+    this.#owner.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) => {
+      if (!result.ok && result.code === 'configuration-refused') {
+        // `configuration-refused` has two causes here: the users and roles take up too much space, or some member runs a release that does
+        // not support users.
+        reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
+      } else if (!result.ok && result.code === 'invalid-argument') reply.fail(invalidArgument(result.message));
+      else if (!result.ok) reply.fail(memberFailure(result));
+      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
+      else reply.ok({ header: this.#owner.headers.now() });
+    });
+  }
+
+  #hash(password: string, reply: Pick<Reply<never>, 'fail'>, then: (passwordHash: string) => void): void {
+    this.#callers.hashOf(password).then(
+      (result) => {
+        if ('hash' in result) then(result.hash);
+        else reply.fail(invalidArgument(result.refusal));
+      },
+      (error: unknown) => reply.fail(passwordFailure(error)),
+    );
+  }
+
+  /**
+   * Logs a user in on the present users. Without a leader, an administrator logs in on the users that this member knows, in order to save
+   * a backup. A member that knows a newer password refuses such a token.
+   */
+  #logIn(name: string, password: string, call: CallContext, reply: LoginReply): void {
+    const { door } = this.#owner;
+    door.read('linearizable', (result) => {
+      if (result.ok) {
+        this.#authenticate(name, password, call, reply);
+        return;
+      }
+      // A refused password may be newer than this member's state, so the client gets the read's error and tries another member.
+      const fail = (): void => reply.fail(memberFailure(result));
+      const isAdministrator = door.rights().auth.users.get(nameOf(name))?.roles.includes(ROOT) === true;
+      if (result.code !== 'no-leader' || !isAdministrator) fail();
+      else this.#authenticate(name, password, call, { ok: (message) => reply.ok(message), fail });
+    });
+  }
+
+  #authenticate(name: string, password: string, call: CallContext, reply: LoginReply): void {
+    this.#callers
+      .login(name, password, call.address ?? '', () => !call.isCancelled)
+      .then(
+        (login) => {
+          if (login.outcome !== 'ok') reply.fail(loginFailure(login));
+          else if (login.token === undefined) reply.fail(NO_TOKENS);
+          else reply.ok({ header: this.#owner.headers.now(), token: login.token });
+        },
+        (error: unknown) => reply.fail(passwordFailure(error)),
+      );
+  }
+}
+
+function namesOf(named: ReadonlyMap<string, unknown>): string[] {
+  return [...named.keys()].toSorted().map(textOf);
+}
+
+function rangeOf({ key, rangeEnd }: Pick<PermissionMessage, 'key' | 'rangeEnd'>): Pick<Permission, 'key' | 'rangeEnd'> {
+  return { key: keyOf(key), rangeEnd: rangeEndOf(rangeEnd) };
+}
+
+function permissionMessage({ type, key, rangeEnd }: Permission): PermissionMessage {
+  const permType = type === 'read' ? 'READ' : type === 'write' ? 'WRITE' : 'READWRITE';
+  return { permType, key: keyBytes(key), rangeEnd: keyBytes(rangeEnd ?? '') };
+}

@@ -1,0 +1,100 @@
+/** Implements etcd's Cluster service, which manages membership ([E33] to [E35]). */
+import {
+  type Member,
+  type MemberAddRequest,
+  type MemberAddResponse,
+  type MemberListRequest,
+  type MemberListResponse,
+  type MemberPromoteResponse,
+  type MemberRemoveResponse,
+  type MemberUpdateRequest,
+  type MemberUpdateResponse,
+  SERVICES,
+} from '@quorate/proto';
+import { type MemberInfo, QuorateError } from '@quorate/replica';
+import { errorFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import { type Reply, type Served, unary } from '../common/service.js';
+
+/** Membership changes have no revision, so their response headers carry 0, as in etcd. */
+const NO_REVISION = 0;
+
+export function memberMessage(member: MemberInfo): Member {
+  return {
+    ID: BigInt(member.id),
+    name: member.name,
+    peerURLs: [...member.peerUrls],
+    clientURLs: [...member.clientUrls],
+    isLearner: !member.voter,
+  };
+}
+
+/** Converts a 64-bit member id to a number. An id above the safe integer range becomes 0, which matches no member. */
+export function memberIdOf(id: bigint): number {
+  return id > BigInt(Number.MAX_SAFE_INTEGER) ? 0 : Number(id);
+}
+
+export class ClusterService {
+  readonly #owner: EtcdOwner;
+
+  constructor(owner: EtcdOwner) {
+    this.#owner = owner;
+  }
+
+  methods(): readonly Served[] {
+    const methods = SERVICES['etcdserverpb.Cluster'];
+    const { cluster } = this.#owner;
+    return [
+      unary(methods.MemberAdd, (request, _call, reply) => this.#add(request, reply)),
+      unary(methods.MemberRemove, ({ ID }, _call, reply) =>
+        this.#change(cluster.remove(memberIdOf(ID), { isStrict: true }), reply),
+      ),
+      unary(methods.MemberUpdate, (request, _call, reply) => this.#update(request, reply)),
+      unary(methods.MemberList, (request, _call, reply) => this.#list(request, reply)),
+      unary(methods.MemberPromote, ({ ID }, _call, reply) =>
+        this.#change(cluster.promote(memberIdOf(ID), { learnerOnly: true }), reply),
+      ),
+    ];
+  }
+
+  #add(request: MemberAddRequest, reply: Reply<MemberAddResponse>): void {
+    const { cluster, headers } = this.#owner;
+    cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: true }).then(
+      ({ memberId, members }) => {
+        const messages = members.map(memberMessage);
+        const member = messages.find(({ ID }) => ID === BigInt(memberId));
+        reply.ok({ header: headers.now(NO_REVISION), member, members: messages });
+      },
+      (error: unknown) => reply.fail(errorFailure(error)),
+    );
+  }
+
+  #update(request: MemberUpdateRequest, reply: Reply<MemberUpdateResponse>): void {
+    const { cluster } = this.#owner;
+    // Look up the member first, so that "member not found" takes precedence over errors about invalid URLs.
+    const changed = cluster.members({ consistency: 'serializable' }).then((members) => {
+      const isThere = members.some(({ id }) => BigInt(id) === request.ID);
+      if (!isThere) throw new QuorateError('member-not-found', 'invalid', 'there is no such member');
+      return cluster.update(memberIdOf(request.ID), request.peerURLs);
+    });
+    this.#change(changed, reply);
+  }
+
+  /** Waits for the membership change, then responds with the updated member list. */
+  #change(changed: Promise<unknown>, reply: Reply<MemberRemoveResponse | MemberPromoteResponse>): void {
+    changed
+      .then(() => this.#owner.cluster.members({ consistency: 'serializable' }))
+      .then(
+        (members) => reply.ok({ header: this.#owner.headers.now(NO_REVISION), members: members.map(memberMessage) }),
+        (error: unknown) => reply.fail(errorFailure(error)),
+      );
+  }
+
+  #list(request: MemberListRequest, reply: Reply<MemberListResponse>): void {
+    const consistency = request.linearizable ? 'linearizable' : 'serializable';
+    this.#owner.cluster.members({ consistency }).then(
+      (members) => reply.ok({ header: this.#owner.headers.now(NO_REVISION), members: members.map(memberMessage) }),
+      (error: unknown) => reply.fail(errorFailure(error)),
+    );
+  }
+}

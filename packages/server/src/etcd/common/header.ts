@@ -1,0 +1,67 @@
+/** The header of every answer: cluster, member, revision and term. */
+import { ResponseHeader } from '@quorate/proto';
+import type { MemberDoor } from '@quorate/replica';
+import { varintBytes, writeVarint } from '@quorate/store/bytes/integers';
+
+/** Creates response headers. Caches the cluster id and member id as 64-bit integers. */
+export class Headers {
+  readonly #door: MemberDoor;
+  readonly #clusterId: bigint;
+  readonly #memberId: bigint;
+  /** The cluster id and member id, pre-encoded as protobuf. */
+  readonly #identities: Uint8Array;
+  #answer = new Uint8Array(0);
+
+  constructor(door: MemberDoor) {
+    this.#door = door;
+    this.#clusterId = BigInt(door.header.clusterId);
+    this.#memberId = BigInt(door.header.memberId);
+    this.#identities = ResponseHeader.encode({ clusterId: this.#clusterId, memberId: this.#memberId });
+  }
+
+  get memberId(): bigint {
+    return this.#memberId;
+  }
+
+  /**
+   * Encodes a response that contains only a header, which is the usual response to a put. The bytes are valid until this method is called
+   * again.
+   */
+  answer(revision: number): Uint8Array {
+    const { raftTerm } = this.#door.header;
+    const revisionAt = 2 + this.#identities.length;
+    const termAt = revisionAt + varintFieldBytes(revision);
+    const end = termAt + varintFieldBytes(raftTerm);
+    if (this.#answer.length !== end) {
+      this.#answer = new Uint8Array(end);
+      this.#answer[0] = 0x0a;
+      // The length prefix fits in one byte, because two ids, a revision and a term take at most 44 bytes.
+      this.#answer[1] = end - 2;
+      this.#answer.set(this.#identities, 2);
+    }
+    writeVarintField(this.#answer, revisionAt, 0x18, revision);
+    writeVarintField(this.#answer, termAt, 0x20, raftTerm);
+    return this.#answer;
+  }
+
+  /** Builds a response header for `revision`, which defaults to the store's current revision [E4]. */
+  now(revision: number = this.#door.header.revision): ResponseHeader {
+    return {
+      clusterId: this.#clusterId,
+      memberId: this.#memberId,
+      revision,
+      raftTerm: this.#door.header.raftTerm,
+    };
+  }
+}
+
+/** Length of an encoded field with its tag. Proto3 omits zeros. */
+function varintFieldBytes(value: number): number {
+  return value === 0 ? 0 : 1 + varintBytes(value);
+}
+
+function writeVarintField(into: Uint8Array, offset: number, tag: number, value: number): void {
+  if (value === 0) return;
+  into[offset] = tag;
+  writeVarint(into, offset + 1, value);
+}

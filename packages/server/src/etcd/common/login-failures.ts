@@ -1,0 +1,25 @@
+/** Maps login failures to gRPC errors. */
+import { GRPC_CODES } from '@quorate/proto';
+import { PasswordsBusyError } from '@quorate/replica/adapters/system/passwords';
+import type { Refused } from '../../auth/callers.js';
+import { errorFailure, etcdFailure } from './errors.js';
+import type { RpcFailure } from './service.js';
+
+/** Prefix of the error message for a throttled login. */
+export const THROTTLED = 'etcdserver: too many failed logins';
+
+export function loginFailure(verdict: Refused): RpcFailure {
+  if (verdict.outcome === 'disabled') return etcdFailure('AuthNotEnabled');
+  if (verdict.outcome !== 'wait') return etcdFailure('AuthFailed');
+  const seconds = Math.ceil(verdict.waitMs / 1000);
+  return {
+    code: GRPC_CODES.RESOURCE_EXHAUSTED,
+    message: `${THROTTLED}, try again in ${seconds} s`,
+    retryAfterMs: verdict.waitMs,
+  };
+}
+
+export function passwordFailure(error: unknown): RpcFailure {
+  if (!(error instanceof PasswordsBusyError)) return errorFailure(error);
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: ${error.message}` };
+}

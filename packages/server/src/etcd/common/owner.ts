@@ -1,0 +1,40 @@
+/** The dependencies that the server provides to the etcd services. */
+import type { Cluster, ServedDoor } from '@quorate/replica';
+import type { Demand } from '@quorate/store';
+import type { CallTimes } from './call-times.js';
+import type { Headers } from './header.js';
+import type { CallContext, RpcFailure } from './service.js';
+import type { EtcdSettings } from './settings.js';
+import type { SortedLists } from './sorted-lists.js';
+
+/** Time spent sending watch messages that carry no events. */
+export interface WatchTimes {
+  /** Time spent sending responses to watch requests. */
+  readonly control: CallTimes;
+  readonly progress: CallTimes;
+}
+
+export interface EtcdOwner {
+  readonly door: ServedDoor;
+  readonly cluster: Cluster;
+  /** Memory limit for sorting, shared by all callers. Default: a separate limit per KvService. */
+  readonly sortedLists?: SortedLists | undefined;
+  /**
+   * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
+   * Default: everything is allowed.
+   */
+  readonly refusalOf?: ((demand: Demand, call?: CallContext) => RpcFailure | undefined) | undefined;
+  /**
+   * Returns the error that ends an open stream or watch whose caller has lost the permission. The check uses the current users and roles,
+   * which may have changed since the caller logged in.
+   */
+  readonly lossOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
+  readonly headers: Headers;
+  readonly settings: EtcdSettings;
+  readonly watchTimes: WatchTimes;
+  /**
+   * Calls `listener` once when the server or its member starts shutting down, so that streams can end. If shutdown has already started,
+   * calls `listener` immediately. Returns a function that removes the listener.
+   */
+  onStop(listener: () => void): () => void;
+}

@@ -1,0 +1,160 @@
+/**
+ * Defines the interfaces between the handlers of etcd's RPCs and the two transports that carry the calls: gRPC (grpc-binding.ts) and the
+ * JSON gateway (gateway.ts).
+ *
+ * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
+ */
+import type { Method, ResponseHeader } from '@quorate/proto';
+import type { LongAnswer } from '@quorate/store';
+
+/** A gRPC status code and its message. The message must match etcd's exactly, because clients recognize errors by their text. */
+export interface RpcFailure {
+  readonly code: number;
+  readonly message: string;
+  /** Milliseconds after which the client may try again; sent as `retry-after`, in seconds. */
+  readonly retryAfterMs?: number | undefined;
+  /** HTTP status for the JSON gateway to send. By default, the gateway derives the status from `code`. */
+  readonly httpStatus?: number;
+}
+
+/** Returns the `retry-after` header or trailer for a failure, or undefined if the failure has no retry delay. */
+export function retryAfter({ retryAfterMs }: RpcFailure): readonly [name: string, seconds: string] | undefined {
+  return retryAfterMs === undefined ? undefined : ['retry-after', String(Math.ceil(retryAfterMs / 1000))];
+}
+
+/** Properties of a call besides its message. */
+export interface CallContext {
+  /** The first value of a header. `name` is in lower case. */
+  metadata(name: string): string | undefined;
+  /** Common name of the client certificate, if certificate authentication is enabled. */
+  readonly certificateName?: string | undefined;
+  /** host:port of the client. */
+  readonly address?: string | undefined;
+  /** Size of the received request, in bytes. */
+  readonly requestBytes: number;
+  /** Whether the client has stopped waiting for the response. */
+  readonly isCancelled: boolean;
+  /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */
+  onCancel(listener: () => void): void;
+}
+
+/** The answer to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
+export interface List extends LongAnswer {
+  readonly header: ResponseHeader;
+  /** Call this before each slice. Returns the reason if the answer cannot be completed. */
+  failure(): RpcFailure | undefined;
+  /** The error for an answer that exceeds the transport's limit. */
+  tooLarge(bytes: number, bytesMax: number): RpcFailure;
+  /** Call this when the results are no longer needed. A second call does nothing. */
+  release(): void;
+}
+
+/** Answers a unary call. Exactly one of ok(), list() and fail() is called, now or later. */
+export interface Reply<Response> {
+  ok(message: Response): void;
+  fail(failure: RpcFailure): void;
+  /** Responds with many key-values. They are encoded one slice at a time, at the pace at which the client reads them. */
+  list(list: List): void;
+  /**
+   * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier responses, which is
+   * usually immediately. The callback never runs if the call ends first.
+   */
+  whenRoom(then: () => void): void;
+  /** Reports that a Lock or Campaign has written its key, which may be long before the response. */
+  queued?(candidate: { readonly key: Uint8Array; readonly lease: bigint }, mustWait: boolean): void;
+}
+
+/** A unary call for a handler that works on encoded messages. */
+export interface DirectCall
+  extends Pick<CallContext, 'metadata' | 'certificateName' | 'address'>,
+    Omit<Reply<unknown>, 'list'> {
+  /** Like Reply.ok(), but takes an encoded message. The caller may reuse the buffer once this method returns. */
+  okEncoded(message: Uint8Array): void;
+}
+
+/**
+ * Fast path that serves an encoded request, whose bytes are valid only during the call. Returns false, without side effects, to fall back
+ * to the ordinary handler.
+ */
+export type DirectHandler = (request: Uint8Array, call: DirectCall) => boolean;
+
+/** Some items of a message's repeated field, encoded as a message of their own. */
+export type EncodedSlice = readonly Uint8Array[];
+
+/** Sends a very large message over a transport that must convert its encoding first, which takes too long for one turn. */
+export interface SliceSender {
+  /** Converts one more slice. Returns false if all are converted. */
+  prepare(slices: readonly EncodedSlice[]): boolean;
+  /** Like Duplex.sendEncoded(). All slices must be prepared, and must hold the same field, which comes after the fields of `head`. */
+  send(slices: readonly EncodedSlice[], head: Uint8Array): void;
+}
+
+/** A streaming call. In a server-streaming call, the client sends one message and then half-closes. */
+export interface Duplex<Request, Response> {
+  /** The message and its byte fields are valid only until `listener` returns. */
+  onMessage(listener: (request: Request) => void): void;
+  onHalfClose(listener: () => void): void;
+  /** Queues the message. Returns false if the sender should wait for onDrain() before sending more. */
+  send(message: Response): boolean;
+  /**
+   * Like send(), but takes an already encoded message as a list of byte arrays. Never modify these arrays, because many streams may share
+   * them. The optional `head` is copied and sent first.
+   */
+  sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean;
+  /** Undefined if the transport sends encoded messages as they are. */
+  readonly slices?: SliceSender | undefined;
+  /** Whether the send buffer of this stream or its connection is full. Wait for onDrain() before creating a large message. */
+  readonly isFull: boolean;
+  onDrain(listener: () => void): void;
+  /** Pauses message delivery until resume() is called. Meanwhile, flow control throttles a client that keeps sending. */
+  pause(): void;
+  resume(): void;
+  /** Ends the stream after the queued messages, as OK or with a failure. */
+  end(failure?: RpcFailure): void;
+}
+
+export type UnaryHandler<Request, Response> = (request: Request, call: CallContext, reply: Reply<Response>) => void;
+export type StreamHandler<Request, Response> = (stream: Duplex<Request, Response>, call: CallContext) => void;
+
+/** A method with its implementation. */
+export type Served =
+  | {
+      readonly kind: 'unary';
+      readonly method: Method<unknown, unknown>;
+      readonly handler: UnaryHandler<unknown, unknown>;
+      /** Optional fast path. Transports that receive protobuf bytes try it before `handler`. */
+      readonly direct?: DirectHandler | undefined;
+    }
+  | {
+      readonly kind: 'stream';
+      readonly method: Method<unknown, unknown>;
+      readonly handler: StreamHandler<unknown, unknown>;
+    };
+
+/** A value of at least this many bytes is sent directly from the store's memory instead of being copied. */
+export const REFERENCED_BYTES_MIN = 4096;
+
+/** Connects a method with its implementation. */
+export function unary<Request, Response>(
+  method: Method<Request, Response, 'unary'>,
+  handler: UnaryHandler<Request, Response>,
+  direct?: DirectHandler,
+): Served {
+  return {
+    kind: 'unary',
+    method: method as unknown as Method<unknown, unknown>,
+    handler: handler as UnaryHandler<unknown, unknown>,
+    direct,
+  };
+}
+
+export function stream<Request, Response>(
+  method: Method<Request, Response, 'server-stream' | 'duplex'>,
+  handler: StreamHandler<Request, Response>,
+): Served {
+  return {
+    kind: 'stream',
+    method: method as unknown as Method<unknown, unknown>,
+    handler: handler as unknown as StreamHandler<unknown, unknown>,
+  };
+}

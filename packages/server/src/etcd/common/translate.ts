@@ -1,0 +1,259 @@
+/**
+ * Translates between etcd's messages and the store's operations.
+ *
+ * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort order. The checks run in
+ * the same order as in etcd, so that a request with several errors gets the same error [E1] [E6] [E9] [E10].
+ */
+import type {
+  Compare as CompareMessage,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  KeyValue as KeyValueMessage,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseHeader,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from '@quorate/proto';
+import { nodePlatform } from '@quorate/replica/adapters/system/platform';
+import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from '@quorate/replica/embedded/etcd-names';
+import { updateOf } from '@quorate/replica/embedded/put-updates';
+import type {
+  Compare,
+  CompareResult,
+  DeleteOperation,
+  DeleteResponse,
+  Key,
+  KeyValue,
+  Operation,
+  PutOperation,
+  RangeOperation,
+  Response,
+  PutResponse as StorePutResponse,
+  RangeResponse as StoreRangeResponse,
+  TxnResponse as StoreTxnResponse,
+  TxnOperation,
+} from '@quorate/store';
+import { etcdFailure, invalidArgument } from './errors.js';
+import type { RpcFailure } from './service.js';
+
+/** An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it to the client. */
+export class Refused extends Error {
+  readonly failure: RpcFailure;
+
+  constructor(failure: RpcFailure) {
+    super(failure.message);
+    this.failure = failure;
+  }
+}
+
+export function keyOf(bytes: Uint8Array): Key {
+  return nodePlatform.latin1(bytes, 0, bytes.length);
+}
+
+export function keyBytes(key: Key): Uint8Array {
+  return Buffer.from(key, 'latin1');
+}
+
+export function rangeEndOf(bytes: Uint8Array): Key | undefined {
+  return bytes.length === 0 ? undefined : keyOf(bytes);
+}
+
+/**
+ * Clamps a client's int64 to the safe integer range, which the store uses. Comparisons are unaffected, because real revisions, versions
+ * and counts never get near that limit.
+ */
+export function safeInteger(int64: number): number {
+  return Math.min(Math.max(int64, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
+}
+
+export function rangeOperation(request: RangeRequest): RangeOperation {
+  requireKey(request.key);
+  const sortOrder = SORT_ORDERS[request.sortOrder];
+  const sortTarget = SORT_TARGETS[request.sortTarget];
+  if (sortOrder === undefined || sortTarget === undefined) throw new Refused(etcdFailure('InvalidSortOption'));
+  return {
+    kind: 'range',
+    key: keyOf(request.key),
+    rangeEnd: rangeEndOf(request.rangeEnd),
+    limit: safeInteger(request.limit),
+    revision: safeInteger(request.revision),
+    sortOrder,
+    sortTarget,
+    keysOnly: request.keysOnly,
+    countOnly: request.countOnly,
+    minModRevision: safeInteger(request.minModRevision),
+    maxModRevision: safeInteger(request.maxModRevision),
+    minCreateRevision: safeInteger(request.minCreateRevision),
+    maxCreateRevision: safeInteger(request.maxCreateRevision),
+  };
+}
+
+/** The value is not copied: the returned operation shares the request's buffer. */
+export function putOperation(request: PutRequest): PutOperation {
+  requireKey(request.key);
+  if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request);
+  if (request.ignoreValue && request.value.length > 0) throw new Refused(etcdFailure('ValueProvided'));
+  if (request.ignoreLease && request.lease !== 0n) throw new Refused(etcdFailure('LeaseProvided'));
+  return {
+    kind: 'put',
+    key: keyOf(request.key),
+    value: request.value,
+    lease: request.lease,
+    returnPrevious: request.prevKv,
+    ignoreValue: request.ignoreValue,
+    ignoreLease: request.ignoreLease,
+  };
+}
+
+/** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
+function updatingPut(request: PutRequest): PutOperation {
+  const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
+  if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
+  // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both fields to provoke etcd's
+  // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
+  if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
+  if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
+  const update = updateOf({ change, ttlMs: safeInteger(ttlMs) });
+  if (update === undefined) {
+    throw new Refused(invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND and MERGE`));
+  }
+  return { kind: 'put', key: keyOf(key), value, returnPrevious, ignoreValue, ...update };
+}
+
+export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
+  requireKey(request.key);
+  return {
+    kind: 'delete',
+    key: keyOf(request.key),
+    rangeEnd: rangeEndOf(request.rangeEnd),
+    returnPrevious: request.prevKv,
+  };
+}
+
+/**
+ * Translates a TxnRequest that may have at most `operationsMax` operations. A nested transaction's limit is its parent's limit minus the
+ * parent's own operations [E10].
+ */
+export function txnOperation(request: TxnRequest, operationsMax: number): TxnOperation {
+  const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
+  if (operations > operationsMax) throw new Refused(etcdFailure('TooManyOps'));
+  for (const { key } of request.compare) requireKey(key);
+  const left = operationsMax - operations;
+  return {
+    kind: 'txn',
+    compares: request.compare.map(compareOf),
+    success: request.success.map((operation) => operationOf(operation, left)),
+    failure: request.failure.map((operation) => operationOf(operation, left)),
+  };
+}
+
+function operationOf(operation: RequestOp, operationsMax: number): Operation {
+  if (operation.requestRange !== undefined) return rangeOperation(operation.requestRange);
+  if (operation.requestPut !== undefined) return putOperation(operation.requestPut);
+  if (operation.requestDeleteRange !== undefined) return deleteOperation(operation.requestDeleteRange);
+  if (operation.requestTxn !== undefined) return txnOperation(operation.requestTxn, operationsMax);
+  // etcd reports "key not found" for an empty operation. Return the same misleading error.
+  throw new Refused(etcdFailure('KeyNotFound'));
+}
+
+function compareOf(compare: CompareMessage): Compare {
+  const result = COMPARE_RESULTS[compare.result];
+  const key = keyOf(compare.key);
+  const rangeEnd = rangeEndOf(compare.rangeEnd);
+  if (result === undefined) return unknownResult({ key, rangeEnd }, compare.target === 'VALUE');
+  switch (compare.target) {
+    case 'CREATE':
+      return { key, rangeEnd, result, target: 'create', operand: safeInteger(compare.createRevision ?? 0) };
+    case 'MOD':
+      return { key, rangeEnd, result, target: 'mod', operand: safeInteger(compare.modRevision ?? 0) };
+    case 'VALUE':
+      return { key, rangeEnd, result, target: 'value', operand: compare.value ?? new Uint8Array(0) };
+    case 'LEASE':
+      return { key, rangeEnd, result, target: 'lease', operand: compare.lease ?? 0n };
+    case 'VERSION':
+      return { key, rangeEnd, result, target: 'version', operand: safeInteger(compare.version ?? 0) };
+    default:
+      return unknownTarget(key, result);
+  }
+}
+
+/**
+ * Translates a comparison whose operator is unknown. etcd evaluates the comparison as true, unless it compares the value of a missing key.
+ *
+ * A version comparison gives the same result: `version > -1` is always true, and `version > 0` is true only if the key exists.
+ */
+function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: boolean): Compare {
+  return { ...range, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
+}
+
+/**
+ * Translates a comparison whose target field is unknown. etcd treats the two sides as equal, so only the operator `equal` yields true.
+ *
+ * The fixed result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always false.
+ */
+function unknownTarget(key: Key, result: CompareResult): Compare {
+  return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };
+}
+
+function requireKey(key: Uint8Array): void {
+  if (key.length === 0) throw new Refused(etcdFailure('EmptyKey'));
+}
+
+export function keyValueMessage(stored: KeyValue): KeyValueMessage {
+  return {
+    key: keyBytes(stored.key),
+    createRevision: stored.createRevision,
+    modRevision: stored.modRevision,
+    version: stored.version,
+    value: stored.value,
+    lease: stored.lease,
+  };
+}
+
+export function rangeMessage(response: StoreRangeResponse, header?: ResponseHeader): RangeResponse {
+  return {
+    header,
+    kvs: response.keyValues.map(keyValueMessage),
+    more: response.more,
+    count: response.count,
+  };
+}
+
+const NOTHING = new Uint8Array(0);
+
+export function putMessage(response: StorePutResponse, header?: ResponseHeader): PutResponse {
+  const { previous, value = NOTHING } = response;
+  return { header, prevKv: previous && keyValueMessage(previous), value };
+}
+
+export function deleteMessage(response: DeleteResponse, header?: ResponseHeader): DeleteRangeResponse {
+  return { header, deleted: response.deleted, prevKvs: response.previous.map(keyValueMessage) };
+}
+
+export function txnMessage(response: StoreTxnResponse, header?: ResponseHeader): TxnResponse {
+  return {
+    header,
+    succeeded: response.succeeded,
+    responses: response.responses.map(responseOp),
+  };
+}
+
+/** Converts one of a transaction's nested responses. As in etcd, its header contains only the revision [E13]. */
+export function responseOp(response: Response): ResponseOp {
+  const { kind } = response;
+  if (kind !== 'range' && kind !== 'put' && kind !== 'delete' && kind !== 'txn') {
+    throw new Error(`a transaction cannot hold a response of kind ${kind}`);
+  }
+  const header = { clusterId: 0n, memberId: 0n, revision: response.revision, raftTerm: 0 };
+  return {
+    responseRange: kind === 'range' ? rangeMessage(response, header) : undefined,
+    responsePut: kind === 'put' ? putMessage(response, header) : undefined,
+    responseDeleteRange: kind === 'delete' ? deleteMessage(response, header) : undefined,
+    responseTxn: kind === 'txn' ? txnMessage(response, header) : undefined,
+  };
+}

@@ -1,0 +1,183 @@
+/**
+ * Runs one Lock or Campaign call. The call adds its session's key to the named queue, then waits until that key is first.
+ *
+ *     get a session --> join queue --+--(no older key)-----------------------------> won
+ *                                    +--(wait for older keys)--+--(own key exists)--> won
+ *                                                              +--(own key is gone)-> lost
+ *
+ * All calls of a session share one key, `name/lease`, so a client that retries on another member keeps its position in the queue. But a
+ * cancelled call normally deletes that key, which could take the lock away from another call of the same session.
+ *
+ * To prevent this, a cancelled call deletes the key only if that call was the last to write it. A call protects itself with two writes:
+ * - Every call writes the key when it joins the queue. This protects a retry that wins before the original call is cancelled. The original
+ *   call may have been stuck on a member that was paused or had no leader.
+ * - A winning call writes the key again before it responds, if another call wrote the key meanwhile. This protects the original call when
+ *   the retry is cancelled.
+ */
+import { type Key, type LeaseId, putOf, rangeOf, type TxnResponse } from '@quorate/store';
+import { etcdFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import type { CallContext, Reply, RpcFailure } from '../common/service.js';
+import { keyBytes } from '../common/translate.js';
+import {
+  Candidates,
+  candidateKey,
+  createdAt,
+  type Done,
+  deletionOf,
+  oldestOf,
+  succeeded,
+  type Wait,
+  writtenAt,
+} from './candidates.js';
+
+/** Maximum number of attempts to delete the key. An attempt can fail if the leader is lost, for example. */
+const RELEASE_ATTEMPTS_MAX = 30;
+const RELEASE_PAUSE_MS = 1_000;
+
+export interface CandidacyOptions {
+  readonly name: Key;
+  /** The session's lease, or NO_LEASE to let the server grant one. */
+  readonly lease: LeaseId;
+  readonly value: Uint8Array;
+  readonly call: CallContext;
+  readonly reply: Pick<Reply<never>, 'queued'>;
+  /** The error that the client gets if the key is deleted during the wait. */
+  readonly lost: RpcFailure;
+}
+
+/** The key with which a call waits in the queue of candidates. */
+export interface Ticket {
+  readonly key: Key;
+  readonly lease: LeaseId;
+  readonly createRevision: number;
+  /** Revision in which this call entered the queue. */
+  readonly revision: number;
+  /** Whether other candidates were ahead of this call when it joined the queue. */
+  readonly hasWaited: boolean;
+}
+
+export class Candidacy {
+  readonly #candidates: Candidates;
+  readonly #options: CandidacyOptions;
+  readonly #done: Done<Ticket>;
+  #wait: Wait | undefined;
+  #isOver = false;
+
+  private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>) {
+    this.#candidates = new Candidates(owner);
+    this.#options = options;
+    this.#done = done;
+  }
+
+  /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
+  static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>): void {
+    const candidacy = new Candidacy(owner, options, done);
+    candidacy.#candidates.session(options.lease, (session) => {
+      if (!session.ok) candidacy.#end(session.failure);
+      else if (options.call.isCancelled) candidacy.#end(etcdFailure('RequestCanceled'));
+      else candidacy.#enter(session.value);
+    });
+  }
+
+  #enter(lease: LeaseId): void {
+    const { name, value } = this.#options;
+    const key = candidateKey(name, lease);
+    const own = rangeOf(key, undefined);
+    const put = putOf(key, value, { lease });
+    const oldest = oldestOf(name);
+    this.#candidates.decide(createdAt(key, 0), [put, oldest], [own, put, oldest], (decision) => {
+      if (decision.ok) this.#entered(key, lease, decision.value);
+      else this.#end(decision.failure);
+    });
+  }
+
+  #entered(key: Key, lease: LeaseId, { responses, revision, succeeded: isNew }: TxnResponse): void {
+    const found = responses.map((one) => (one.kind === 'range' ? one.keyValues[0] : undefined));
+    const createRevision = isNew ? revision : (found[0]?.createRevision ?? revision);
+    const isOldest = found.at(-1)?.createRevision === createRevision;
+    const ticket: Ticket = { key, lease, createRevision, revision, hasWaited: !isOldest };
+    const { call, name, reply } = this.#options;
+    reply.queued?.({ key: keyBytes(key), lease }, !isOldest);
+    if (call.isCancelled) {
+      // If the key already existed and is first in the queue, an earlier call of the same session holds the lock: keep the key. Otherwise,
+      // this cancelled call gives up the key and leaves the queue.
+      if (isNew || !isOldest) this.#giveUp(ticket, etcdFailure('RequestCanceled'));
+      else this.#end(etcdFailure('RequestCanceled'));
+      return;
+    }
+    if (isOldest) {
+      this.#win(ticket);
+      return;
+    }
+    this.#wait = this.#candidates.waitFor(name, createRevision, (outcome) => {
+      if (outcome.ok) this.#confirm(ticket);
+      else this.#giveUp(ticket, outcome.failure);
+    });
+    call.onCancel(() => {
+      this.#wait?.cancel();
+      this.#giveUp(ticket, etcdFailure('RequestCanceled'));
+    });
+  }
+
+  /** Verifies that this call's key still exists, because the session may have expired during the wait. */
+  #confirm(ticket: Ticket): void {
+    this.#candidates.first(rangeOf(ticket.key, undefined), (outcome) => {
+      if (this.#isOver) return;
+      if (!outcome.ok) this.#giveUp(ticket, outcome.failure);
+      else if (outcome.value?.createRevision !== ticket.createRevision) this.#end(this.#options.lost);
+      else if (outcome.value.modRevision === ticket.revision) this.#win(ticket);
+      else this.#claim(ticket);
+    });
+  }
+
+  /**
+   * Writes the key again, then reports that this call has won. Used if another call of the same session wrote the key during the wait.
+   *
+   * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the other call would release
+   * the lock.
+   */
+  #claim(ticket: Ticket): void {
+    const { key, lease, createRevision } = ticket;
+    const put = putOf(key, new Uint8Array(0), { lease, ignoreValue: true });
+    this.#candidates.decide(createdAt(key, createRevision), [put], [], (decision) => {
+      if (this.#isOver) return;
+      if (!decision.ok) this.#giveUp(ticket, decision.failure);
+      else if (decision.value.succeeded) this.#win(ticket);
+      else this.#end(this.#options.lost);
+    });
+  }
+
+  #win(ticket: Ticket): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#done(succeeded(ticket));
+  }
+
+  #end(failure: RpcFailure): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#done({ ok: false, failure });
+  }
+
+  /**
+   * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If that attempt fails, the
+   * deletion is retried in the background.
+   */
+  #giveUp(ticket: Ticket, failure: RpcFailure): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#release(ticket, 1, () => this.#done({ ok: false, failure }));
+  }
+
+  /** Deletes the key, with retries. If all attempts fail, the key remains until its lease ends. */
+  #release(ticket: Ticket, attempt: number, tried: () => void): void {
+    const { key, revision } = ticket;
+    this.#candidates.decide(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {
+      tried();
+      if (decision.ok || attempt === RELEASE_ATTEMPTS_MAX) return;
+      if (decision.failure.message === etcdFailure('Stopped').message) return;
+      setTimeout(() => this.#release(ticket, attempt + 1, () => {}), RELEASE_PAUSE_MS).unref();
+    });
+  }
+}

@@ -1,0 +1,210 @@
+/**
+ * The wait queue for locks and elections. Follows the recipe in client/v3/concurrency, which etcd's own Lock and Election services use.
+ *
+ * Each candidate creates the key `<name>/<lease id in hex>`, attached to its lease. Keys are ordered by creation revision, and the oldest
+ * key wins. Every other candidate waits for its predecessor's key to be deleted, either explicitly or when the lease ends. So no candidate
+ * is skipped, and one deletion wakes one candidate.
+ *
+ * Store and cluster errors keep their message but get the gRPC code Unknown. This matches etcd, whose services call an internal client that
+ * drops the original code [E44].
+ */
+import { GRPC_CODES } from '@quorate/proto';
+import type { Watcher } from '@quorate/replica';
+import { randomLeaseId } from '@quorate/replica/embedded/put-updates';
+import {
+  type Compare,
+  type Key,
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type Operation,
+  type RangeOperation,
+  rangeOf,
+  type TxnResponse,
+} from '@quorate/store';
+import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import type { RpcFailure } from '../common/service.js';
+import { ttlSecondsMin } from '../lease/lease.js';
+
+/** Time to live of the lease that the server creates when a Lock or Campaign call names no lease. The server never renews that lease. */
+const SESSION_TTL_SECONDS = 60;
+
+export type Outcome<Value> =
+  | { readonly ok: true; readonly value: Value }
+  | { readonly ok: false; readonly failure: RpcFailure };
+
+export type Done<Value> = (outcome: Outcome<Value>) => void;
+
+export function succeeded<Value>(value: Value): Outcome<Value> {
+  return { ok: true, value };
+}
+
+export function failed(failure: RpcFailure): { readonly ok: false; readonly failure: RpcFailure } {
+  return { ok: false, failure: { code: GRPC_CODES.UNKNOWN, message: failure.message } };
+}
+
+export function candidatesOf(name: Key): Key {
+  return `${name}/`;
+}
+
+export function candidateKey(name: Key, lease: LeaseId): Key {
+  return candidatesOf(name) + lease.toString(16);
+}
+
+/** The oldest candidate, which has the lock or leads the election. */
+export function oldestOf(name: Key): RangeOperation {
+  return rangeOf(candidatesOf(name), endOf(name), { sortTarget: 'create', sortOrder: 'ascending', limit: 1 });
+}
+
+/** Returns the exclusive end of the key range with the prefix `name/`. That end is `name0`, because '0' follows '/' in ASCII. */
+export function endOf(name: Key): Key {
+  return `${name}0`;
+}
+
+/** Condition that the key was created at `revision`. Revision 0 means that the key does not exist. */
+export function createdAt(key: Key, revision: number): Compare {
+  return { key, rangeEnd: undefined, result: 'equal', target: 'create', operand: revision };
+}
+
+/** Condition that the key was last modified at `revision`. */
+export function writtenAt(key: Key, revision: number): Compare {
+  return { key, rangeEnd: undefined, result: 'equal', target: 'mod', operand: revision };
+}
+
+export function deletionOf(key: Key): Extract<Operation, { readonly kind: 'delete' }> {
+  return { kind: 'delete', key, rangeEnd: undefined, returnPrevious: false };
+}
+
+export class Candidates {
+  readonly #owner: EtcdOwner;
+
+  constructor(owner: EtcdOwner) {
+    this.#owner = owner;
+  }
+
+  /** Calls `done` with the caller's lease, or with a new lease if the caller has none. */
+  session(lease: LeaseId, done: Done<LeaseId>): void {
+    if (lease !== NO_LEASE) {
+      done(succeeded(lease));
+      return;
+    }
+    const { door, settings } = this.#owner;
+    const ttlSeconds = Math.max(SESSION_TTL_SECONDS, ttlSecondsMin(settings.electionMs));
+    const operation = { kind: 'lease-grant', lease: randomLeaseId(), ttlSeconds, timeMs: 0 } as const;
+    door.execute({ operation, limits: undefined }, (result) => {
+      if (!result.ok) done(failed(memberFailure(result)));
+      else if (result.value.kind === 'error') done(failed(storeFailure(result.value.code)));
+      else done(succeeded(operation.lease));
+    });
+  }
+
+  /** Runs a transaction: the `then` operations if the comparison holds, and the `otherwise` operations if it does not. */
+  decide(compare: Compare, then: readonly Operation[], otherwise: readonly Operation[], done: Done<TxnResponse>): void {
+    const operation = { kind: 'txn', compares: [compare], success: then, failure: otherwise } as const;
+    this.#owner.door.execute({ operation, limits: undefined }, (result) => {
+      if (!result.ok) done(failed(memberFailure(result)));
+      else if (result.value.kind === 'txn') done(succeeded(result.value));
+      else if (result.value.kind === 'error') done(failed(storeFailure(result.value.code)));
+    });
+  }
+
+  /** Reads the first key of a range linearizably. Calls `done` before any further write is applied. */
+  first(range: RangeOperation, done: Done<KeyValue | undefined>): void {
+    const { door } = this.#owner;
+    door.read('linearizable', (result) => {
+      if (!result.ok) {
+        done(failed(memberFailure(result)));
+        return;
+      }
+      const response = door.store().range(range);
+      if (response.kind === 'error') done(failed(storeFailure(response.code)));
+      else done(succeeded(response.keyValues[0]));
+    });
+  }
+
+  /** Waits until all candidates that joined before `revision` have left the queue for `name`. */
+  waitFor(name: Key, revision: number, done: Done<undefined>): Wait {
+    return new Wait(this.#owner, this, { name, revision, done });
+  }
+}
+
+interface WaitOptions {
+  readonly name: Key;
+  readonly revision: number;
+  readonly done: Done<undefined>;
+}
+
+/** Waits until a candidate is first in its lock or election queue. */
+export class Wait {
+  readonly #owner: EtcdOwner;
+  readonly #candidates: Candidates;
+  readonly #options: WaitOptions;
+  #endStop: () => void = () => {};
+  #watcher: Watcher | undefined;
+  #isOver = false;
+
+  constructor(owner: EtcdOwner, candidates: Candidates, options: WaitOptions) {
+    this.#owner = owner;
+    this.#candidates = candidates;
+    this.#options = options;
+    this.#endStop = owner.onStop(() => this.#end({ ok: false, failure: etcdFailure('Stopped') }));
+    this.#look();
+  }
+
+  /** Stops waiting without calling `done`. */
+  cancel(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#watcher?.close();
+    this.#endStop();
+  }
+
+  /** Finds the candidate directly ahead in the queue and waits for its key to be deleted. */
+  #look(): void {
+    if (this.#isOver) return;
+    const { name, revision } = this.#options;
+    const older = rangeOf(candidatesOf(name), endOf(name), {
+      sortTarget: 'create',
+      sortOrder: 'descending',
+      limit: 1,
+      maxCreateRevision: revision - 1,
+    });
+    this.#candidates.first(older, (outcome) => {
+      if (this.#isOver) return;
+      if (!outcome.ok) this.#end(outcome);
+      else if (outcome.value === undefined) this.#end(succeeded(undefined));
+      else this.#watch(outcome.value.key);
+    });
+  }
+
+  /** Watches for the key's deletion. Must run synchronously after the read that found the key, or the deletion could be missed. */
+  #watch(key: Key): void {
+    const { door } = this.#owner;
+    if (!door.canWatch) {
+      this.#end(failed(etcdFailure('TooManyRequests')));
+      return;
+    }
+    const watcher = door.watch(
+      { key, rangeEnd: undefined, startRevision: 0, previous: false, noPut: true, noDelete: false },
+      {
+        events: () => {
+          watcher.close();
+          this.#look();
+          return true;
+        },
+        // Compaction may have removed the delete event that this watch is waiting for. Read the queue again to see if the key is gone.
+        compacted: () => {
+          this.#look();
+        },
+      },
+    );
+    this.#watcher = watcher;
+  }
+
+  #end(outcome: Outcome<undefined>): void {
+    if (this.#isOver) return;
+    this.cancel();
+    this.#options.done(outcome);
+  }
+}

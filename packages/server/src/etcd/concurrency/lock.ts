@@ -1,0 +1,61 @@
+/** Implements etcd's Lock service (v3lockpb). A lock is held until its key is deleted. */
+import { type LockRequest, type LockResponse, SERVICES, type UnlockRequest, type UnlockResponse } from '@quorate/proto';
+import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import { type CallContext, type Reply, type Served, unary } from '../common/service.js';
+import { keyBytes, keyOf } from '../common/translate.js';
+import { Candidacy } from './candidacy.js';
+import { deletionOf, failed } from './candidates.js';
+
+const NO_VALUE = new Uint8Array(0);
+const SESSION_EXPIRED = etcdFailure('SessionExpired');
+
+export class LockService {
+  readonly #owner: EtcdOwner;
+
+  constructor(owner: EtcdOwner) {
+    this.#owner = owner;
+  }
+
+  methods(): readonly Served[] {
+    const methods = SERVICES['v3lockpb.Lock'];
+    return [
+      unary(methods.Lock, (request, call, reply) => this.#lock(request, call, reply)),
+      unary(methods.Unlock, (request, _call, reply) => this.#unlock(request, reply)),
+    ];
+  }
+
+  #lock(request: LockRequest, call: CallContext, reply: Reply<LockResponse>): void {
+    const { headers } = this.#owner;
+    const options = {
+      name: keyOf(request.name),
+      lease: request.lease,
+      value: NO_VALUE,
+      call,
+      reply,
+      lost: SESSION_EXPIRED,
+    };
+    Candidacy.begin(this.#owner, options, (outcome) => {
+      if (!outcome.ok) {
+        reply.fail(outcome.failure);
+        return;
+      }
+      const { key, revision, hasWaited } = outcome.value;
+      reply.ok({ header: hasWaited ? headers.now() : headers.now(revision), key: keyBytes(key) });
+    });
+  }
+
+  #unlock(request: UnlockRequest, reply: Reply<UnlockResponse>): void {
+    const { door, headers } = this.#owner;
+    if (request.key.length === 0) {
+      reply.fail(failed(etcdFailure('EmptyKey')).failure);
+      return;
+    }
+    const operation = deletionOf(keyOf(request.key));
+    door.execute({ operation, limits: undefined }, (result) => {
+      if (!result.ok) reply.fail(failed(memberFailure(result)).failure);
+      else if (result.value.kind === 'error') reply.fail(failed(storeFailure(result.value.code)).failure);
+      else reply.ok({ header: headers.now(result.value.revision) });
+    });
+  }
+}

@@ -1,0 +1,268 @@
+/** Adds an audit log entry for each etcd API call that writes data or is denied. */
+import {
+  type Codec,
+  GRPC_CODES,
+  type MemberAddResponse,
+  type TxnResponse,
+  type WatchRequest,
+  type WatchResponse,
+} from '@quorate/proto';
+import { type Audit, type AuditEntry, type Release, whoOf } from '../../auth/audit.js';
+import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
+import type { Callers } from '../../auth/callers.js';
+import { THROTTLED } from '../common/login-failures.js';
+import type { CallContext, Duplex, RpcFailure, Served } from '../common/service.js';
+import { txnMessage } from '../common/translate.js';
+import { copyOf } from './judged-stream.js';
+import { TOO_MANY } from './limited.js';
+import { authorizationOf } from './services-by-caller.js';
+
+/** Read-only methods, which are audited only when access is denied. */
+const READS: ReadonlySet<string> = new Set([
+  'Range',
+  'RangeStream',
+  'LeaseTimeToLive',
+  'LeaseLeases',
+  'LeaseKeepAlive',
+  'MemberList',
+  'Status',
+  'Hash',
+  'HashKV',
+  'AuthStatus',
+  'UserList',
+  'UserGet',
+  'RoleList',
+  'RoleGet',
+  'Leader',
+  'Observe',
+  'Watch',
+]);
+
+/** The methods with which any user can cause long lines. */
+const KEY_WRITES: ReadonlySet<string> = new Set(['Put', 'DeleteRange', 'Txn']);
+
+const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
+
+/**
+ * Errors with these messages also count as denied access. They are matched by message, because unrelated errors use the same gRPC codes,
+ * and the services for locks and elections send every error as UNKNOWN.
+ */
+const DENIED_TEXTS: ReadonlySet<string> = new Set([
+  'etcdserver: permission denied',
+  'etcdserver: invalid auth token',
+  'etcdserver: user name is empty',
+  'etcdserver: user name not found',
+  'etcdserver: authentication failed, invalid user ID or password',
+  'etcdserver: revision of auth store is old',
+]);
+
+/** A write that fails with one of these codes was not applied. After any other code, such as a timeout, it may have been. */
+const REFUSED: ReadonlySet<number> = new Set([
+  GRPC_CODES.INVALID_ARGUMENT,
+  GRPC_CODES.NOT_FOUND,
+  GRPC_CODES.FAILED_PRECONDITION,
+  GRPC_CODES.OUT_OF_RANGE,
+]);
+
+const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, message: 'internal error' };
+
+type Details = Pick<AuditEntry, 'about' | 'revision' | 'succeeded' | 'nestedSucceeded'>;
+type Recorder = (outcome: string, details?: Details, isRefusal?: boolean) => void;
+
+function isDenial({ code, message }: RpcFailure): boolean {
+  return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
+}
+
+function begin(
+  name: string,
+  call: CallContext,
+  callers: Callers,
+  audit: Audit,
+): { readonly record: Recorder; readonly isAdmitted: () => boolean } {
+  const who = whoOf(callers, { authorization: authorizationOf(call), certificateName: call.certificateName });
+  return {
+    record: (outcome, { about, ...result } = {}, isRefusal = false) =>
+      audit.record(
+        {
+          ...who(),
+          address: call.address ?? '',
+          call: name,
+          about,
+          outcome: outcome.slice(0, TEXT_MAX),
+          ...result,
+        },
+        isRefusal,
+      ),
+    isAdmitted: () => !callers.isNeeded || who().user !== undefined,
+  };
+}
+
+export function audited(served: readonly Served[], callers: Callers, audit: Audit): readonly Served[] {
+  return served.map((one) => {
+    const { name } = one.method;
+    if (one.kind === 'stream') {
+      return {
+        ...one,
+        handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
+          one.handler(watched(duplex, name, begin(name, call, callers, audit).record), call),
+      };
+    }
+    return {
+      ...one,
+      // Disable the fast path: auditing needs the decoded request.
+      direct: undefined,
+      handler: (request, call, reply) => {
+        // Do not log an unknown user name: it may be a password or token sent in the wrong field.
+        const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
+        let fields = fieldsOf(request);
+        // The fields of a transaction are its writes.
+        const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
+        const { record, isAdmitted } = begin(name, call, callers, audit);
+        // A caller without a user gets no room, because such a caller could otherwise keep the long writes of all users out.
+        const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
+        let release: Release | undefined;
+        const recording: typeof reply = {
+          queued: (candidate, mustWait) => {
+            fields = { ...fields, ...fieldsOf(candidate) };
+            if (mustWait) record('waiting', { about: aboutOf(fields) });
+          },
+          ok: (message) => {
+            release?.();
+            if (!isRead) record('ok', detailsOf(name, fields, message));
+            reply.ok(message);
+          },
+          list: (list) => {
+            release?.();
+            const { response, header } = list;
+            if (!isRead)
+              record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
+            reply.list(list);
+          },
+          fail: (failure) => {
+            release?.();
+            const isDenied = isDenial(failure);
+            if (!isRead || isDenied) {
+              const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
+              const describe = isRefusal ? brieflyAbout : aboutOf;
+              record(failure.message, { about: hidesName ? undefined : describe(fields) }, isRefusal);
+            }
+            reply.fail(failure);
+          },
+          whenRoom: (then) => reply.whenRoom(then),
+        };
+        const room =
+          about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about, call.requestBytes);
+        inTurn(room, { codec: one.method.request, request, call }, (granted, message) => {
+          release = granted;
+          if (granted !== undefined) one.handler(message, call, recording);
+          else {
+            record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+            reply.fail(TOO_MANY);
+          }
+        })?.catch(() => recording.fail(INTERNAL));
+      },
+    };
+  });
+}
+
+/** Calls `run` once the log has room, or without room if the write is refused or its client has left. Returns a promise if it must wait. */
+function inTurn(
+  room: Release | Promise<Release | undefined> | undefined,
+  { codec, request, call }: { readonly codec: Codec<unknown>; readonly request: unknown; readonly call: CallContext },
+  run: (granted: Release | undefined, request: unknown) => void,
+): Promise<void> | undefined {
+  if (room instanceof Promise) {
+    // The request's bytes are valid only until its handler returns.
+    const copy = copyOf(codec, request);
+    return room.then((granted) => {
+      if (call.isCancelled) granted?.();
+      return run(call.isCancelled ? undefined : granted, copy);
+    });
+  }
+  try {
+    run(room, request);
+    return undefined;
+  } catch (error) {
+    room?.();
+    throw error;
+  }
+}
+
+/** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
+function detailsOf(name: string, fields: Fields | undefined, response: unknown): Details {
+  const withChosen = (chosen: unknown): Details => ({ about: aboutOf({ ...fields, ...fieldsOf(chosen) }) });
+  switch (name) {
+    case 'Put':
+    case 'DeleteRange':
+      return { about: aboutOf(fields), revision: (response as TxnResponse).header?.revision };
+    case 'Txn': {
+      const txn = response as TxnResponse;
+      const nestedSucceeded = nestedOf(txn);
+      const nested = nestedSucceeded.length > 0 && { nestedSucceeded };
+      return { about: aboutOf(fields, txn), revision: txn.header?.revision, succeeded: txn.succeeded, ...nested };
+    }
+    case 'LeaseGrant':
+      return withChosen(response);
+    case 'MemberAdd':
+      return withChosen((response as MemberAddResponse).member);
+    default:
+      return { about: aboutOf(fields) };
+  }
+}
+
+function nestedOf({ responses }: TxnResponse): readonly boolean[] {
+  return responses.flatMap(({ responseTxn }) =>
+    responseTxn ? [responseTxn.succeeded].concat(nestedOf(responseTxn)) : [],
+  );
+}
+
+/** Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log. */
+function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
+  // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request is answered before
+  // the next request is read.
+  let about: object | undefined;
+  const watches = new Map<number, object | undefined>();
+  const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
+    if (canceled) {
+      if (cancelReason !== '') report(cancelReason, { about: created ? about : watches.get(watchId) }, true);
+      if (!created) watches.delete(watchId);
+    } else if (created) watches.set(watchId, about);
+  };
+  // A backup begins with its first response, because the caller's permission is checked after the request.
+  let isUnreportedBackup = name === 'Snapshot';
+  const sending = (): void => {
+    if (isUnreportedBackup) report('begun');
+    isUnreportedBackup = false;
+  };
+  return {
+    onMessage: (listener) =>
+      duplex.onMessage((request) => {
+        // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission error could be logged
+        // with the fields of the wrong request.
+        if (name !== 'LeaseKeepAlive')
+          about = brieflyAbout(fieldsOf((request as WatchRequest).createRequest ?? request));
+        listener(request);
+      }),
+    onHalfClose: (listener) => duplex.onHalfClose(listener),
+    send: (message) => {
+      if (name === 'Watch') follow(message as WatchResponse);
+      sending();
+      return duplex.send(message);
+    },
+    sendEncoded: (parts, head) => {
+      sending();
+      return duplex.sendEncoded(parts, head);
+    },
+    slices: duplex.slices,
+    get isFull() {
+      return duplex.isFull;
+    },
+    onDrain: (listener) => duplex.onDrain(listener),
+    pause: () => duplex.pause(),
+    resume: () => duplex.resume(),
+    end: (failure) => {
+      if (failure !== undefined && isDenial(failure)) report(failure.message, { about }, true);
+      duplex.end(failure);
+    },
+  };
+}

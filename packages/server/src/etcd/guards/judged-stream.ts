@@ -1,0 +1,156 @@
+/**
+ * Stands between a streaming call and its handler, because a stream can outlive the permission with which it was opened. Holds the call's
+ * messages back until the caller is admitted, and then judges the caller again at each message in either direction.
+ */
+import type { Codec } from '@quorate/proto';
+import type { CallContext, Duplex, RpcFailure, SliceSender, StreamHandler } from '../common/service.js';
+
+/** The checks of one stream. Each returns the error that ends the stream, if any. */
+export interface StreamJudge {
+  received(request: unknown): RpcFailure | undefined;
+  sending(): RpcFailure | undefined;
+}
+
+function nothing(): void {}
+
+/** The handler gets this object as its stream and as its call, so that a refusal looks like a cancellation and the handler cleans up. */
+export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
+  readonly slices: SliceSender | undefined;
+  readonly #stream: Duplex<unknown, unknown>;
+  readonly #call: CallContext;
+  /** Requests that arrived before the caller was admitted. Undefined afterwards. */
+  #early: unknown[] | undefined = [];
+  #isWaiting = false;
+  #isHalfClosed = false;
+  #isRefused = false;
+  #judge: StreamJudge | undefined;
+  #receive: (request: unknown) => void = nothing;
+  #halfClosed: () => void = nothing;
+  #cancelled: () => void = nothing;
+
+  constructor(stream: Duplex<unknown, unknown>, call: CallContext, requests: Codec<unknown>) {
+    this.#stream = stream;
+    this.#call = call;
+    this.slices = stream.slices;
+    stream.onMessage((request) => {
+      if (this.#early === undefined) this.#deliver(request);
+      else this.#early.push(copyOf(requests, request));
+    });
+    stream.onHalfClose(() => {
+      this.#isHalfClosed = true;
+      if (!this.#isRefused) this.#halfClosed();
+    });
+  }
+
+  /** Stops reading until begin(), so that a caller who is not admitted yet cannot pile up requests. */
+  wait(): void {
+    if (this.#early === undefined || this.#isRefused) return;
+    this.#isWaiting = true;
+    this.#stream.pause();
+  }
+
+  /** Hands the stream to its handler. Without `judge`, the handler makes its own checks. */
+  begin(handler: StreamHandler<unknown, unknown>, judge: StreamJudge | undefined): void {
+    const early = this.#early ?? [];
+    this.#early = undefined;
+    this.#judge = judge;
+    if (this.isCancelled) return;
+    handler(this, this);
+    for (const request of early) this.#deliver(request);
+    if (this.#isHalfClosed && !this.#isRefused) this.#halfClosed();
+    if (this.#isWaiting) this.#stream.resume();
+  }
+
+  refuse(failure: RpcFailure): void {
+    if (this.#isRefused) return;
+    this.#isRefused = true;
+    this.#stream.end(failure);
+    this.#cancel();
+  }
+
+  #cancel(): void {
+    const cancelled = this.#cancelled;
+    this.#cancelled = nothing;
+    cancelled();
+  }
+
+  #deliver(request: unknown): void {
+    if (this.#passes(this.#judge?.received(request))) this.#receive(request);
+  }
+
+  #passes(failure: RpcFailure | undefined): boolean {
+    if (failure !== undefined) this.refuse(failure);
+    return !this.#isRefused;
+  }
+
+  // ---- as the handler's stream -----------------------------------------------------------------------------------
+
+  onMessage(listener: (request: unknown) => void): void {
+    this.#receive = listener;
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#halfClosed = listener;
+  }
+
+  send(message: unknown): boolean {
+    return !this.#passes(this.#judge?.sending()) || this.#stream.send(message);
+  }
+
+  sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
+    return !this.#passes(this.#judge?.sending()) || this.#stream.sendEncoded(parts, head);
+  }
+
+  get isFull(): boolean {
+    return this.#stream.isFull;
+  }
+
+  onDrain(listener: () => void): void {
+    this.#stream.onDrain(listener);
+  }
+
+  pause(): void {
+    this.#stream.pause();
+  }
+
+  resume(): void {
+    this.#stream.resume();
+  }
+
+  end(failure?: RpcFailure): void {
+    if (!this.#isRefused) this.#stream.end(failure);
+  }
+
+  // ---- as the handler's call -------------------------------------------------------------------------------------
+
+  metadata(name: string): string | undefined {
+    return this.#call.metadata(name);
+  }
+
+  get certificateName(): string | undefined {
+    return this.#call.certificateName;
+  }
+
+  get address(): string | undefined {
+    return this.#call.address;
+  }
+
+  get requestBytes(): number {
+    return this.#call.requestBytes;
+  }
+
+  get isCancelled(): boolean {
+    return this.#isRefused || this.#call.isCancelled;
+  }
+
+  onCancel(listener: () => void): void {
+    this.#cancelled = listener;
+    if (this.#isRefused) this.#cancel();
+    else this.#call.onCancel(() => this.#cancel());
+  }
+}
+
+/** Deep-copies a request, whose bytes are valid only until the handler returns. */
+export function copyOf(codec: Codec<unknown>, request: unknown): unknown {
+  return codec.decode(codec.encode(request));
+}

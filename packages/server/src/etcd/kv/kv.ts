@@ -1,0 +1,310 @@
+/** Implements etcd's KV service ([E1] to [E16]). */
+import {
+  type CompactionRequest,
+  type CompactionResponse,
+  type DeleteRangeRequest,
+  type DeleteRangeResponse,
+  GRPC_CODES,
+  type PutRequest,
+  type PutResponse,
+  type RangeRequest,
+  type RangeResponse,
+  type RangeStreamResponse,
+  type RequestOp,
+  type ResponseHeader,
+  SERVICES,
+  type TxnRequest,
+  type TxnResponse,
+} from '@quorate/proto';
+import type { Result, ServedStore } from '@quorate/replica';
+import {
+  type Command,
+  type Operation,
+  type RangeOperation,
+  type Response,
+  type TxnOperation,
+  unreadRange,
+} from '@quorate/store';
+import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import {
+  type CallContext,
+  type DirectCall,
+  type Duplex,
+  type Reply,
+  type Served,
+  stream,
+  type UnaryHandler,
+  unary,
+} from '../common/service.js';
+import { SortedLists, type SortRoom } from '../common/sorted-lists.js';
+import {
+  deleteMessage,
+  deleteOperation,
+  putMessage,
+  putOperation,
+  Refused,
+  rangeMessage,
+  rangeOperation,
+  safeInteger,
+  txnMessage,
+  txnOperation,
+} from '../common/translate.js';
+import { OpenList } from './list.js';
+import { answerPlainGet, plainGet } from './plain-get.js';
+import { PlainPut, plainPutCommand } from './plain-put.js';
+import { streamRange } from './range-stream.js';
+
+/** The kinds of response that the store returns for a write. */
+type Changed = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
+
+export class KvService {
+  readonly #owner: EtcdOwner;
+  readonly #sortedLists: SortedLists;
+
+  constructor(owner: EtcdOwner) {
+    this.#owner = owner;
+    this.#sortedLists = owner.sortedLists ?? new SortedLists();
+  }
+
+  methods(): readonly Served[] {
+    const methods = SERVICES['etcdserverpb.KV'];
+    return [
+      unary(
+        methods.Range,
+        refusing((request, _call, reply) => this.#range(request, reply)),
+        (request, call) => this.#getDirectly(request, call),
+      ),
+      unary(
+        methods.Put,
+        refusing((request, call, reply) => this.#put(request, call, reply)),
+        (request, call) => this.#putDirectly(request, call),
+      ),
+      unary(
+        methods.DeleteRange,
+        refusing((request, call, reply) => this.#delete(request, call, reply)),
+      ),
+      unary(
+        methods.Txn,
+        refusing((request, call, reply) => this.#txn(request, call, reply)),
+      ),
+      unary(methods.Compact, (request, _call, reply) => this.#compact(request, reply)),
+      stream(methods.RangeStream, (parts, call) => this.#rangeStream(parts, call)),
+    ];
+  }
+
+  #range(request: RangeRequest, reply: Reply<RangeResponse>): void {
+    const operation = rangeOperation(request);
+    this.#read(request.serializable, reply, () => this.#answerRange(operation, reply));
+  }
+
+  #getDirectly(request: Uint8Array, call: DirectCall): boolean {
+    const get = plainGet(request);
+    if (get === undefined) return false;
+    this.#readInTurn(get.isSerializable, call, () => {
+      const response = this.#store.range(get.operation);
+      if (response.kind === 'error') call.fail(storeFailure(response.code));
+      else answerPlainGet(response, this.#owner.headers, call);
+    });
+    return true;
+  }
+
+  #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
+    reply.whenRoom(() => {
+      if (operation.rangeEnd !== undefined) {
+        this.#whenSortable([operation], reply, (room) => this.#list(operation, reply, room));
+        return;
+      }
+      const response = this.#store.range(operation);
+      if (response.kind === 'error') reply.fail(storeFailure(response.code));
+      else reply.ok(rangeMessage(response, this.#owner.headers.now()));
+    });
+  }
+
+  #whenSortable(
+    operations: readonly Operation[],
+    reply: Pick<Reply<never>, 'fail'>,
+    then: (room: SortRoom) => void,
+  ): void {
+    const lists = this.#sortedLists;
+    if (lists.whenRoom(this.#store, operations, then)) return;
+    const message = `etcdserver: a request may sort at most ${lists.keysMax} keys with this member's heap: ask for fewer`;
+    reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message });
+  }
+
+  #list(operation: RangeOperation, reply: Reply<RangeResponse>, room: SortRoom): void {
+    const walk = this.#store.walkRange(operation);
+    if ('kind' in walk) {
+      room.release();
+      reply.fail(storeFailure(walk.code));
+    } else {
+      const header = this.#owner.headers.now();
+      const response = unreadRange(header.revision);
+      reply.list(new OpenList(header, { response, walks: new Map([[response, walk]]) }, room));
+    }
+  }
+
+  #put(request: PutRequest, call: CallContext, reply: Reply<PutResponse>): void {
+    const operation = putOperation(request);
+    this.#execute({ operation, limits: undefined }, 'put', call, reply, putMessage);
+  }
+
+  #putDirectly(request: Uint8Array, call: DirectCall): boolean {
+    if (request.length > this.#owner.settings.requestBytesMax) return false;
+    const command = plainPutCommand(request);
+    if (command === undefined) return false;
+    this.#owner.door.put(command, new PlainPut(call, this.#owner.headers));
+    return true;
+  }
+
+  #delete(request: DeleteRangeRequest, call: CallContext, reply: Reply<DeleteRangeResponse>): void {
+    const operation = deleteOperation(request);
+    this.#execute({ operation, limits: undefined }, 'delete', call, reply, deleteMessage);
+  }
+
+  #txn(request: TxnRequest, call: CallContext, reply: Reply<TxnResponse>): void {
+    const operation = txnOperation(request, this.#owner.settings.txnOperationsMax);
+    if (isReadOnly(request)) {
+      this.#readTransaction(request, operation, reply);
+      return;
+    }
+    this.#execute({ operation, limits: undefined }, 'txn', call, reply, txnMessage);
+  }
+
+  /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
+  #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>): void {
+    const ranges = [...request.success, ...request.failure];
+    const isSerializable = ranges.every(({ requestRange }) => requestRange?.serializable === true);
+    const kept = withOwnOperands(operation);
+    this.#readInTurn(isSerializable, reply, () => {
+      const operations = [...kept.success, ...kept.failure];
+      this.#whenSortable(operations, reply, (room) => this.#query(kept, reply, room));
+    });
+  }
+
+  #query(operation: TxnOperation, reply: Reply<TxnResponse>, room: SortRoom): void {
+    const response = this.#store.longQuery(operation);
+    if ('walks' in response) {
+      reply.list(new OpenList(this.#owner.headers.now(), response, room));
+      return;
+    }
+    room.release();
+    if (response.kind === 'error') reply.fail(storeFailure(response.code));
+    else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#owner.headers.now()));
+  }
+
+  get #store(): ServedStore {
+    return this.#owner.door.store();
+  }
+
+  /**
+   * Ignores the request's `physical` flag, which makes etcd wait until its database file is compacted. Quorate responds without waiting,
+   * and frees the memory incrementally afterwards.
+   */
+  #compact(request: CompactionRequest, reply: Reply<CompactionResponse>): void {
+    const operation = { kind: 'compact', revision: safeInteger(request.revision) } as const;
+    this.#owner.door.execute({ operation, limits: undefined }, (result) => {
+      if (!result.ok) reply.fail(memberFailure(result));
+      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
+      else reply.ok({ header: this.#owner.headers.now() });
+    });
+  }
+
+  #rangeStream(parts: Duplex<RangeRequest, RangeStreamResponse>, call: CallContext): void {
+    parts.onMessage((request) => {
+      const failed: Pick<Reply<never>, 'fail'> = { fail: (failure) => parts.end(failure) };
+      try {
+        const operation = rangeOperation(request);
+        checkStreamable(operation);
+        this.#read(request.serializable, failed, () => {
+          const walk = this.#store.walkRange(operation);
+          if ('kind' in walk) parts.end(storeFailure(walk.code));
+          else streamRange(walk, parts, call, this.#owner.headers.now());
+        });
+      } catch (error) {
+        refused(error, failed);
+      }
+    });
+  }
+
+  /** Like #read(), with backpressure: also waits until the client has consumed enough of its earlier responses. */
+  #readInTurn(isSerializable: boolean, reply: Pick<Reply<never>, 'fail' | 'whenRoom'>, then: () => void): void {
+    this.#read(isSerializable, reply, () => reply.whenRoom(then));
+  }
+
+  #read(isSerializable: boolean, reply: Pick<Reply<never>, 'fail'>, then: () => void): void {
+    this.#owner.door.read(isSerializable ? 'serializable' : 'linearizable', (result) => {
+      if (!result.ok) reply.fail(memberFailure(result));
+      else if (this.#isCorrupt()) reply.fail(etcdFailure('Corrupt'));
+      else then();
+    });
+  }
+
+  #isCorrupt(): boolean {
+    return this.#store.alarms().some(({ alarm }) => alarm === 'corrupt');
+  }
+
+  #execute<Answer extends Changed, Body extends object>(
+    command: Command,
+    kind: Answer['kind'],
+    call: CallContext,
+    reply: Reply<Body>,
+    translate: (response: Answer, header: ResponseHeader) => Body,
+  ): void {
+    if (call.requestBytes > this.#owner.settings.requestBytesMax) throw new Refused(etcdFailure('RequestTooLarge'));
+    const done = (result: Result<Response>): void => {
+      if (!result.ok) reply.fail(writeFailure(result));
+      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
+      else if (result.value.kind === kind) {
+        const response = result.value as Answer;
+        reply.ok(translate(response, this.#owner.headers.now(response.revision)));
+      }
+    };
+    this.#owner.door.execute(command, done, (answer) => {
+      const header = this.#owner.headers.now((answer.response as Answer).revision);
+      reply.list(new OpenList(header, answer, this.#sortedLists.reserve(0), true));
+    });
+  }
+}
+
+/** Copies the values in a transaction's comparisons, because the request's bytes are valid only during the call. */
+function withOwnOperands(operation: TxnOperation): TxnOperation {
+  const compares = operation.compares.map((compare) =>
+    compare.target === 'value' ? { ...compare, operand: Uint8Array.from(compare.operand) } : compare,
+  );
+  return { ...operation, compares };
+}
+
+function isReadOnly(request: TxnRequest): boolean {
+  return request.success.every(isRange) && request.failure.every(isRange);
+}
+
+function isRange({ requestRange }: RequestOp): boolean {
+  return requestRange !== undefined;
+}
+
+function checkStreamable(operation: RangeOperation): void {
+  if (operation.sortOrder !== 'none' && (operation.sortTarget !== 'key' || operation.sortOrder !== 'ascending')) {
+    throw new Refused(etcdFailure('RangeStreamSortUnsupported'));
+  }
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = operation;
+  if (minModRevision + maxModRevision + minCreateRevision + maxCreateRevision > 0) {
+    throw new Refused(etcdFailure('RangeStreamFilterUnsupported'));
+  }
+}
+
+/** Wraps a handler to catch `Refused` errors and send them to the client. */
+function refusing<Request, Message>(handler: UnaryHandler<Request, Message>): UnaryHandler<Request, Message> {
+  return (request, call, reply) => {
+    try {
+      handler(request, call, reply);
+    } catch (error) {
+      refused(error, reply);
+    }
+  };
+}
+
+function refused(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
+  if (!(error instanceof Refused)) throw error;
+  reply.fail(error.failure);
+}

@@ -1,0 +1,61 @@
+/** Holds the memory of an answer that is sent in slices, and ends the answer if it takes too much. */
+import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
+import type { LongAnswer, RangeWalk, Response } from '@quorate/store';
+import { messageTooLarge } from '../common/errors.js';
+import type { List, RpcFailure } from '../common/service.js';
+import type { SortRoom } from '../common/sorted-lists.js';
+
+/** The error for a client that reads its range results too slowly. Unread results tie up the server's memory. */
+export const TOO_SLOW: RpcFailure = {
+  code: GRPC_CODES.UNAVAILABLE,
+  message: 'etcdserver: the list was read too slowly',
+};
+
+const NO_SORT_ROOM: RpcFailure = {
+  code: GRPC_CODES.RESOURCE_EXHAUSTED,
+  message: 'etcdserver: the list has more keys to sort than this member has memory for: ask for fewer',
+};
+
+/** The error for an applied write must not invite the client to send the write again. Quorate's client knows the start of this text. */
+function appliedBut(reason: string): RpcFailure {
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: applied, but its answer has ${reason}` };
+}
+
+const WRITE_TOO_SLOW = appliedBut('been read too slowly');
+const WRITE_NO_SORT_ROOM = appliedBut('more keys to sort than this member has memory for: ask for fewer');
+
+export class OpenList implements List {
+  readonly header: ResponseHeader;
+  readonly response: Response;
+  readonly walks: ReadonlyMap<Response, RangeWalk>;
+  readonly #room: SortRoom;
+  readonly #isWrite: boolean;
+
+  /** The answer's walks must be kept already, or have been created in the current event loop turn. */
+  constructor(header: ResponseHeader, { response, walks }: LongAnswer, room: SortRoom, isWrite = false) {
+    this.header = header;
+    this.response = response;
+    this.walks = walks;
+    this.#room = room;
+    this.#isWrite = isWrite;
+  }
+
+  failure(): RpcFailure | undefined {
+    let sortedKeys = 0;
+    for (const walk of this.walks.values()) {
+      if (walk.isGivenUp) return this.#isWrite ? WRITE_TOO_SLOW : TOO_SLOW;
+      sortedKeys += walk.sortedKeys;
+    }
+    if (this.#room.holds(sortedKeys)) return undefined;
+    return this.#isWrite ? WRITE_NO_SORT_ROOM : NO_SORT_ROOM;
+  }
+
+  tooLarge(bytes: number, bytesMax: number): RpcFailure {
+    return this.#isWrite ? appliedBut(`more than ${bytesMax} bytes: ask for less`) : messageTooLarge(bytes, bytesMax);
+  }
+
+  release(): void {
+    for (const walk of this.walks.values()) walk.release();
+    this.#room.release();
+  }
+}

@@ -1,0 +1,243 @@
+/** Implements etcd's Lease service ([E27] to [E30]). */
+import {
+  type LeaseGrantRequest,
+  type LeaseGrantResponse,
+  type LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+  type LeaseLeasesRequest,
+  type LeaseLeasesResponse,
+  type LeaseRevokeRequest,
+  type LeaseRevokeResponse,
+  type LeaseTimeToLiveRequest,
+  type LeaseTimeToLiveResponse,
+  SERVICES,
+} from '@quorate/proto';
+import { randomLeaseId } from '@quorate/replica/embedded/put-updates';
+import type { LeaseId } from '@quorate/store';
+import { textOf } from '../../auth/callers.js';
+import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import {
+  type CallContext,
+  type Duplex,
+  type Reply,
+  type RpcFailure,
+  type Served,
+  stream,
+  unary,
+} from '../common/service.js';
+import { keyBytes } from '../common/translate.js';
+import { Renewals } from './renewals.js';
+
+/** Longest time to live that a client may request, in seconds [E27]. */
+const TTL_SECONDS_MAX = 9_000_000_000;
+
+/** Minimum lease TTL in seconds: 1.5 election timeouts. A shorter lease could expire before a new leader can renew it [E27]. */
+export function ttlSecondsMin(electionMs: number): number {
+  return Math.ceil((1.5 * electionMs) / 1000);
+}
+
+export class LeaseService {
+  readonly #owner: EtcdOwner;
+  readonly #renewals: Renewals;
+
+  constructor(owner: EtcdOwner) {
+    this.#owner = owner;
+    this.#renewals = new Renewals(owner);
+  }
+
+  methods(): readonly Served[] {
+    const methods = SERVICES['etcdserverpb.Lease'];
+    return [
+      unary(methods.LeaseGrant, (request, _call, reply) => this.#grant(request, reply)),
+      unary(methods.LeaseRevoke, (request, _call, reply) => this.#revoke(request, reply)),
+      unary(methods.LeaseTimeToLive, (request, _call, reply) => this.#timeToLive(request, reply)),
+      unary(methods.LeaseLeases, (request, _call, reply) => this.#leases(request, reply)),
+      stream(methods.LeaseKeepAlive, (renewals, call) => new KeepAlive(this.#owner, this.#renewals, renewals, call)),
+    ];
+  }
+
+  #grant(request: LeaseGrantRequest, reply: Reply<LeaseGrantResponse>): void {
+    const { door, headers, settings } = this.#owner;
+    if (request.TTL > TTL_SECONDS_MAX) {
+      reply.fail(etcdFailure('LeaseTtlTooLarge'));
+      return;
+    }
+    const lease = request.ID === 0n ? randomLeaseId() : request.ID;
+    const ttlSeconds = Math.max(request.TTL, ttlSecondsMin(settings.electionMs));
+    // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
+    const operation = { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 } as const;
+    door.execute({ operation, limits: undefined }, (result) => {
+      if (!result.ok) reply.fail(writeFailure(result));
+      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
+      else reply.ok({ header: headers.now(), ID: lease, TTL: ttlSeconds, error: '' });
+    });
+  }
+
+  #revoke(request: LeaseRevokeRequest, reply: Reply<LeaseRevokeResponse>): void {
+    const { door, headers } = this.#owner;
+    const operation = { kind: 'lease-revoke', lease: request.ID } as const;
+    door.execute({ operation, limits: undefined }, (result) => {
+      if (!result.ok) reply.fail(memberFailure(result));
+      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
+      else reply.ok({ header: headers.now(result.value.revision) });
+    });
+  }
+
+  /** Lease deadlines are replicated, so any up-to-date member can answer this request. */
+  #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
+    const { door, headers } = this.#owner;
+    door.read('linearizable', (result) => {
+      if (!result.ok) {
+        reply.fail(memberFailure(result));
+        return;
+      }
+      const { ID } = request;
+      const header = headers.now();
+      const lease = door.store().lease(ID);
+      // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants some extra time
+      // (renewals.ts).
+      const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
+      // Report an expired lease as missing, even if it has not been revoked yet [E30].
+      if (lease === undefined || leftMs <= 0) {
+        reply.ok({ header, ID, TTL: -1, grantedTTL: 0, keys: [] });
+        return;
+      }
+      const keys = request.keys ? door.store().leaseKeys(ID).map(keyBytes) : [];
+      reply.ok({ header, ID, TTL: Math.floor(leftMs / 1000), grantedTTL: lease.ttlSeconds, keys });
+    });
+  }
+
+  #leases({ users }: LeaseLeasesRequest, reply: Reply<LeaseLeasesResponse>): void {
+    const { door, headers } = this.#owner;
+    door.read('linearizable', (result) => {
+      if (!result.ok) {
+        reply.fail(memberFailure(result));
+        return;
+      }
+      const leases = door
+        .store()
+        .leases()
+        .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? textOf(user) : '' }));
+      reply.ok({ header: headers.now(), leases });
+    });
+  }
+}
+
+/** Maximum renewals in flight per stream. */
+const RENEWALS_MAX = 1024;
+
+/** The fields of a keep-alive response other than its header. */
+interface Renewed {
+  readonly ID: LeaseId;
+  readonly TTL: number;
+  readonly encoded: readonly Uint8Array[];
+}
+
+/**
+ * One client's stream of lease renewals, answered in order. To bound memory, the server pauses reading from the stream while too many
+ * renewals are in flight, or while the client leaves responses unread.
+ */
+class KeepAlive {
+  readonly #owner: EtcdOwner;
+  readonly #renewals: Renewals;
+  readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+  #endStop: () => void = () => {};
+  /** Responses that wait for earlier ones, by request number. */
+  readonly #answers = new Map<number, Renewed>();
+  /** The last response. Most streams renew one lease, so the next response is usually the same. */
+  #last: Renewed | undefined;
+  #received = 0;
+  #answered = 0;
+  #isFull = false;
+  #isPaused = false;
+  #isHalfClosed = false;
+  #isOver = false;
+
+  constructor(
+    owner: EtcdOwner,
+    renewals: Renewals,
+    stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>,
+    call: CallContext,
+  ) {
+    this.#owner = owner;
+    this.#renewals = renewals;
+    this.#stream = stream;
+    this.#endStop = owner.onStop(() => this.#end(etcdFailure('Stopped')));
+    call.onCancel(() => this.#close());
+    stream.onMessage((request) => this.#renew(request.ID));
+    stream.onDrain(() => {
+      this.#isFull = false;
+      this.#regulate();
+    });
+    stream.onHalfClose(() => {
+      this.#isHalfClosed = true;
+      this.#send();
+    });
+  }
+
+  #renew(ID: LeaseId): void {
+    if (this.#isOver) return;
+    const number = this.#received++;
+    this.#regulate();
+    this.#renewals.renew(ID, (result) => {
+      if (this.#isOver) return;
+      if (!result.ok) {
+        this.#end(memberFailure(result));
+        return;
+      }
+      if (result.value.kind === 'error' && result.value.code !== 'lease-not-found') {
+        this.#end(storeFailure(result.value.code));
+        return;
+      }
+      // For an unknown lease, respond with a TTL of 0 instead of an error [E29].
+      const TTL = result.value.kind === 'lease' ? result.value.ttlSeconds : 0;
+      if (this.#last?.ID !== ID || this.#last.TTL !== TTL) {
+        this.#last = { ID, TTL, encoded: [LeaseKeepAliveResponse.encode({ ID, TTL })] };
+      }
+      if (number === this.#answered) this.#answer(this.#last);
+      else this.#answers.set(number, this.#last);
+      this.#send();
+    });
+  }
+
+  #answer({ encoded }: Renewed): void {
+    const { headers, door } = this.#owner;
+    this.#answered += 1;
+    if (!this.#stream.sendEncoded(encoded, headers.answer(door.header.revision))) this.#isFull = true;
+  }
+
+  #send(): void {
+    for (
+      let answer = this.#answers.get(this.#answered);
+      answer !== undefined;
+      answer = this.#answers.get(this.#answered)
+    ) {
+      this.#answers.delete(this.#answered);
+      this.#answer(answer);
+    }
+    if (this.#isHalfClosed && this.#answered === this.#received) this.#end(undefined);
+    else this.#regulate();
+  }
+
+  #regulate(): void {
+    if (this.#isOver) return;
+    const mustPause = this.#isFull || this.#received - this.#answered >= RENEWALS_MAX;
+    if (mustPause === this.#isPaused) return;
+    this.#isPaused = mustPause;
+    if (mustPause) this.#stream.pause();
+    else this.#stream.resume();
+  }
+
+  #end(failure: RpcFailure | undefined): void {
+    if (this.#isOver) return;
+    this.#close();
+    this.#stream.end(failure);
+  }
+
+  #close(): void {
+    this.#isOver = true;
+    this.#answers.clear();
+    this.#endStop();
+  }
+}

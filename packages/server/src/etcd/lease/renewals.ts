@@ -1,0 +1,137 @@
+/**
+ * Renews leases, avoiding a Raft log entry where possible. A renewal through the log grants the TTL plus some extra time, called slack (see
+ * the store's control.ts). Further renewals can skip the log as long as a full TTL remains.
+ *
+ * Before skipping the log, a member must check that the lease has not been revoked:
+ * - The leader can check locally, because no member acknowledges a revocation before the leader has applied it. One gap remains: a leader
+ *   that was just deposed may miss a revocation.
+ * - A follower does a linearizable read first, and so does a leader with unapplied entries.
+ *
+ * A renewal always goes through the log if the lease was revoked and granted again, or if the caller has lost its permission.
+ *
+ * Clock skew between members does not matter, because this member measures the slack on its own clock. The measurement starts when the
+ * member submits the renewal, which is always before the leader timestamps the log entry.
+ */
+
+import type { Result } from '@quorate/replica/core/common/failure';
+import { type LeaseId, RENEWAL_SLACK_MS_MAX, type Response, renewalSlackMs } from '@quorate/store';
+import type { EtcdOwner } from '../common/owner.js';
+
+type Done = (result: Result<Response>) => void;
+
+/**
+ * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine sleeps, and the wall
+ * clock may jump.
+ */
+export interface Moment {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+function now(): Moment {
+  return { monotonicMs: performance.now(), wallMs: Date.now() };
+}
+
+/** First cluster version in which a lease renewal grants extra time (slack) on top of the TTL. */
+const SLACK_VERSION = 3;
+
+function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
+  const wallMs = to.wallMs - from.wallMs;
+  return to.monotonicMs - from.monotonicMs < slackMs && wallMs >= 0 && wallMs < slackMs;
+}
+
+type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf'>;
+
+/** A renewal that went through the Raft log. */
+interface Logged {
+  readonly askedAt: Moment;
+  readonly ttlSeconds: number;
+}
+
+export class Renewals {
+  readonly #owner: RenewalsOwner;
+  /**
+   * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old entries can be dropped
+   * cheaply.
+   *
+   * New entries go into #latest. Periodically, #former is dropped as a whole and #latest takes its place. By then, every renewal in #former
+   * is too old to let a later renewal skip the log.
+   */
+  #latest = new Map<LeaseId, Logged>();
+  #former = new Map<LeaseId, Logged>();
+  #latestSince: Moment;
+  readonly #now: () => Moment;
+  /** Whether the cluster has reached SLACK_VERSION. */
+  #isVersionReached = false;
+
+  constructor(owner: RenewalsOwner, clock: () => Moment = now) {
+    this.#owner = owner;
+    this.#now = clock;
+    this.#latestSince = clock();
+  }
+
+  renew(lease: LeaseId, done: Done): void {
+    const askedAt = this.#now();
+    const logged = this.#latest.get(lease) ?? this.#former.get(lease);
+    if (logged === undefined || !isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, askedAt)) {
+      this.#log(lease, askedAt, done);
+      return;
+    }
+    const { door } = this.#owner;
+    const { ttlSeconds } = logged;
+    if (door.isCurrentLeader()) this.#answer(lease, ttlSeconds, askedAt, done);
+    else
+      door.read('linearizable', (result) => {
+        if (result.ok) this.#answer(lease, ttlSeconds, askedAt, done);
+        else this.#log(lease, askedAt, done);
+      });
+  }
+
+  #answer(lease: LeaseId, ttlSeconds: number, askedAt: Moment, done: Done): void {
+    const { door } = this.#owner;
+    if (!this.#hasSlackLeft(lease, ttlSeconds)) {
+      this.#log(lease, askedAt, done);
+      return;
+    }
+    door.countRenewal();
+    done({ ok: true, value: { kind: 'lease', revision: door.header.revision, lease, ttlSeconds } });
+  }
+
+  /**
+   * Whether a renewal may skip the Raft log. The lease must have more than a full TTL left, and the caller must have permission to renew
+   * it. Returns false for a lease that was revoked and granted again.
+   */
+  #hasSlackLeft(lease: LeaseId, ttlSeconds: number): boolean {
+    const { door, refusalOf } = this.#owner;
+    const info = door.store().lease(lease);
+    if (info?.ttlSeconds !== ttlSeconds || info.deadlineMs - door.timeMs() <= 1000 * ttlSeconds) return false;
+    return refusalOf?.({ kind: 'lease-renew', lease, timeMs: 0 }) === undefined;
+  }
+
+  #log(lease: LeaseId, askedAt: Moment, done: Done): void {
+    // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
+    const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
+    // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it still will when the
+    // renewal is applied, because the version never decreases.
+    const hasSlack = this.#hasSlack();
+    this.#owner.door.execute({ operation, limits: undefined }, (result) => {
+      if (hasSlack && result.ok && result.value.kind === 'lease')
+        this.#remember(lease, askedAt, result.value.ttlSeconds);
+      done(result);
+    });
+  }
+
+  #remember(lease: LeaseId, askedAt: Moment, ttlSeconds: number): void {
+    if (!isWithin(RENEWAL_SLACK_MS_MAX, this.#latestSince, askedAt)) {
+      this.#former = this.#latest;
+      this.#latest = new Map();
+      this.#latestSince = askedAt;
+    }
+    this.#latest.set(lease, { askedAt, ttlSeconds });
+  }
+
+  #hasSlack(): boolean {
+    this.#isVersionReached ||= (this.#owner.cluster.status().clusterVersion ?? 0) >= SLACK_VERSION;
+    return this.#isVersionReached;
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Streams a member's state for `etcdctl snapshot save` [E37]: 32 KiB chunks followed by their SHA-256.
+ *
+ * The state is padded with zeros to a multiple of 512 bytes, because etcdctl expects such a length from an etcd database. The padding is
+ * ignored when the snapshot is loaded.
+ */
+import { createHash } from 'node:crypto';
+import { GRPC_CODES, type SnapshotRequest, type SnapshotResponse } from '@quorate/proto';
+import { QuorateError, type StateSnapshot } from '@quorate/replica';
+import type { CallContext, Duplex } from '../common/service.js';
+
+const BLOB_BYTES = 32 * 1024;
+const PAGE_BYTES = 512;
+
+export function streamSnapshot(
+  snapshot: StateSnapshot,
+  blobs: Duplex<SnapshotRequest, SnapshotResponse>,
+  call: CallContext,
+  version: string,
+): void {
+  const digest = createHash('sha256');
+  let sentBytes = 0;
+  let isOver = false;
+  let next: NodeJS.Immediate | undefined;
+  const send = (blob: Uint8Array): void => {
+    sentBytes += blob.length;
+    digest.update(blob);
+    // The number of remaining bytes is an estimate, because the snapshot's exact length is known only after it has been encoded.
+    const remainingBytes = Math.max(BLOB_BYTES, snapshot.bytesEstimate - sentBytes);
+    blobs.send({ header: undefined, remainingBytes, blob, version });
+  };
+  // Send one chunk per event loop turn, so that a fast reader does not starve other clients.
+  const sendChunk = (): void => {
+    next = undefined;
+    if (isOver || call.isCancelled || blobs.isFull) return;
+    let chunk: Uint8Array | undefined;
+    try {
+      chunk = snapshot.next();
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      isOver = true;
+      blobs.end({ code: GRPC_CODES.UNAVAILABLE, message: `etcdserver: ${error.message}` });
+      return;
+    }
+    if (chunk === undefined) {
+      end();
+      return;
+    }
+    // Send copies of the bytes. The chunk's memory belongs to the snapshot, and bytes that are queued for sending must not change.
+    for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.slice(from, from + BLOB_BYTES));
+    next = setImmediate(sendChunk);
+  };
+  const end = (): void => {
+    isOver = true;
+    send(new Uint8Array((PAGE_BYTES - (sentBytes % PAGE_BYTES)) % PAGE_BYTES));
+    blobs.send({ header: undefined, remainingBytes: 0, blob: digest.digest(), version });
+    blobs.end();
+    snapshot.release();
+  };
+  call.onCancel(() => snapshot.release());
+  blobs.onDrain(() => {
+    if (next === undefined) sendChunk();
+  });
+  sendChunk();
+}

@@ -1,0 +1,159 @@
+/**
+ * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are closed immediately and
+ * clients retry.
+ */
+import type { Socket } from 'node:net';
+import { type GrpcServer, type HealthMethod, type HealthObserver, HealthService, ServingStatus } from '@quorate/grpc';
+import type { MethodKind } from '@quorate/proto';
+import type { ServedDoor } from '@quorate/replica';
+import { directDoor, type Member, type StoreRights } from '@quorate/replica';
+import { readDirectly } from '@quorate/replica/adapters/tcp/direct-reads';
+import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
+import { Peer } from '../../listen/peer.js';
+import { Headers } from '../common/header.js';
+import type { EtcdOwner } from '../common/owner.js';
+import type { Served } from '../common/service.js';
+import type { EtcdSettings } from '../common/settings.js';
+import { etcdServices, type ServicesOptions } from '../services.js';
+import { CallCounts, CLIENT_VERSION_HEADER, type CountedMethod } from './call-counts.js';
+import { Gateway, type GatewayOptions } from './gateway.js';
+import { grpcServer } from './grpc-binding.js';
+
+/**
+ * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly too large
+ * therefore passes the gRPC layer and gets etcd's error message [E15].
+ */
+const RECEIVE_SLACK_BYTES = 512 * 1024;
+
+export interface EtcdEndpointOptions
+  extends Omit<GatewayOptions, 'messageBytesMax' | 'requestBytesMax' | 'counts'>,
+    ServicesOptions {
+  readonly settings: EtcdSettings;
+  readonly connectionsMax: number;
+  /** Authenticates callers. By default, the endpoint creates its own instance from this member's users and CALLER_DEFAULTS. */
+  readonly callers?: Callers | undefined;
+}
+
+const HEALTH_METHODS: Readonly<Record<HealthMethod, CountedMethod>> = {
+  Check: healthMethod('Check', 'unary'),
+  List: healthMethod('List', 'unary'),
+  Watch: healthMethod('Watch', 'server-stream'),
+};
+
+function healthMethod(name: HealthMethod, kind: MethodKind): CountedMethod {
+  const service = 'grpc.health.v1.Health';
+  return { path: `/${service}/${name}`, service, name, kind };
+}
+
+/** Returns an observer that adds gRPC health checks to the call metrics. */
+function healthCounts(counts: CallCounts): HealthObserver {
+  for (const method of Object.values(HEALTH_METHODS)) counts.of(method);
+  return (name, call) => {
+    const count = counts.of(HEALTH_METHODS[name]);
+    count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
+    return (status) => count.end(status, call.startedMs);
+  };
+}
+
+export class EtcdEndpoint {
+  /** Serves the API as JSON over HTTP/1.1. */
+  readonly gateway: Gateway;
+  readonly counts: CallCounts = new CallCounts();
+  readonly #options: EtcdEndpointOptions;
+  readonly #stopListeners = new Set<() => void>();
+  #server: GrpcServer | undefined;
+  #health: HealthService | undefined;
+  #services: readonly Served[] = [];
+  #rights: (() => StoreRights) | undefined;
+  #isStopping = false;
+
+  constructor(options: EtcdEndpointOptions) {
+    this.#options = options;
+    const { requestBytesMax } = options.settings;
+    this.gateway = new Gateway({
+      ...options,
+      requestBytesMax,
+      messageBytesMax: this.#messageBytesMax,
+      counts: this.counts,
+    });
+  }
+
+  get #messageBytesMax(): number {
+    return this.#options.settings.requestBytesMax + RECEIVE_SLACK_BYTES;
+  }
+
+  /** Total bytes read and written on gRPC connections since startup. */
+  get grpcBytes(): { readonly read: number; readonly written: number } {
+    const stats = this.#server?.stats();
+    return { read: stats?.bytesRead ?? 0, written: stats?.bytesWritten ?? 0 };
+  }
+
+  /** The revision of the auth state (users and roles), or 1 until attach() is called. */
+  get authRevision(): number {
+    return this.#rights?.().auth.revision ?? 1;
+  }
+
+  /** All served methods. Empty before attach(). */
+  get services(): readonly Served[] {
+    return this.#services;
+  }
+
+  attach(member: Member): void {
+    const { settings, connectionsMax, onFault } = this.#options;
+    const { cluster } = member;
+    // Use the member's internal interface, whose store has more methods than the public one.
+    const door = directDoor(member.door) as ServedDoor;
+    const owner: EtcdOwner = {
+      door,
+      cluster,
+      headers: new Headers(door),
+      settings,
+      watchTimes: this.counts.watchTimes,
+      onStop: (listener) => this.#onStop(listener),
+    };
+    door.onStop(() => this.beginStop());
+    this.#rights = () => door.rights();
+    const callers = this.#options.callers ?? new Callers(this.#rights, CALLER_DEFAULTS, () => door.header.clusterId);
+    this.#services = etcdServices(owner, callers, this.#options);
+    this.#server = grpcServer(this.#services, this.counts, {
+      messageBytesMax: this.#messageBytesMax,
+      connectionsMax,
+      onHandlerError: onFault,
+    });
+    this.#health = new HealthService(this.#server, healthCounts(this.counts));
+    this.#health.set('', ServingStatus.serving);
+    this.gateway.serve(this.#services);
+  }
+
+  /** Takes over a gRPC connection. `head` contains the bytes already read from the socket. */
+  accept(socket: Socket, head: Buffer): void {
+    if (this.#server === undefined || this.#isStopping) {
+      socket.destroy();
+      return;
+    }
+    readDirectly(socket);
+    this.#server.accept(socket, head, new Peer(socket).certificateName);
+  }
+
+  /** Ends long-lived streams such as watches. Calls in flight may finish. */
+  beginStop(): void {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
+    this.#health?.set('', ServingStatus.notServing);
+    for (const listener of this.#stopListeners) listener();
+    this.#stopListeners.clear();
+    this.gateway.beginStop();
+  }
+
+  /** Resolves when every connection is closed, after `graceMs` at the latest. */
+  async close(graceMs: number): Promise<void> {
+    this.beginStop();
+    await this.#server?.close(graceMs);
+  }
+
+  #onStop(listener: () => void): () => void {
+    if (this.#isStopping) listener();
+    else this.#stopListeners.add(listener);
+    return () => this.#stopListeners.delete(listener);
+  }
+}

@@ -1,0 +1,211 @@
+/**
+ * The JSON gateway's HTTP layer. Maps headers to gRPC metadata, handles cancellation and `Grpc-Timeout`, reads bodies and formats errors:
+ *
+ *     {"error":"etcdserver: key is not provided","code":3,"message":"etcdserver: key is not provided"}
+ *
+ * Newer etcd gateways put the error text in `message`, and older ones in `error`. Quorate sends both, as clients may read either [E45].
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { GRPC_CODES, httpStatusOf } from '@quorate/proto';
+import { GatheredBytes } from '../../listen/gathered-bytes.js';
+import { Peer } from '../../listen/peer.js';
+import { JSON_TYPE } from '../../listen/types.js';
+import { type CallContext, type RpcFailure, retryAfter } from '../common/service.js';
+
+/** How long to keep draining a request after responding. Closing immediately would reset the connection and lose the response. */
+const LINGER_MS = 1000;
+
+const DEADLINE: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'context deadline exceeded' };
+
+/** The context of a call over HTTP. */
+export class HttpCall implements CallContext {
+  requestBytes = 0;
+  readonly #incoming: IncomingMessage;
+  readonly #outgoing: ServerResponse;
+  readonly #timer: NodeJS.Timeout | undefined;
+  #onCancel: (() => void) | undefined;
+  #isCancelled = false;
+  #isHalfClosed = false;
+  #isOver = false;
+
+  /**
+   * Starts a timer for the request's `Grpc-Timeout`. When the timer fires, it calls `expired`, which must send the error response, and then
+   * cancels the call.
+   */
+  constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
+    this.#incoming = incoming;
+    this.#outgoing = outgoing;
+    const timeoutMs = timeoutOf(incoming);
+    if (typeof timeoutMs === 'number') {
+      this.#timer = setTimeout(() => {
+        this.#isCancelled = true;
+        // Send the timeout error before cancelling, because the handler may react to cancellation with a response of its own.
+        expired(DEADLINE);
+        this.#onCancel?.();
+      }, timeoutMs);
+    }
+    const { socket } = incoming;
+    const halfClosed = (): void => this.#halfClosed(socket);
+    socket.once('end', halfClosed);
+    outgoing.once('close', () => {
+      socket.off('end', halfClosed);
+      this.cancel();
+    });
+  }
+
+  get certificateName(): string | undefined {
+    return new Peer(this.#incoming.socket).certificateName;
+  }
+
+  get address(): string {
+    return new Peer(this.#incoming.socket).address;
+  }
+
+  get isCancelled(): boolean {
+    return this.#isCancelled;
+  }
+
+  /** Whether the call was answered or cancelled. */
+  get isDone(): boolean {
+    return this.#isOver || this.#isCancelled;
+  }
+
+  /** Like etcd's gateway, exposes only the `Authorization` and `Grpc-Metadata-*` headers as metadata. */
+  metadata(name: string): string | undefined {
+    const { headers } = this.#incoming;
+    const value = headers[`grpc-metadata-${name}`] ?? (name === 'authorization' ? headers.authorization : undefined);
+    return Array.isArray(value) ? value[0] : value;
+  }
+
+  onCancel(listener: () => void): void {
+    if (this.#isCancelled) listener();
+    else this.#onCancel = listener;
+    if (this.#isHalfClosed) this.#halfClosed(this.#incoming.socket);
+  }
+
+  /**
+   * Called when the client closes its sending side of the connection. The client may still be waiting for the response, so most calls
+   * continue.
+   *
+   * Calls that can block indefinitely are cancelled. They are recognized by their handler, which has registered an onCancel() listener.
+   */
+  #halfClosed(socket: Socket): void {
+    this.#isHalfClosed = true;
+    if (this.#onCancel === undefined || this.isDone) return;
+    this.cancel();
+    socket.destroySoon();
+  }
+
+  /** Cancels the call because the client is no longer waiting. */
+  cancel(): void {
+    clearTimeout(this.#timer);
+    if (this.isDone) return;
+    this.#isCancelled = true;
+    this.#onCancel?.();
+  }
+
+  /** Marks the call as answered. Closes the connection if the request has not fully arrived. */
+  over(): void {
+    clearTimeout(this.#timer);
+    this.#isOver = true;
+    if (!this.#incoming.complete) hangUp(this.#incoming, this.#outgoing);
+  }
+}
+
+/** Closes the connection after the response is sent. First discards the rest of the request, but waits no longer than LINGER_MS. */
+function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  const { socket } = incoming;
+  const close = (): void => {
+    if (incoming.complete || socket.destroyed) return;
+    const timer = setTimeout(() => socket.destroy(), LINGER_MS);
+    socket.once('close', () => clearTimeout(timer));
+    incoming.on('data', () => {});
+    incoming.once('end', () => socket.destroySoon());
+    incoming.resume();
+  };
+  if (outgoing.writableFinished) close();
+  else outgoing.once('finish', close);
+}
+
+/** Parses `Grpc-Timeout` (at most eight digits and a unit) into milliseconds. Returns undefined if the header is absent. */
+export function timeoutOf({ headers }: IncomingMessage): number | RpcFailure | undefined {
+  const header = headers['grpc-timeout'];
+  if (header === undefined || header === '') return undefined;
+  const match = typeof header === 'string' ? /^(\d{1,8})([HMSmun])$/.exec(header) : null;
+  if (match === null) return { code: GRPC_CODES.INVALID_ARGUMENT, message: `invalid grpc-timeout: ${String(header)}` };
+  const unitMs = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }[match[2] as 'H'];
+  // Cap the timeout at setTimeout()'s maximum of about 24 days. A longer timer would fire immediately.
+  return Math.min(Number(match[1]) * unitMs, 0x7fffffff);
+}
+
+export function errorBody({ code, message }: RpcFailure): Buffer {
+  return Buffer.from(JSON.stringify({ error: message, code, message }));
+}
+
+export function statusOfFailure({ code, httpStatus }: RpcFailure): number {
+  return httpStatus ?? httpStatusOf(code);
+}
+
+/** Formats the error line that ends a failed stream. Includes the field names of both old and new etcd gateways. */
+export function streamErrorLine(failure: RpcFailure): string {
+  const { code, message } = failure;
+  const error = { code, message, grpc_code: code, http_code: statusOfFailure(failure) };
+  return `${JSON.stringify({ error })}\n`;
+}
+
+export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isLast: boolean): void {
+  const field = retryAfter(failure);
+  if (field !== undefined) outgoing.setHeader(...field);
+  answer(outgoing, statusOfFailure(failure), errorBody(failure), isLast);
+}
+
+export function answer(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {
+  writeHead(outgoing, status, body.length, isLast);
+  outgoing.end(body);
+}
+
+/** Writes the response headers. `bodyBytes` is undefined if the body length is not known yet. */
+export function writeHead(
+  outgoing: ServerResponse,
+  status: number,
+  bodyBytes: number | undefined,
+  isLast: boolean,
+): void {
+  outgoing.writeHead(status, {
+    'content-type': JSON_TYPE,
+    ...(bodyBytes === undefined ? {} : { 'content-length': bodyBytes }),
+    'grpc-metadata-content-type': 'application/grpc',
+    ...(isLast ? { connection: 'close' } : {}),
+  });
+}
+
+export type Body = Buffer | 'too-large' | 'too-slow';
+
+/** Reads a request body, subject to a size limit and a timeout. Calls `done` once, unless the connection closes first. */
+export function readBody(
+  incoming: IncomingMessage,
+  { bytesMax, timeoutMs }: { readonly bytesMax: number; readonly timeoutMs: number },
+  done: (body: Body) => void,
+): void {
+  const gathered = new GatheredBytes();
+  const end = (body: Body): void => {
+    clearTimeout(timer);
+    incoming.off('data', add);
+    incoming.off('end', whole);
+    done(body);
+  };
+  const add = (chunk: Buffer): void => {
+    if (gathered.length + chunk.length > bytesMax) end('too-large');
+    else gathered.push(chunk);
+  };
+  const whole = (): void => end(gathered.take());
+  const timer = setTimeout(() => end('too-slow'), timeoutMs);
+  incoming.once('close', () => clearTimeout(timer));
+  if (Number(incoming.headers['content-length'] ?? 0) > bytesMax) {
+    end('too-large');
+    return;
+  }
+  incoming.on('data', add);
+  incoming.once('end', whole);
+}

@@ -1,0 +1,266 @@
+/**
+ * Implements a streaming call of the JSON gateway. Each message to the client is one line, `{"result":…}`. If the call fails, the last
+ * line is `{"error":…}`. The client sends its messages as consecutive JSON objects in the request body.
+ *
+ * Response headers are delayed until the first line, so that an early failure can still set the HTTP status.
+ *
+ * Backpressure works as in gRPC. send() returns false while the client has not read earlier data, and the caller must then wait for
+ * onDrain(). The request body is read only as fast as its messages are processed.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type Codec, GRPC_CODES, type JsonPart, type Method, ProtoError, parseJson } from '@quorate/proto';
+import { encodingFailed } from '../common/errors.js';
+import type { Duplex, RpcFailure, SliceSender } from '../common/service.js';
+import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
+import { HttpCall, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
+import { type CutResult, JsonObjects } from './json-objects.js';
+import { JsonSender, type UnreadAnswers } from './json-sender.js';
+import { convertNextSlice, joinSlices } from './json-slices.js';
+
+export interface GatewayStreamOptions {
+  /** Maximum size of one JSON message in the request body, in bytes. */
+  readonly messageBytesMax: number;
+  readonly unread: UnreadAnswers;
+  /** Whether the server is stopping, in which case the connection closes after the response. */
+  readonly isLast: () => boolean;
+  readonly onFault: (error: unknown) => void;
+  readonly count: CallCount;
+}
+
+export class GatewayStream implements Duplex<unknown, unknown> {
+  readonly call: HttpCall;
+  readonly #request: Codec<unknown>;
+  readonly #response: Codec<unknown>;
+  readonly #incoming: IncomingMessage;
+  readonly #outgoing: ServerResponse;
+  readonly #options: GatewayStreamOptions;
+  readonly #sender: JsonSender;
+  readonly #objects: JsonObjects;
+  readonly #begunMs: number;
+  /** Received messages, buffered while the stream is paused. */
+  #inbox: string[] = [];
+  /** Number of messages at the start of #inbox that have already been passed to the handler. */
+  #delivered = 0;
+  #hasBodyEnded = false;
+  #isHalfClosed = false;
+  #isPaused = false;
+  #isEnded = false;
+  #hasReceived = false;
+  #receive: (request: unknown) => void = () => {};
+  #halfClosed: () => void = () => {};
+  #drained: () => void = () => {};
+
+  constructor(
+    method: Method<unknown, unknown>,
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+    options: GatewayStreamOptions,
+  ) {
+    this.#request = method.request;
+    this.#response = method.response;
+    this.#incoming = incoming;
+    this.#outgoing = outgoing;
+    this.#options = options;
+    this.#objects = new JsonObjects(options.messageBytesMax, (text) => this.#inbox.push(text));
+    this.call = new HttpCall(incoming, outgoing, (failure) => this.end(failure));
+    const begunMs = performance.now();
+    options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));
+    this.#begunMs = begunMs;
+    outgoing.once('close', () => {
+      if (!this.#isEnded) options.count.end(GRPC_CODES.CANCELED, begunMs);
+    });
+    // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the server keeps only the
+    // watch's position in the history.
+    this.#sender = new JsonSender(outgoing, options.unread, method.kind !== 'duplex');
+    this.#sender.onDrain(() => this.#run(this.#drained));
+  }
+
+  onMessage(listener: (request: unknown) => void): void {
+    this.#receive = listener;
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#halfClosed = listener;
+  }
+
+  onDrain(listener: () => void): void {
+    this.#drained = listener;
+  }
+
+  /** Starts reading messages from the request body of a bidirectional stream. */
+  listen(): void {
+    this.#incoming.on('data', (chunk: Buffer) => this.#read(chunk));
+    this.#incoming.once('end', () => {
+      if (!this.#objects.isEmpty) {
+        this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: 'the body ends within a message' });
+        return;
+      }
+      this.#hasBodyEnded = true;
+      this.#deliverInbox();
+    });
+  }
+
+  /** Passes the single request of a server-streaming call to the handler. */
+  deliver(message: unknown): void {
+    this.#hasReceived = true;
+    this.#run(() => this.#receive(message));
+    this.#run(this.#halfClosed);
+  }
+
+  send(message: unknown): boolean {
+    return this.#sendJson(() => this.#response.toJsonParts(message));
+  }
+
+  readonly slices: SliceSender = {
+    prepare: (slices) => convertNextSlice(this.#response, slices),
+    send: (slices, head) => void this.#sendJson(() => joinSlices(this.#response, slices, head)),
+  };
+
+  #sendJson(json: () => readonly JsonPart[]): boolean {
+    if (this.#isDone) return true;
+    let result: readonly JsonPart[];
+    try {
+      result = json();
+    } catch (error) {
+      encodingFailed(error, { fail: (failure) => this.stop(failure) });
+      return true;
+    }
+    this.#options.count.streamedOut += 1;
+    this.#writeHead(200);
+    this.#sender.send(lineOf(result));
+    return !this.#sender.isFull;
+  }
+
+  sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
+    if (this.#isDone) return true;
+    return this.send(this.#response.decode(Buffer.concat(head === undefined ? parts : [head, ...parts])));
+  }
+
+  get isFull(): boolean {
+    return !this.#isDone && this.#sender.isFull;
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#incoming.pause();
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    this.#deliverInbox();
+    if (!this.#isPaused && !this.#isDone) this.#incoming.resume();
+  }
+
+  end(failure?: RpcFailure): void {
+    if (this.#isDone) return;
+    this.#isEnded = true;
+    this.#options.count.end(failure?.code ?? GRPC_CODES.OK, this.#begunMs);
+    this.#clearInbox();
+    if (failure === undefined) this.#writeHead(200);
+    else {
+      this.#writeHead(statusOfFailure(failure));
+      this.#sender.send([{ bytes: Buffer.from(streamErrorLine(failure)), isBase64: false }]);
+    }
+    this.#sender.end();
+    this.call.over();
+  }
+
+  /** Cancels the handler and sends the failure to the client. */
+  stop(failure: RpcFailure): void {
+    if (this.#isEnded) return;
+    this.call.cancel();
+    this.end(failure);
+  }
+
+  get #isDone(): boolean {
+    return this.#isEnded || this.#outgoing.destroyed;
+  }
+
+  #read(chunk: Buffer): void {
+    if (this.#isDone) return;
+    const result = this.#objects.push(chunk);
+    this.#deliverInbox();
+    if (result !== 'ok') this.#refuseBody(result);
+  }
+
+  /**
+   * Handles an invalid message in the request body. As in etcd's gateway, an invalid first message is an error, but any later invalid
+   * message is treated as the end of the body.
+   */
+  #refuseBody(result: CutResult): void {
+    const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';
+    this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message });
+  }
+
+  #refuse(failure: RpcFailure): void {
+    this.#incoming.removeAllListeners('data');
+    this.#incoming.removeAllListeners('end');
+    this.#incoming.resume();
+    this.#clearInbox();
+    if (!this.#hasReceived) {
+      this.stop(failure);
+      return;
+    }
+    this.#hasBodyEnded = true;
+    this.#deliverInbox();
+  }
+
+  #deliverInbox(): void {
+    while (!this.#isPaused && !this.#isDone) {
+      const text = this.#inbox[this.#delivered];
+      if (text === undefined) break;
+      this.#delivered += 1;
+      let message: unknown;
+      try {
+        message = this.#request.fromJson(parseJson(text));
+      } catch (error) {
+        if (!(error instanceof ProtoError)) throw error;
+        this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
+        return;
+      }
+      this.#hasReceived = true;
+      this.#options.count.streamedIn += 1;
+      this.#run(() => this.#receive(message));
+    }
+    if (this.#delivered < this.#inbox.length) return;
+    this.#clearInbox();
+    if (!this.#hasBodyEnded || this.#isHalfClosed || this.#isDone) return;
+    this.#isHalfClosed = true;
+    this.#run(this.#halfClosed);
+  }
+
+  #clearInbox(): void {
+    this.#inbox = [];
+    this.#delivered = 0;
+  }
+
+  #writeHead(status: number): void {
+    if (this.#outgoing.headersSent) return;
+    writeHead(this.#outgoing, status, undefined, this.#options.isLast());
+  }
+
+  /** Runs a handler callback. If the callback throws, ends the stream instead of crashing the process. */
+  #run(act: () => void): void {
+    if (this.#isDone) return;
+    try {
+      act();
+    } catch (error) {
+      this.#options.onFault(error);
+      this.stop({ code: GRPC_CODES.INTERNAL, message: 'internal error' });
+    }
+  }
+}
+
+const BEFORE = Buffer.from('{"result":');
+const AFTER = Buffer.from('}\n');
+
+function lineOf(result: readonly JsonPart[]): readonly JsonPart[] {
+  const [only] = result;
+  if (only !== undefined && result.length === 1) return [text(Buffer.concat([BEFORE, only.bytes, AFTER]))];
+  return [text(BEFORE), ...result, text(AFTER)];
+}
+
+function text(bytes: Uint8Array): JsonPart {
+  return { bytes, isBase64: false };
+}

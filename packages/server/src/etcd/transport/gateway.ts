@@ -1,0 +1,376 @@
+/**
+ * The JSON gateway [E45]. Exposes each gRPC method as a POST route under `/v3/` (or the older alias `/v3beta/`), reusing the gRPC handlers.
+ * gateway-stream.ts implements streams, and @quorate/proto parses the JSON (json/codec.ts).
+ *
+ * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64. Responses have no
+ * size limit and are streamed as the client reads (json-sender.ts).
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import {
+  type Codec,
+  GRPC_CODES,
+  type JsonPart,
+  jsonPartLength,
+  type KeyValue,
+  METHODS_BY_HTTP_PATH,
+  type MessageInit,
+  ProtoError,
+  parseJson,
+} from '@quorate/proto';
+import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
+import { encodingFailed } from '../common/errors.js';
+import type { List, Reply, RpcFailure, Served } from '../common/service.js';
+import { keyValueMessage } from '../common/translate.js';
+import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
+import { answer, answerFailure, HttpCall, readBody, timeoutOf, writeHead } from './gateway-http.js';
+import { GatewayStream } from './gateway-stream.js';
+import { sendJsonList } from './json-list.js';
+import { JsonObjects } from './json-objects.js';
+import { JsonSender, UnreadAnswers } from './json-sender.js';
+
+export interface GatewayOptions {
+  /** Maximum size of a request encoded as protobuf, in bytes (gRPC's limit). */
+  readonly messageBytesMax: number;
+  /** Maximum size of a write request, in bytes (etcd's limit, lower than `messageBytesMax`). */
+  readonly requestBytesMax: number;
+  /** Maximum number of concurrent unary calls. */
+  readonly callsMax: number;
+  /** Limits on responses that clients have not read yet (see UnreadLimits). Default: 256 MiB and 60 s. */
+  readonly waitingBytesMax?: number | undefined;
+  readonly unreadMs?: number | undefined;
+  /** Time limit for the body of a unary call, in milliseconds. */
+  readonly receiveTimeoutMs: number;
+  readonly onFault: (error: unknown) => void;
+  readonly counts: CallCounts;
+  /** Called with the result of every request. The status is 0 if the client disconnected. */
+  readonly observe?: ((method: string, path: string, status: number, seconds: number) => void) | undefined;
+}
+
+const PREFIX = '/v3/';
+const OLDER_PREFIX = '/v3beta/';
+/** Maximum JSON body size, as a multiple of the maximum message size. */
+const JSON_EXPANSION = 2;
+
+const WAITING_BYTES_MAX = 256 * 1024 * 1024;
+const UNREAD_MS = 60_000;
+
+/** Maximum body bytes to drain from a rejected request. If the body is longer, the connection is closed. */
+const REFUSED_BODY_BYTES_MAX = 64 * 1024;
+
+const NOT_FOUND: RpcFailure = { code: GRPC_CODES.NOT_FOUND, message: 'Not Found' };
+const NOT_POST: RpcFailure = { code: GRPC_CODES.UNIMPLEMENTED, message: 'Method Not Allowed' };
+const STARTING: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'this member is starting' };
+const BUSY: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'too many calls under way' };
+const SLOW_BODY: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'the request did not arrive in time' };
+const STOPPED: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'etcdserver: server stopped' };
+
+export class Gateway {
+  readonly #options: GatewayOptions;
+  readonly #served = new Map<string, Served>();
+  readonly #streams = new Set<GatewayStream>();
+  #unaryCalls = 0;
+  readonly #unread: UnreadAnswers;
+  #isStopping = false;
+
+  constructor(options: GatewayOptions) {
+    this.#options = options;
+    const { waitingBytesMax = WAITING_BYTES_MAX, unreadMs = UNREAD_MS } = options;
+    this.#unread = new UnreadAnswers({ waitingBytesMax, unreadMs });
+  }
+
+  get bodyBytesMax(): number {
+    return this.#options.messageBytesMax * JSON_EXPANSION;
+  }
+
+  /** Registers the methods to serve. Requests that arrive before this call fail with UNAVAILABLE. */
+  serve(served: readonly Served[]): void {
+    for (const one of served) this.#served.set(one.method.path, one);
+  }
+
+  /** Ends streams. Unary calls in flight may finish. */
+  beginStop(): void {
+    this.#isStopping = true;
+    for (const stream of this.#streams) stream.stop(STOPPED);
+  }
+
+  /** Handles the request, or returns false if its path does not belong to the gateway. */
+  handle(incoming: IncomingMessage, outgoing: ServerResponse): boolean {
+    const path = gatewayPath(incoming.url ?? '');
+    if (path === undefined) return false;
+    this.#observe(incoming, outgoing, path);
+    const method = METHODS_BY_HTTP_PATH.get(path);
+    const served = method && this.#served.get(method.path);
+    const timeout = timeoutOf(incoming);
+    if (method === undefined) this.#refuse(incoming, outgoing, NOT_FOUND);
+    else if (incoming.method !== 'POST') this.#refuse(incoming, outgoing, NOT_POST);
+    else if (served === undefined) this.#refuse(incoming, outgoing, STARTING);
+    else if (this.#isStopping && served.kind === 'stream') this.#refuse(incoming, outgoing, STOPPED);
+    else if (typeof timeout === 'object') this.#refuse(incoming, outgoing, timeout);
+    else {
+      const declaredBytes = Number(incoming.headers['content-length'] ?? 0);
+      if (incoming.headers.expect !== undefined && declaredBytes <= this.bodyBytesMax) outgoing.writeContinue();
+      if (served.kind === 'unary') this.#unary(served, incoming, outgoing);
+      else this.#stream(served, incoming, outgoing);
+    }
+    return true;
+  }
+
+  #refuse(incoming: IncomingMessage, outgoing: ServerResponse, failure: RpcFailure): void {
+    const call = new HttpCall(incoming, outgoing, () => {});
+    if (incoming.headers.expect !== undefined) {
+      // There is no body to drain, because the client is still waiting for `100 Continue`.
+      answerFailure(outgoing, failure, true);
+      call.over();
+      return;
+    }
+    const limits = { bytesMax: REFUSED_BODY_BYTES_MAX, timeoutMs: this.#options.receiveTimeoutMs };
+    readBody(incoming, limits, (body) => {
+      if (call.isDone) return;
+      answerFailure(outgoing, failure, this.#isStopping || typeof body === 'string');
+      call.over();
+    });
+  }
+
+  #unary(served: Served & { kind: 'unary' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
+    if (this.#unaryCalls >= this.#options.callsMax) {
+      this.#refuse(incoming, outgoing, BUSY);
+      return;
+    }
+    this.#unaryCalls += 1;
+    outgoing.once('close', () => {
+      this.#unaryCalls -= 1;
+    });
+    const call = new HttpCall(incoming, outgoing, (failure) => reply.fail(failure));
+    const { response } = served.method;
+    const count = this.#options.counts.of(served.method);
+    const reply = new HttpReply(call, outgoing, {
+      codec: response,
+      count,
+      isLast: () => this.#isStopping,
+      unread: this.#unread,
+    });
+    this.#receive(served.method.request, incoming, call, reply, (message) => {
+      try {
+        served.handler(message, call, reply);
+      } catch (error) {
+        this.#fault(error, reply);
+      }
+    });
+  }
+
+  #stream(served: Served & { kind: 'stream' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
+    const stream = new GatewayStream(served.method, incoming, outgoing, {
+      messageBytesMax: this.bodyBytesMax,
+      isLast: () => this.#isStopping,
+      unread: this.#unread,
+      onFault: this.#options.onFault,
+      count: this.#options.counts.of(served.method),
+    });
+    this.#streams.add(stream);
+    outgoing.once('close', () => this.#streams.delete(stream));
+    try {
+      served.handler(stream, stream.call);
+    } catch (error) {
+      this.#fault(error, { fail: (failure) => stream.end(failure) });
+      return;
+    }
+    if (served.method.kind === 'duplex') stream.listen();
+    else {
+      const failed = { fail: (failure: RpcFailure) => stream.end(failure) };
+      this.#receive(served.method.request, incoming, stream.call, failed, (message) => stream.deliver(message));
+    }
+  }
+
+  /** Reads and decodes the request of a call that takes a single message. */
+  #receive(
+    codec: Codec<unknown>,
+    incoming: IncomingMessage,
+    call: HttpCall,
+    reply: Pick<Reply<never>, 'fail'>,
+    then: (message: unknown) => void,
+  ): void {
+    const limits = { bytesMax: this.bodyBytesMax, timeoutMs: this.#options.receiveTimeoutMs };
+    readBody(incoming, limits, (body) => {
+      if (call.isDone) return;
+      if (body === 'too-slow') {
+        reply.fail(SLOW_BODY);
+        return;
+      }
+      if (body === 'too-large') {
+        const declaredBytes = Number(incoming.headers['content-length'] ?? this.bodyBytesMax);
+        reply.fail(tooLarge(declaredBytes, this.#options.messageBytesMax));
+        return;
+      }
+      const message = decoded(codec, body, reply);
+      if (message === undefined) return;
+      // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode and measure the
+      // request only if the JSON exceeds the limit.
+      const isLong = body.length > this.#options.requestBytesMax;
+      call.requestBytes = isLong ? codec.encode(message).length : body.length;
+      if (call.requestBytes > this.#options.messageBytesMax) {
+        reply.fail(tooLarge(call.requestBytes, this.#options.messageBytesMax));
+        return;
+      }
+      then(message);
+    });
+  }
+
+  #fault(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
+    this.#options.onFault(error);
+    reply.fail({ code: GRPC_CODES.INTERNAL, message: 'internal error' });
+  }
+
+  #observe(incoming: IncomingMessage, outgoing: ServerResponse, path: string): void {
+    const { observe } = this.#options;
+    if (observe === undefined) return;
+    const startedAtMs = performance.now();
+    outgoing.once('close', () => {
+      const seconds = (performance.now() - startedAtMs) / 1000;
+      observe(incoming.method ?? 'POST', path, outgoing.writableFinished ? outgoing.statusCode : 0, seconds);
+    });
+  }
+}
+
+/** Returns the path under `/v3/` without its query, or undefined if the path does not belong to the gateway. */
+function gatewayPath(target: string): string | undefined {
+  if (!target.startsWith('/v3')) return undefined;
+  const mark = target.indexOf('?');
+  const path = mark === -1 ? target : target.slice(0, mark);
+  if (path.startsWith(PREFIX)) return path;
+  return path.startsWith(OLDER_PREFIX) ? PREFIX + path.slice(OLDER_PREFIX.length) : undefined;
+}
+
+/** gRPC's error for an oversized request. */
+function tooLarge(bytes: number, bytesMax: number): RpcFailure {
+  const message = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`;
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message };
+}
+
+/** Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns undefined. */
+function decoded(codec: Codec<unknown>, body: Buffer, reply: Pick<Reply<never>, 'fail'>): unknown {
+  try {
+    return codec.fromJson(firstValue(body.toString('utf8'), body));
+  } catch (error) {
+    if (!(error instanceof ProtoError)) throw error;
+    reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
+    return undefined;
+  }
+}
+
+function firstValue(text: string, body: Buffer): unknown {
+  try {
+    return parseJson(text);
+  } catch (error) {
+    let first: string | undefined;
+    const objects = new JsonObjects(body.length, (object) => {
+      first ??= object;
+    });
+    objects.push(body);
+    if (first === undefined || first.length === text.length) throw error;
+    return parseJson(first);
+  }
+}
+
+interface HttpReplyOptions<Response> {
+  readonly codec: Codec<Response>;
+  readonly count: CallCount;
+  /** Whether the server is stopping, in which case the connection closes after the response. */
+  readonly isLast: () => boolean;
+  readonly unread: UnreadAnswers;
+}
+
+class HttpReply<Response> implements Reply<Response> {
+  readonly #call: HttpCall;
+  readonly #outgoing: ServerResponse;
+  readonly #options: HttpReplyOptions<Response>;
+  readonly #begunMs: number;
+  #isAnswered = false;
+
+  constructor(call: HttpCall, outgoing: ServerResponse, options: HttpReplyOptions<Response>) {
+    this.#call = call;
+    this.#outgoing = outgoing;
+    this.#options = options;
+    this.#begunMs = performance.now();
+    options.count.begin(call.metadata(CLIENT_VERSION_HEADER));
+    outgoing.once('close', () => {
+      if (!this.#isAnswered) options.count.end(GRPC_CODES.CANCELED, this.#begunMs);
+    });
+  }
+
+  ok(message: Response): void {
+    if (this.#isOver) return;
+    const { codec, unread, isLast } = this.#options;
+    let parts: readonly JsonPart[];
+    try {
+      parts = codec.toJsonParts(message as MessageInit<Response>);
+    } catch (error) {
+      encodingFailed(error, this);
+      return;
+    }
+    this.#ends(GRPC_CODES.OK);
+    const [only] = parts;
+    if (only !== undefined && parts.length === 1) {
+      // A single-part response can be written directly. The socket buffers any data that the client has not read yet.
+      answer(this.#outgoing, 200, only.bytes, isLast());
+      this.#call.over();
+      return;
+    }
+    const bytes = parts.reduce((sum, part) => sum + jsonPartLength(part), 0);
+    writeHead(this.#outgoing, 200, bytes, isLast());
+    const sender = new JsonSender(this.#outgoing, unread, true);
+    sender.send(parts);
+    sender.end();
+    this.#call.over();
+  }
+
+  list(list: List): void {
+    const { header, walks, response } = list;
+    if (this.#isOver) {
+      list.release();
+      return;
+    }
+    const walk = response.kind === 'range' ? walks.get(response) : undefined;
+    let kvs: KeyValue[] = [];
+    if (walk !== undefined) {
+      kvs = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS).map(keyValueMessage);
+      if (walk.isDone) {
+        list.release();
+        this.ok({ header, kvs, more: walk.more, count: walk.count } as Response);
+        return;
+      }
+    }
+    for (const each of walks.values()) each.keep();
+    writeHead(this.#outgoing, 200, undefined, this.#options.isLast());
+    const sender = new JsonSender(this.#outgoing, this.#options.unread, true);
+    sendJsonList(list, kvs, this.#outgoing, sender, (isWhole) => {
+      if (!isWhole) return;
+      this.#ends(GRPC_CODES.OK);
+      this.#call.over();
+    });
+  }
+
+  fail(failure: RpcFailure): void {
+    if (this.#isOver) return;
+    this.#ends(failure.code);
+    // A list has sent its status already, so only a broken connection can tell the client that the answer is incomplete.
+    if (this.#outgoing.headersSent) this.#outgoing.destroy();
+    else answerFailure(this.#outgoing, failure, this.#options.isLast());
+    this.#call.over();
+  }
+
+  whenRoom(then: () => void): void {
+    this.#options.unread.whenRoom(() => {
+      if (!this.#isOver) then();
+    });
+  }
+
+  get #isOver(): boolean {
+    return this.#isAnswered || this.#outgoing.destroyed;
+  }
+
+  #ends(code: number): void {
+    this.#isAnswered = true;
+    this.#options.count.end(code, this.#begunMs);
+  }
+}

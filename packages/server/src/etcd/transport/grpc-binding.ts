@@ -1,0 +1,320 @@
+/** Serves the services over gRPC: decodes requests and encodes answers. */
+import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
+import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
+import { encodingFailed } from '../common/errors.js';
+import {
+  type CallContext,
+  type DirectCall,
+  type Duplex,
+  type List,
+  REFERENCED_BYTES_MIN,
+  type Reply,
+  type RpcFailure,
+  retryAfter,
+  type Served,
+} from '../common/service.js';
+import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
+import { GrpcList } from './grpc-list.js';
+
+export function grpcServer(served: readonly Served[], counts: CallCounts, options: GrpcServerOptions): GrpcServer {
+  const server = new GrpcServer(options);
+  for (const one of served) {
+    const { path, kind, request, response } = one.method;
+    const count = counts.of(one.method);
+    if (one.kind === 'unary') {
+      const { handler, direct } = one;
+      server.unary(path, (call, bytes) => {
+        const reply = new GrpcReply(call, response, count);
+        if (direct?.(bytes, reply) === true) return;
+        const message = decoded(request, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
+        if (message !== undefined) handler(message, new GrpcContext(call, bytes.length), reply);
+      });
+    } else if (kind === 'server-stream') {
+      server.serverStream(path, (call, bytes) => {
+        const context = new GrpcContext(call, bytes.length);
+        const stream = new GrpcDuplex(call, context, { request, response, count });
+        one.handler(stream, context);
+        stream.deliver(bytes);
+      });
+    } else {
+      server.bidi(path, (call) => {
+        const context = new GrpcContext(call, 0);
+        const stream = new GrpcDuplex(call, context, { request, response, count });
+        one.handler(stream, context);
+        stream.listen();
+      });
+    }
+  }
+  return server;
+}
+
+/** grpc-go's error messages for a malformed request, in unary and streaming calls respectively. */
+const UNARY_MALFORMED = 'grpc: error unmarshalling request';
+const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
+
+/** Decodes a message. If it is malformed, calls `refuse` and returns undefined. */
+function decoded<Message>(
+  codec: Codec<Message>,
+  bytes: Uint8Array,
+  problem: string,
+  refuse: (failure: RpcFailure) => void,
+): Message | undefined {
+  try {
+    return codec.decode(bytes);
+  } catch (error) {
+    if (!(error instanceof ProtoError)) throw error;
+    refuse({ code: GrpcStatus.internal, message: `${problem}: ${error.message}` });
+    return undefined;
+  }
+}
+
+class GrpcContext implements CallContext {
+  readonly requestBytes: number;
+  readonly #call: UnaryCall | StreamCall;
+  #onCancel: (() => void) | undefined;
+  #onEnd: (() => void) | undefined;
+  #isRefused = false;
+
+  constructor(call: UnaryCall | StreamCall, requestBytes: number) {
+    this.#call = call;
+    this.requestBytes = requestBytes;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#call.metadata.get(name);
+  }
+
+  get certificateName(): string | undefined {
+    return this.#call.certificateName;
+  }
+
+  get address(): string {
+    return this.#call.peer;
+  }
+
+  get isCancelled(): boolean {
+    return this.#isRefused || this.#call.isCancelled;
+  }
+
+  onCancel(listener: () => void): void {
+    this.#onCancel = listener;
+    this.#call.onCancel(() => this.#cancelled());
+  }
+
+  /**
+   * Registers a callback with which the transport learns that the stream was cancelled. The handler's own onCancel() listener is called
+   * too.
+   */
+  onEnd(listener: () => void): void {
+    this.#onEnd = listener;
+    this.#call.onCancel(() => this.#cancelled());
+  }
+
+  #cancelled(): void {
+    const onEnd = this.#onEnd;
+    this.#onEnd = undefined;
+    onEnd?.();
+    this.#onCancel?.();
+  }
+
+  /**
+   * Calls the handler's onCancel() listener after a malformed message has ended the stream. gRPC itself reports no cancellation in this
+   * case.
+   */
+  refused(): void {
+    this.#isRefused = true;
+    this.#onCancel?.();
+  }
+}
+
+/** Status of a call that was cancelled or timed out, otherwise undefined. */
+function endOf({ cancelReason }: UnaryCall | StreamCall): GrpcStatus | undefined {
+  if (cancelReason === undefined) return undefined;
+  return cancelReason === 'deadline' ? GrpcStatus.deadlineExceeded : GrpcStatus.cancelled;
+}
+
+/**
+ * Maximum size at which the shared buffer for encoding replies is kept. If a large reply grows the buffer beyond this size, the buffer is
+ * replaced. Sharing one buffer is safe, because gRPC copies each reply.
+ */
+const WRITER_BYTES_KEPT = 1024 * 1024;
+const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);
+let writer = newWriter();
+
+class GrpcReply<Response> implements Reply<Response>, DirectCall {
+  readonly #call: UnaryCall;
+  readonly #codec: Codec<Response>;
+  readonly #count: CallCount;
+
+  constructor(call: UnaryCall, codec: Codec<Response>, count: CallCount) {
+    this.#call = call;
+    this.#codec = codec;
+    this.#count = count;
+    count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
+  }
+
+  metadata(name: string): string | undefined {
+    return this.#call.metadata.get(name);
+  }
+
+  get certificateName(): string | undefined {
+    return this.#call.certificateName;
+  }
+
+  get address(): string {
+    return this.#call.peer;
+  }
+
+  okEncoded(message: Uint8Array): void {
+    this.#ends(endOf(this.#call) ?? GrpcStatus.ok);
+    if (!this.#call.isCancelled) this.#call.reply(message);
+  }
+
+  list(list: List): void {
+    new GrpcList(this.#call, list, (code) => this.#ends(endOf(this.#call) ?? code)).begin();
+  }
+
+  ok(message: Response): void {
+    const ended = endOf(this.#call);
+    if (ended !== undefined) {
+      this.#ends(ended);
+      return;
+    }
+    writer.clear();
+    try {
+      this.#codec.encodeInto(writer, message as MessageInit<Response>);
+    } catch (error) {
+      writer = newWriter();
+      encodingFailed(error, this);
+      return;
+    }
+    this.#ends(GrpcStatus.ok);
+    if (writer.hasReferences) this.#call.replyParts(writer.takeParts());
+    else this.#call.reply(writer.view());
+    if (writer.capacity > WRITER_BYTES_KEPT) writer = newWriter();
+  }
+
+  whenRoom(then: () => void): void {
+    this.#call.whenRoom(() => {
+      const ended = endOf(this.#call);
+      if (ended === undefined) then();
+      else this.#ends(ended);
+    });
+  }
+
+  fail(failure: RpcFailure): void {
+    this.#ends(endOf(this.#call) ?? failure.code);
+    if (!this.#call.isCancelled) this.#call.fail(failure.code as GrpcStatus, failure.message, trailersOf(failure));
+  }
+
+  #ends(code: number): void {
+    this.#count.end(code, this.#call.startedMs);
+  }
+}
+
+interface DuplexOptions<Request, Response> {
+  readonly request: Codec<Request>;
+  readonly response: Codec<Response>;
+  readonly count: CallCount;
+}
+
+class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
+  readonly #call: StreamCall;
+  readonly #context: GrpcContext;
+  readonly #request: Codec<Request>;
+  readonly #response: Codec<Response>;
+  readonly #count: CallCount;
+  #receive: (request: Request) => void = () => {};
+  #halfClosed: () => void = () => {};
+  #isEnded = false;
+
+  constructor(call: StreamCall, context: GrpcContext, { request, response, count }: DuplexOptions<Request, Response>) {
+    this.#call = call;
+    this.#context = context;
+    this.#request = request;
+    this.#response = response;
+    this.#count = count;
+    count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
+    context.onEnd(() => {
+      if (!this.#isEnded) count.end(endOf(call) ?? GrpcStatus.cancelled, this.#call.startedMs);
+    });
+  }
+
+  onMessage(listener: (request: Request) => void): void {
+    this.#receive = listener;
+  }
+
+  onHalfClose(listener: () => void): void {
+    this.#halfClosed = listener;
+  }
+
+  send(message: Response): boolean {
+    if (this.#isEnded || this.#call.isCancelled) return true;
+    let encoded: Uint8Array;
+    try {
+      encoded = this.#response.encode(message as MessageInit<Response>);
+    } catch (error) {
+      encodingFailed(error, { fail: (failure) => this.#refuse(failure) });
+      return true;
+    }
+    this.#count.streamedOut += 1;
+    return this.#call.send(encoded);
+  }
+
+  sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
+    if (this.#isEnded || this.#call.isCancelled) return true;
+    this.#count.streamedOut += 1;
+    const [only] = parts;
+    return only !== undefined && parts.length === 1 ? this.#call.send(only, head) : this.#call.sendParts(parts, head);
+  }
+
+  get isFull(): boolean {
+    return !this.#isEnded && this.#call.isFull;
+  }
+
+  onDrain(listener: () => void): void {
+    this.#call.onDrain(listener);
+  }
+
+  pause(): void {
+    this.#call.pause();
+  }
+
+  resume(): void {
+    this.#call.resume();
+  }
+
+  end(failure?: RpcFailure): void {
+    if (this.#isEnded || this.#call.isCancelled) return;
+    this.#isEnded = true;
+    this.#count.end(failure?.code ?? GrpcStatus.ok, this.#call.startedMs);
+    this.#call.end((failure?.code ?? GrpcStatus.ok) as GrpcStatus, failure?.message, trailersOf(failure));
+  }
+
+  /** Passes the single request of a server-streaming call to the handler. */
+  deliver(bytes: Uint8Array): void {
+    const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
+    if (message === undefined || this.#isEnded) return;
+    this.#receive(message);
+    this.#halfClosed();
+  }
+
+  listen(): void {
+    this.#call.onMessage((bytes) => {
+      this.#count.streamedIn += 1;
+      const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
+      if (message !== undefined && !this.#isEnded) this.#receive(message);
+    });
+    this.#call.onHalfClose(() => this.#halfClosed());
+  }
+
+  #refuse(failure: RpcFailure): void {
+    this.#context.refused();
+    this.end(failure);
+  }
+}
+
+function trailersOf(failure: RpcFailure | undefined): readonly (readonly [string, string])[] | undefined {
+  const field = failure && retryAfter(failure);
+  return field && [field];
+}

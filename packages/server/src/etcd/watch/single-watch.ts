@@ -1,0 +1,252 @@
+/**
+ * A single watch on a stream: receives events from the member's watch hub and sends them as etcd WatchResponses.
+ *
+ * While catching up, a watch batches events as etcd does: up to GATHERED_REVISIONS_MAX revisions per response.
+ *
+ * One write may notify thousands of watches, and CPU cache misses are the main cost of doing so. To touch less memory, the watch receives
+ * events through its own methods instead of closures, and allocates nothing for events that it sends immediately.
+ */
+import { type WatchRequest, WatchResponse, Writer } from '@quorate/proto';
+import type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/replica';
+import type { AuthState, KeyRange } from '@quorate/store';
+import { encodingFailed } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import type { Duplex, RpcFailure } from '../common/service.js';
+import {
+  bytesOf,
+  type EncodedEvents,
+  encodedBatches,
+  encodedEvents,
+  isSliced,
+  revisionsOf,
+  SlicedEncoding,
+  slicedEncoding,
+} from './events.js';
+
+/** Maximum number of revisions per response while a watch is catching up. */
+const GATHERED_REVISIONS_MAX = 1000;
+/**
+ * Maximum bytes of keys and values in one catch-up response. A single revision may exceed this limit. etcd has no limit here, but many
+ * gRPC clients refuse messages above 4 MiB by default.
+ */
+const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
+
+/** Shared writer that #head() uses to encode the leading fields of each response. */
+const writer = new Writer();
+
+/** A watch's view of the stream that carries it. Several watches share one stream. */
+export interface WatchOwner {
+  readonly etcd: EtcdOwner;
+  readonly stream: Duplex<WatchRequest, WatchResponse>;
+  /** Ends the stream. */
+  readonly fail: (failure: RpcFailure) => void;
+  /** Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room. */
+  awaitRoom(watch: SessionWatch): void;
+  /** Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer has drained. */
+  mayOverfill(): boolean;
+  /** Called when the watch ends because its permission was revoked. */
+  denied(id: number, failure: RpcFailure): void;
+  /** Called when the watch ends because its next revision is compacted. */
+  compacted(id: number, compactRevision: number): void;
+}
+
+/** Unsent events, buffered while the watch catches up. */
+interface Gathered {
+  readonly batches: (readonly WatchEvent[])[];
+  revisions: number;
+  bytes: number;
+  /** Highest revision whose events are all in `batches`. */
+  through: number;
+}
+
+export class SessionWatch implements WatchSink {
+  readonly id: number;
+  readonly watcher: Watcher;
+  readonly wantsProgress: boolean;
+  /** Whether events were sent since the last progress notification. If so, the next notification is skipped. */
+  isActive = false;
+  #gathered: Gathered | undefined;
+  readonly #stream: Duplex<WatchRequest, WatchResponse>;
+  readonly #etcd: EtcdOwner;
+  readonly #owner: WatchOwner;
+  readonly #wantsPrevious: boolean;
+  readonly #mayFragment: boolean;
+  readonly #range: KeyRange;
+  /** The users and roles as they were at this watch's last permission check. */
+  #judgedBy: AuthState;
+
+  constructor(
+    owner: WatchOwner,
+    id: number,
+    options: WatchOptions,
+    { mayFragment, wantsProgress }: { readonly mayFragment: boolean; readonly wantsProgress: boolean },
+  ) {
+    this.id = id;
+    this.wantsProgress = wantsProgress;
+    this.#stream = owner.stream;
+    this.#etcd = owner.etcd;
+    this.#owner = owner;
+    this.#wantsPrevious = options.previous;
+    this.#mayFragment = mayFragment;
+    this.#range = { key: options.key, rangeEnd: options.rangeEnd };
+    this.#judgedBy = owner.etcd.door.rights().auth;
+    this.watcher = owner.etcd.door.watch(options, this);
+  }
+
+  /** Whether the watch has caught up and has no unsent events. */
+  get hasSeenAll(): boolean {
+    return this.watcher.isSynced && this.#gathered === undefined;
+  }
+
+  /** Called when the stream's send buffer has room again. */
+  resume(): void {
+    if (!this.judge()) return;
+    if (!this.watcher.isBehind) this.#sendGathered();
+    this.watcher.resume();
+  }
+
+  prepare(events: readonly WatchEvent[]): boolean {
+    try {
+      const encoding = this.#slicedEncoding(events);
+      return encoding.step() || this.#stream.slices?.prepare(encoding.messages.flat()) === true;
+    } catch (error) {
+      encodingFailed(error, this.#owner);
+      return false;
+    }
+  }
+
+  #slicedEncoding(events: readonly WatchEvent[]): SlicedEncoding {
+    const bytesMax = this.#mayFragment ? this.#etcd.settings.requestBytesMax : Number.POSITIVE_INFINITY;
+    return slicedEncoding(events, this.#wantsPrevious, bytesMax);
+  }
+
+  events(events: readonly WatchEvent[], revision: number): boolean {
+    if (!this.judge()) return true;
+    if (this.#gathered !== undefined || this.watcher.isBehind) {
+      if (isSliced(events)) this.#sendPrepared(events, revision);
+      else this.#gather(events, revision);
+      return true;
+    }
+    try {
+      this.#send(events, encodedEvents(events, this.#wantsPrevious), revision);
+    } catch (error) {
+      encodingFailed(error, this.#owner);
+    }
+    return true;
+  }
+
+  /**
+   * Returns whether the connection's send buffer, which all of its watches share, is full. As a side effect, a full buffer queues this
+   * watch to be resumed later.
+   */
+  isFull(isRetry = false): boolean {
+    if (!this.#stream.isFull || (isRetry && this.#owner.mayOverfill())) return false;
+    this.#owner.awaitRoom(this);
+    return true;
+  }
+
+  caughtUp(): void {
+    if (this.#gathered !== undefined && this.judge() && !this.isFull()) this.#sendGathered();
+  }
+
+  compacted(compactRevision: number): void {
+    if (!this.judge()) return;
+    this.#sendGathered();
+    this.#owner.compacted(this.id, compactRevision);
+  }
+
+  /**
+   * Returns whether the watch still has its permission, and ends the watch otherwise. Call it before each message. The permission is
+   * checked only after users or roles have changed.
+   */
+  judge(): boolean {
+    const { auth } = this.#etcd.door.rights();
+    if (auth === this.#judgedBy) return true;
+    const loss = this.#etcd.lossOf?.({ kind: 'watch', ...this.#range });
+    if (loss === undefined) {
+      this.#judgedBy = auth;
+      return true;
+    }
+    this.#gathered = undefined;
+    this.watcher.close();
+    this.#owner.denied(this.id, loss);
+    return false;
+  }
+
+  #gather(events: readonly WatchEvent[], revision: number): void {
+    const bytes = bytesOf(events);
+    const revisions = revisionsOf(events);
+    const before = this.#gathered;
+    if (
+      before !== undefined &&
+      (before.bytes + bytes > GATHERED_BYTES_MAX || before.revisions + revisions > GATHERED_REVISIONS_MAX)
+    ) {
+      // Give the response header the revision of the batch's last event. etcd uses the store's current revision instead, which can make a
+      // client miss events if it resumes from that revision.
+      this.#sendGathered(before.through);
+    }
+    this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };
+    const gathered = this.#gathered;
+    gathered.batches.push(events);
+    gathered.revisions += revisions;
+    gathered.bytes += bytes;
+    gathered.through = revision;
+    if (!this.watcher.isBehind) this.#sendGathered(revision);
+  }
+
+  #sendPrepared(events: readonly WatchEvent[], revision: number): void {
+    if (this.#gathered !== undefined) this.#sendGathered(this.#gathered.through);
+    this.isActive = true;
+    const { messages } = this.#slicedEncoding(events);
+    const stream = this.#stream;
+    for (const [at, slices] of messages.entries()) {
+      const head = this.#head(revision, at < messages.length - 1);
+      if (stream.slices === undefined) stream.sendEncoded(slices.flat(), head);
+      else stream.slices.send(slices, head);
+    }
+  }
+
+  #sendGathered(revision: number = this.watcher.revision): void {
+    const gathered = this.#gathered;
+    if (gathered === undefined) return;
+    this.#gathered = undefined;
+    const { batches } = gathered;
+    try {
+      this.#send(batches.flat(), encodedBatches(batches, this.#wantsPrevious), revision);
+    } catch (error) {
+      // The events could not be encoded. End the stream, so that the client does not miss them silently.
+      encodingFailed(error, this.#owner);
+    }
+  }
+
+  #send(events: readonly WatchEvent[], { parts, bytes }: EncodedEvents, revision: number): void {
+    this.isActive = true;
+    const { requestBytesMax } = this.#etcd.settings;
+    if (!this.#mayFragment || bytes <= requestBytesMax) {
+      this.#stream.sendEncoded(parts, this.#head(revision, false));
+      return;
+    }
+    const encoding = new SlicedEncoding(events, this.#wantsPrevious, requestBytesMax);
+    while (encoding.step());
+    const fragments = encoding.messages;
+    for (const [i, fragment] of fragments.entries()) {
+      this.#stream.sendEncoded(fragment.flat(), this.#head(revision, i < fragments.length - 1));
+    }
+  }
+
+  /**
+   * Encodes every field of a watch response except the events. Set `hasMore` if more fragments follow.
+   *
+   * The caller can append the encoded events, because protobuf merges concatenated encodings into one message. The returned bytes are valid
+   * until this method is called again.
+   */
+  #head(revision: number, hasMore: boolean): Uint8Array {
+    const { id } = this;
+    const header = this.#etcd.headers.answer(revision);
+    if (id === 0 && !hasMore) return header;
+    writer.clear();
+    writer.raw(header);
+    WatchResponse.encodeInto(writer, { watchId: id, fragment: hasMore });
+    return writer.view();
+  }
+}

@@ -1,0 +1,251 @@
+/**
+ * Manages the watches on one stream.
+ *
+ * Events come from the member's watch hub, which delivers whole revisions and buffers nothing. When the stream's send buffer is full, the
+ * hub pauses the watch, and later resumes the watch from the store's history. So a stalled client costs only one cursor per watch and at
+ * most two queued messages. These messages reference large values in the store instead of copying them.
+ *
+ * A progress response for the whole stream guarantees that no event at or below its revision will follow [E23] [B72]. Three rules keep that
+ * guarantee:
+ * - The response is sent only when all watches have reached their start revision and caught up.
+ * - The response is queued after the watches' events.
+ * - The response reports the lowest revision that the watches have reached.
+ */
+import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
+import type { EtcdOwner, WatchTimes } from '../common/owner.js';
+import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
+import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
+import { SessionWatch, type WatchOwner } from './single-watch.js';
+
+const EVERY_KEY_FROM = '\0';
+/** Watch id for responses that belong to no watch: rejected create requests and stream-wide progress notifications. */
+const NO_WATCH = -1;
+
+const EMPTY_RANGE = 'mvcc: watcher range is empty';
+const DUPLICATE_ID = 'mvcc: duplicate watch ID provided on the WatchStream';
+const NEGATIVE_START = 'etcdserver: mvcc: required revision has been compacted';
+const TOO_MANY = 'etcdserver: too many requests';
+/**
+ * Maximum number of watch ids that stay reserved after compaction has ended their watches. Beyond this limit, the oldest id is released.
+ */
+const ENDED_IDS_MAX = 10_000;
+/**
+ * Maximum number of paused watches to resume per event loop turn. Resuming all of them at once would waste work, because a single watch can
+ * fill the send buffer again.
+ */
+const RESUMED_MAX = 64;
+
+export class WatchSession implements WatchOwner {
+  readonly etcd: EtcdOwner;
+  readonly stream: Duplex<WatchRequest, WatchResponse>;
+  readonly fail: (failure: RpcFailure) => void;
+  readonly #call: CallContext | undefined;
+  readonly #watches = new Map<number, SessionWatch>();
+  /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
+  readonly #ended = new Set<number>();
+  #nextId = 0;
+  /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
+  readonly #waiting = new Set<SessionWatch>();
+  #resuming: NodeJS.Immediate | undefined;
+  #progressTimer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+  #hasDrained = false;
+
+  /** `fail` closes the session and ends the stream with an error. Each new watch needs the credentials of `call` to be valid still. */
+  constructor(
+    etcd: EtcdOwner,
+    watches: Duplex<WatchRequest, WatchResponse>,
+    fail: (failure: RpcFailure) => void,
+    call?: CallContext,
+  ) {
+    this.#call = call;
+    this.etcd = etcd;
+    this.stream = watches;
+    this.fail = fail;
+    watches.onMessage((request) => this.#receive(request));
+    watches.onDrain(() => {
+      this.#hasDrained = true;
+      this.#resumeSome();
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#progressTimer);
+    clearImmediate(this.#resuming);
+    for (const { watcher } of this.#watches.values()) watcher.close();
+    this.#watches.clear();
+    this.#waiting.clear();
+  }
+
+  #receive(request: WatchRequest): void {
+    if (this.#isClosed) return;
+    if (request.createRequest !== undefined) this.#create(request.createRequest);
+    else if (request.cancelRequest !== undefined) this.#cancel(request.cancelRequest.watchId);
+    else if (request.progressRequest !== undefined) this.#tellStreamProgress();
+  }
+
+  #create(request: WatchCreateRequest): void {
+    const key = request.key.length === 0 ? '\0' : keyOf(request.key);
+    const rangeEnd = rangeEndOf(request.rangeEnd);
+    const { watchId } = request;
+    const startRevision = safeInteger(request.startRevision);
+    const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
+    const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
+    if (refusal !== undefined) {
+      this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: refusal });
+      return;
+    }
+    const id = watchId === 0 ? this.#freeId() : watchId;
+    // Do not retain the request's byte fields: they would pin the whole receive buffer.
+    const { prevKv, fragment, progressNotify } = request;
+    // Confirm the new watch before sending any of its events, even if the stream is full.
+    this.#send({ watchId: id, created: true });
+    if (this.#isClosed) return;
+    const options = {
+      key,
+      rangeEnd,
+      startRevision,
+      previous: prevKv,
+      noPut: request.filters.includes('NOPUT'),
+      noDelete: request.filters.includes('NODELETE'),
+    };
+    const watch = new SessionWatch(this, id, options, { mayFragment: fragment, wantsProgress: progressNotify });
+    this.#watches.set(id, watch);
+    if (progressNotify) this.#scheduleProgress();
+  }
+
+  /** Returns the reason to reject a new watch, if any. Runs the checks in the same order as etcd [E18]. */
+  #refusal(key: string, rangeEnd: string | undefined, startRevision: number, id: number): string | undefined {
+    if (startRevision < 0) return NEGATIVE_START;
+    if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && key >= rangeEnd) return EMPTY_RANGE;
+    if (id !== 0 && this.#isTaken(id)) return DUPLICATE_ID;
+    return this.etcd.door.canWatch ? undefined : TOO_MANY;
+  }
+
+  #freeId(): number {
+    while (this.#isTaken(this.#nextId)) this.#nextId += 1;
+    return this.#nextId++;
+  }
+
+  #isTaken(id: number): boolean {
+    return this.#watches.has(id) || this.#ended.has(id);
+  }
+
+  #cancel(id: number): void {
+    const watch = this.#watches.get(id);
+    if (watch === undefined && !this.#ended.delete(id)) return;
+    this.#watches.delete(id);
+    if (watch !== undefined) {
+      watch.watcher.close();
+      this.#waiting.delete(watch);
+    }
+    this.#send({ watchId: id, canceled: true });
+  }
+
+  /**
+   * Cancels a watch because compaction has removed the next revision that it needs [E19]. The response sets `compactRevision` and has
+   * revision 0 in its header.
+   */
+  compacted(id: number, compactRevision: number): void {
+    this.#watches.delete(id);
+    this.#ended.add(id);
+    if (this.#ended.size > ENDED_IDS_MAX) {
+      const [oldest = id] = this.#ended;
+      this.#ended.delete(oldest);
+    }
+    const header = this.etcd.headers.now(0);
+    this.stream.send({ ...BLANK, header, watchId: id, canceled: true, compactRevision });
+  }
+
+  denied(id: number, failure: RpcFailure): void {
+    const watch = this.#watches.get(id);
+    this.#watches.delete(id);
+    if (watch !== undefined) this.#waiting.delete(watch);
+    this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(failure) });
+  }
+
+  mayOverfill(): boolean {
+    const hasDrained = this.#hasDrained;
+    this.#hasDrained = false;
+    return hasDrained;
+  }
+
+  awaitRoom(watch: SessionWatch): void {
+    this.#waiting.add(watch);
+  }
+
+  /** Resumes a batch of blocked watches, stopping if the stream fills up again. */
+  #resumeSome(): void {
+    this.#resuming = undefined;
+    let resumed = 0;
+    for (const watch of this.#waiting) {
+      // Stop if the stream's send buffer is full. onDrain() calls this method again when there is room.
+      if (this.#isClosed || this.stream.isFull) return;
+      if (resumed === RESUMED_MAX) {
+        this.#resuming = setImmediate(() => this.#resumeSome());
+        return;
+      }
+      resumed += 1;
+      this.#waiting.delete(watch);
+      watch.resume();
+    }
+  }
+
+  /** Answers a progress request, but only if every watch on the stream has started and caught up [E23]. */
+  #tellStreamProgress(): void {
+    const watches = [...this.#watches.values()].filter((watch) => watch.judge());
+    if (watches.length === 0 || !watches.every(({ hasSeenAll }) => hasSeenAll)) return;
+    const revision = watches.reduce(
+      (least, { watcher }) => Math.min(least, watcher.revision),
+      Number.POSITIVE_INFINITY,
+    );
+    this.#send({ watchId: NO_WATCH, header: this.etcd.headers.now(revision) }, 'progress');
+  }
+
+  #scheduleProgress(): void {
+    if (this.#progressTimer !== undefined) return;
+    const { progressIntervalMs } = this.etcd.settings;
+    // Add up to 10% jitter, so that streams opened together do not report at the same time.
+    const delayMs = progressIntervalMs * (1 + Math.random() / 10);
+    this.#progressTimer = setTimeout(() => {
+      this.#progressTimer = undefined;
+      this.#tellProgress();
+    }, delayMs);
+    this.#progressTimer.unref();
+  }
+
+  #tellProgress(): void {
+    let isWanted = false;
+    for (const watch of this.#watches.values()) {
+      if (!watch.wantsProgress || !watch.judge()) continue;
+      isWanted = true;
+      const { watcher, isActive, id } = watch;
+      watch.isActive = false;
+      if (!isActive && watch.hasSeenAll)
+        this.#send({ watchId: id, header: this.etcd.headers.now(watcher.revision) }, 'progress');
+    }
+    if (isWanted) this.#scheduleProgress();
+  }
+
+  #send(message: Partial<WatchResponse>, kind: keyof WatchTimes = 'control'): void {
+    const begunMs = performance.now();
+    this.stream.send({ ...BLANK, header: this.etcd.headers.now(), ...message });
+    this.etcd.watchTimes[kind].observe((performance.now() - begunMs) / 1000);
+  }
+}
+
+/** Formats the failure like a grpc-go error, because etcd's Go client matches on that text. */
+export function reasonOf({ code, message }: RpcFailure): string {
+  const name = CODE_NAMES.get(code) ?? 'Unknown';
+  return `rpc error: code = ${name} desc = ${message}`;
+}
+
+/** Go's names for the gRPC codes of auth errors. */
+const CODE_NAMES: ReadonlyMap<number, string> = new Map([
+  [GRPC_CODES.INVALID_ARGUMENT, 'InvalidArgument'],
+  [GRPC_CODES.PERMISSION_DENIED, 'PermissionDenied'],
+  [GRPC_CODES.UNAUTHENTICATED, 'Unauthenticated'],
+]);
+
+const BLANK: WatchResponse = WatchResponse.create();

@@ -1,0 +1,60 @@
+/** Implements etcd's Watch service ([E18] to [E24]). Each stream gets its own session. */
+import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';
+import { etcdFailure } from '../common/errors.js';
+import type { EtcdOwner } from '../common/owner.js';
+import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from '../common/service.js';
+import { WatchSession } from './watch-stream.js';
+
+/** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
+const LEADERLESS_ELECTIONS = 3;
+
+export class WatchService {
+  readonly #owner: EtcdOwner;
+
+  constructor(owner: EtcdOwner) {
+    this.#owner = owner;
+  }
+
+  methods(): readonly Served[] {
+    return [stream(SERVICES['etcdserverpb.Watch'].Watch, (watches, call) => this.#watch(watches, call))];
+  }
+
+  #watch(watches: Duplex<WatchRequest, WatchResponse>, call: CallContext): void {
+    const { door } = this.#owner;
+    const needsLeader = call.metadata('hasleader') === 'true';
+    if (needsLeader && !door.hasLeader()) {
+      watches.end(etcdFailure('NoLeader'));
+      return;
+    }
+    const ends: (() => void)[] = [];
+    const close = (): void => {
+      session.close();
+      for (const end of ends.splice(0)) end();
+    };
+    const fail = (failure: RpcFailure): void => {
+      close();
+      watches.end(failure);
+    };
+    const session = new WatchSession(this.#owner, watches, fail, call);
+    call.onCancel(close);
+    ends.push(this.#owner.onStop(() => fail(etcdFailure('Stopped'))));
+    if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));
+  }
+
+  /**
+   * Calls the callback if there is no leader for several election timeouts (LEADERLESS_ELECTIONS). Returns a function that cancels the
+   * wait.
+   */
+  #whenLeaderless(lost: () => void): () => void {
+    const { door, settings } = this.#owner;
+    let timer: NodeJS.Timeout | undefined;
+    const end = door.onLeaderChange((leaderId) => {
+      clearTimeout(timer);
+      timer = leaderId === 0 ? setTimeout(lost, LEADERLESS_ELECTIONS * settings.electionMs) : undefined;
+    });
+    return () => {
+      clearTimeout(timer);
+      end();
+    };
+  }
+}

@@ -1,3 +1,0 @@
-/** Entry point of the `quorate` package. Exports the member, the server and the command line. */
-export * from '@quorate/replica';
-export * from './index.js';

@@ -1,0 +1,122 @@
+/** Neither refused calls nor long lines keep an executed write out of the audit log. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
+import { waitUntil } from '@quorate/testkit';
+import { guard } from '@quorate/testkit/servers/guarded-server';
+import { bytes, call, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
+
+const { Put, Txn } = SERVICES['etcdserverpb.KV'];
+
+type Line = Partial<AuditEntry> & { readonly omittedRefusals?: number };
+
+function openLog(t: TestContext): { readonly auditLog: AuditLog; readonly lines: () => Promise<readonly Line[]> } {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const file = path.join(dir, 'audit.jsonl');
+  const auditLog = new AuditLog(file, assert.ifError);
+  const lines = async (): Promise<readonly Line[]> => {
+    await auditLog.close();
+    return readFileSync(file, 'utf8')
+      .split('\n')
+      .filter(Boolean)
+      .map((line) => JSON.parse(line) as Line);
+  };
+  return { auditLog, lines };
+}
+
+test("an anonymous stream's refusals are counted once they exceed the budget, and a user's refusal keeps its line", async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  const { outsider } = await guard(server);
+  const watching = new Watching(server);
+  for (let sent = 0; sent < 300; sent++) watching.create({ key: bytes('k'.repeat(1000)) });
+  for (let answered = 0; answered < 300; answered++) await watching.next();
+  await assert.rejects(call(server, Put, { key: bytes('secret') }, { token: outsider }));
+  const all = await lines();
+  const written = all.filter((line) => line.call === 'Watch').length;
+  assert.ok(written > 100 && written < 128, `${written} lines`);
+  assert.equal(all.at(-2)?.user, 'outsider');
+  assert.deepEqual([all.at(-1)?.address, all.at(-1)?.omittedRefusals], ['127.0.0.1', 300 - written]);
+});
+
+/** JSON takes six characters for each byte of these keys, so that one line exceeds the room for reservations. */
+function longTxn(name: string): MessageInit<TxnRequest> {
+  const success = Array.from({ length: 8 }, (_, part) => ({
+    requestTxn: {
+      success: Array.from({ length: 100 }, (_, index) => ({
+        requestPut: { key: bytes(`${name}/${part}/${index}`.padEnd(1000, '\x01')) },
+      })),
+    },
+  }));
+  return { success };
+}
+
+test('concurrent writes with long lines are all applied and all recorded', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  const names = Array.from('abcdef');
+  await Promise.all(names.map((name) => call(server, Txn, longTxn(name))));
+  assert.deepEqual(
+    (await lines()).map(({ revision }) => revision),
+    names.map((_, index) => index + 2),
+  );
+  const { Range } = SERVICES['etcdserverpb.KV'];
+  for (const name of names) {
+    const own = { key: bytes(`${name}/`), rangeEnd: bytes(`${name}0`), countOnly: true };
+    assert.equal((await call(server, Range, own)).count, 800);
+  }
+});
+
+test('a write with a long line waits for room, is refused if too many wait, and holds up no short write', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  const long = { key: 'x'.repeat(5 * 1024 * 1024) };
+  const release = (await auditLog.reserve(long, 0)) ?? assert.fail();
+  const waiting = auditLog.reserve(long, 65 * 1024 * 1024);
+  await assert.rejects(call(server, Txn, longTxn('a')), /too many requests/u);
+  assert.equal((await call(server, Put, { key: bytes('short') })).header?.revision, 2);
+  release();
+  ((await waiting) ?? assert.fail())();
+  await call(server, Txn, longTxn('a'));
+  assert.deepEqual(
+    (await lines()).map(({ revision }) => revision),
+    [undefined, 2, 3],
+  );
+});
+
+test('a waiting candidate is recorded with its key before the wait ends', async (t) => {
+  const server = await runEtcd(t, { isAudited: true });
+  const { LeaseGrant, LeaseRevoke } = SERVICES['etcdserverpb.Lease'];
+  const { Campaign } = SERVICES['v3electionpb.Election'];
+  for (const ID of [1n, 2n]) await call(server, LeaseGrant, { ID, TTL: 60 });
+  await call(server, Campaign, { name: bytes('vote'), lease: 1n });
+  const lost = assert.rejects(call(server, Campaign, { name: bytes('vote'), lease: 2n }));
+  await waitUntil(() => server.entries.length === 4);
+  for (const ID of [2n, 1n]) await call(server, LeaseRevoke, { ID });
+  await lost;
+  const about = { name: 'vote', key: 'vote/2', lease: '2' };
+  const [, waiting, ended] = server.entries.filter((entry) => entry.call === 'Campaign');
+  assert.deepEqual([waiting?.outcome, waiting?.about, ended?.about], ['waiting', about, about]);
+});
+
+test('a backup that is denied is not recorded as begun', async (t) => {
+  const server = await runEtcd(t, { isAudited: true });
+  const { root, outsider } = await guard(server);
+  const before = server.entries.length;
+  for (const authorization of [outsider, root]) {
+    const init = { method: 'POST', body: '{}', headers: { authorization } };
+    await (await fetch(`http://${server.address}/v3/maintenance/snapshot`, init)).text();
+  }
+  assert.deepEqual(
+    server.entries.slice(before).map(({ user, outcome }) => [user, outcome]),
+    [
+      ['outsider', 'etcdserver: permission denied'],
+      ['root', 'begun'],
+    ],
+  );
+});

@@ -1,0 +1,134 @@
+/** Tests which tokens a cluster accepts: its own, those of release 0.3.0, and JSON Web Tokens that are meant for it. */
+import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
+import { describe, it } from 'node:test';
+import { Client } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
+import type { Member } from '@quorate/replica';
+import { type AuthState, NO_AUTH } from '@quorate/store';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { bytes, call, refuses, runEtcd, until, Watching } from '@quorate/testkit/servers/server';
+import { Jwt, type JwtOptions } from '../../src/auth/jwt.js';
+import { SignedTokens } from '../../src/auth/signed-tokens.js';
+
+const AUTH = SERVICES['etcdserverpb.Auth'];
+const KV = SERVICES['etcdserverpb.KV'];
+
+const tokensOf = (clusterId: number): SignedTokens =>
+  new SignedTokens(
+    1000,
+    () => clusterId,
+    () => 5000,
+  );
+
+const claimsOf = (token: string): unknown[] =>
+  JSON.parse(Buffer.from(token.split('.')[0] ?? '', 'base64url').toString()) as unknown[];
+
+function backupAt(door: Member['door']): Buffer {
+  const snapshot = door.snapshot();
+  const pieces: Uint8Array[] = [];
+  for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(piece.slice());
+  return Buffer.concat(pieces);
+}
+
+describe('a token that the cluster signs', () => {
+  const anna = { name: 'anna', passwordHash: 'x', passwordRevision: 2, roles: [] };
+  const auth: AuthState = { ...NO_AUTH, isEnabled: true, tokenKey: Uint8Array.of(7), users: new Map([['anna', anna]]) };
+
+  it('is refused by another cluster that has the same key', () => {
+    const token = tokensOf(1).issue(auth, 'anna');
+    assert.deepEqual([tokensOf(1).userOf(auth, token), tokensOf(2).userOf(auth, token)], ['anna', undefined]);
+  });
+
+  it('passes between this release and 0.3.0', () => {
+    // Release 0.3.0 issued this token for the same state and time.
+    const old = 'WyJhbm5hIiwyLDUwMDAsInFJMzhtMDI2REp5ayJd.A1vTAP46R9GbRFpfZqlaymMFIvkbgDNewcCvmliLn9g';
+    assert.equal(tokensOf(1).userOf(auth, old), 'anna');
+    // That release reads the first three claims.
+    assert.deepEqual(claimsOf(tokensOf(1).issue(auth, 'anna')).slice(0, 3), claimsOf(old).slice(0, 3));
+  });
+
+  it('cannot be signed with anything in a backup', async (t) => {
+    const server = await runEtcd(t);
+    await guard(server);
+    const { door } = server.member;
+    const backup = backupAt(door);
+    const key = Buffer.from(door.rights().auth.tokenKey);
+    assert.deepEqual([backup.includes(CHEAP_HASH), backup.includes(key)], [true, false]);
+  });
+
+  it('has the same key in two backups of one state, from which members of one cluster may be restored', async (t) => {
+    const server = await runEtcd(t);
+    await guard(server);
+    assert.ok(backupAt(server.member.door).equals(backupAt(server.member.door)));
+  });
+
+  it('ends with `quorate auth rotate-key`, and a client that has the password resumes its watch', async (t) => {
+    const server = await runEtcd(t);
+    const rotate = (...more: readonly string[]) => quorate(['auth', 'rotate-key', '-e', server.address, ...more]);
+    assert.match((await rotate()).err, /authentication is disabled/u);
+    const { reader, writer } = await guard(server);
+    const watching = new Watching(server, { token: reader });
+    watching.create({ key: bytes('mine') });
+    await watching.next();
+    const client = new Client({ endpoints: [server.address], auth: { user: 'reader', password: PASSWORD } });
+    t.after(() => client.close());
+    const resumed = client.watch({ key: 'mine' })[Symbol.asyncIterator]().next();
+    await until(() => server.member.metrics().watchers === 2, 'both watches are open');
+    assert.match((await rotate('--user', `writer:${PASSWORD}`)).err, /permission denied/u);
+    const rotated = await rotate('--user', `root:${PASSWORD}`);
+    assert.equal(rotated.code, 0, rotated.err);
+    const { user, outcome } = server.entries.at(-1) ?? assert.fail();
+    assert.deepEqual([user, outcome], ['root', 'ok']);
+    const put = { key: bytes('mine') };
+    await refuses(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
+    await refuses(call(server, KV.Put, put), 'UserEmpty');
+    const { token } = await call(server, AUTH.Authenticate, { name: 'writer', password: PASSWORD });
+    await call(server, KV.Put, put, { token });
+    const { canceled, events } = await watching.next();
+    assert.deepEqual([canceled, events], [true, []]);
+    assert.equal((await resumed).done, false);
+    watching.stream.cancel();
+  });
+});
+
+describe('a JSON Web Token', () => {
+  const secret = Buffer.alloc(32, 's');
+  const options: JwtOptions = { method: 'HS256', publicKey: secret, privateKey: undefined, ttlMs: 60_000 };
+
+  function isAccepted(jwt: Jwt, claims: object, header: object = {}): boolean {
+    const parts = [
+      { alg: 'HS256', ...header },
+      { username: 'anna', revision: 5, exp: Date.now() / 1000 + 60, ...claims },
+    ];
+    const text = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+    return jwt.read(`${text}.${createHmac('sha256', secret).update(text).digest('base64url')}`) !== undefined;
+  }
+
+  it('must name the configured audience, or none if none is configured', () => {
+    const audiences = [undefined, 'store', ['other', 'store'], 'other', [], [null]];
+    const acceptedBy = (jwt: Jwt): unknown[] => audiences.filter((aud) => isAccepted(jwt, { aud }));
+    assert.deepEqual(acceptedBy(new Jwt(options)), [undefined]);
+    const named = new Jwt({ ...options, audience: 'store' });
+    assert.deepEqual(acceptedBy(named), ['store', ['other', 'store']]);
+    assert.equal(named.read(named.issue('anna', 5) ?? '')?.username, 'anna');
+  });
+
+  it('is refused with a critical header field', () => {
+    assert.equal(isAccepted(new Jwt(options), {}, { crit: ['scope'], scope: 'read' }), false);
+  });
+
+  it('is refused by another cluster than its issuer', () => {
+    const [here, there] = [new Jwt(options, () => 1), new Jwt(options, () => 2)];
+    const token = here.issue('anna', 5) ?? '';
+    assert.deepEqual([here.read(token)?.username, there.read(token)], ['anna', undefined]);
+  });
+
+  it('needs a secret of 32 bytes', () => {
+    assert.throws(
+      () => new Jwt({ ...options, publicKey: secret.subarray(1) }),
+      /at least 32 bytes, and this one has 31/u,
+    );
+  });
+});

@@ -1,0 +1,137 @@
+/** Checks the permissions in servers/permission-table.ts for every call and caller, over gRPC, the JSON gateway and the HTTP API at /key. */
+import assert from 'node:assert/strict';
+import { describe, it, test } from 'node:test';
+import { SERVICES } from '@quorate/proto';
+import { directDoor, type ServedDoor, UserDoor } from '@quorate/replica';
+import { QUORATE_ETCD } from '@quorate/testkit';
+import { doorsOf, guard, PASSWORD, startWithCertificates } from '@quorate/testkit/servers/guarded-server';
+import { LEASE, ROWS, type TokenCaller } from '@quorate/testkit/servers/permission-table';
+import { bytes, Conversation, call, refuses, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { rightOf } from '../../../src/etcd/guards/permissions.js';
+import { wrongAnswers } from './verdicts.js';
+
+const AUTH = SERVICES['etcdserverpb.Auth'];
+const KV = SERVICES['etcdserverpb.KV'];
+
+test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and none starts without one', async (t) => {
+  const { etcd } = await runEtcd(t);
+  for (const { method } of etcd.services) assert.ok(rightOf(method.path));
+  assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the table of rights/u);
+  const tested = new Set(ROWS.map(({ method }) => method.path));
+  const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
+  // Only Authenticate is missing from the table, because logging in requires no permission.
+  assert.deepEqual(
+    untested.map(({ method }) => method.path.replace(/^.*\//, '')),
+    ['Authenticate'],
+  );
+});
+
+describe('every call through every door', () => {
+  it('by callers with a token, a wrong one or none', async (t) => {
+    const server = await runEtcd(t);
+    assert.deepEqual(await wrongAnswers(doorsOf(t, server.address, await guard(server))), []);
+  });
+
+  it('by callers with a JWT or a certificate, never as the server itself (GHSA-h6xx-pmxh-3wgp)', async (t) => {
+    const { callers } = await startWithCertificates(t, QUORATE_ETCD);
+    assert.deepEqual(await wrongAnswers(callers), []);
+  });
+});
+
+describe('streams', () => {
+  it('watches are refused in an answer, as etcd does', async (t) => {
+    const server = await runEtcd(t);
+    const tokens = await guard(server);
+    const expectations: readonly (readonly [TokenCaller, string])[] = [
+      ['reader', ''],
+      ['root', ''],
+      ['writer', 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'],
+      ['stranger', 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token'],
+      ['nobody', 'rpc error: code = InvalidArgument desc = etcdserver: user name is empty'],
+    ];
+    for (const [caller, reason] of expectations) {
+      const token = tokens[caller];
+      const watching = new Watching(server, token === '' ? {} : { token });
+      watching.create({ key: bytes('mine') });
+      const { created, canceled, cancelReason, watchId } = await watching.next();
+      assert.deepEqual(
+        [created, canceled, cancelReason, watchId],
+        [true, reason !== '', reason, reason === '' ? 0 : -1],
+      );
+      watching.stream.cancel();
+    }
+  });
+
+  it('watches end when their right has gone', async (t) => {
+    const server = await runEtcd(t);
+    const tokens = await guard(server);
+    const watching = new Watching(server, { token: tokens.reader });
+    watching.create({ key: bytes('mine') });
+    await watching.next();
+    const put = (): Promise<unknown> => call(server, KV.Put, { key: bytes('mine') }, { token: tokens.writer });
+    await call(server, AUTH.RoleAdd, { name: 'other' }, { token: tokens.root });
+    await put();
+    assert.equal((await watching.next()).events.length, 1);
+    await call(server, AUTH.UserRevokeRole, { name: 'reader', role: 'reads' }, { token: tokens.root });
+    await put();
+    const { canceled, cancelReason, events } = await watching.next();
+    assert.deepEqual([canceled, events.length], [true, 0]);
+    assert.match(cancelReason, /permission denied$/u);
+    watching.stream.cancel();
+  });
+
+  it('renewals need the right to write the keys of the lease', async (t) => {
+    const server = await runEtcd(t);
+    const tokens = await guard(server);
+    const renewals = new Conversation(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.writer });
+    renewals.send({ ID: LEASE });
+    assert.equal((await renewals.next()).TTL, 1000);
+    renewals.stream.cancel();
+    const refused = new Conversation(server, SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { token: tokens.reader });
+    refused.send({ ID: LEASE });
+    await refused.ended();
+    assert.equal(refused.error?.details, 'etcdserver: permission denied');
+  });
+});
+
+describe('a token', () => {
+  it('ends with the password that it was issued for, and when authentication is disabled', async (t) => {
+    const server = await runEtcd(t);
+    const { root, writer } = await guard(server);
+    const put = { key: bytes('mine'), value: bytes('1') };
+    await call(server, KV.Put, put, { token: writer });
+    await call(server, KV.Put, put, { authorization: `Bearer ${writer}` });
+    await call(server, AUTH.UserChangePassword, { name: 'writer', password: 'another password' }, { token: root });
+    await refuses(call(server, KV.Put, put, { token: writer }), 'InvalidAuthToken');
+    await refuses(call(server, AUTH.Authenticate, { name: 'writer', password: PASSWORD }), 'AuthFailed');
+    await refuses(call(server, AUTH.Authenticate, { name: 'unknown', password: PASSWORD }), 'AuthFailed');
+    await call(server, AUTH.AuthDisable, {}, { token: root });
+    await call(server, KV.Put, put);
+    await call(server, AUTH.AuthEnable, {});
+    await refuses(call(server, KV.Put, put, { token: root }), 'InvalidAuthToken');
+  });
+
+  it('lets nobody guess passwords quickly', async (t) => {
+    // Freeze the clock, so that the login lockout cannot expire on a slow machine.
+    t.mock.timers.enable({ apis: ['Date'], now: Date.now() });
+    const server = await runEtcd(t);
+    await guard(server);
+    for (let attempt = 0; attempt < 5; attempt += 1) {
+      await refuses(call(server, AUTH.Authenticate, { name: 'root', password: `guess ${attempt}` }), 'AuthFailed');
+    }
+    await assert.rejects(call(server, AUTH.Authenticate, { name: 'root', password: PASSWORD }), {
+      details: 'etcdserver: too many failed logins, try again in 1 s',
+    });
+  });
+});
+
+test("a new password ends the administrator's JSON Web Tokens", async (t) => {
+  const server = await runEtcd(t);
+  const tokens = await guard(server);
+  const door = directDoor(server.member.door) as ServedDoor;
+  const withNewToken = (): UserDoor => new UserDoor(door, { user: 'root', revision: door.rights().auth.revision });
+  const stolen = withNewToken();
+  await call(server, AUTH.UserChangePassword, { name: 'root', password: `new ${PASSWORD}` }, { token: tokens.root });
+  assert.equal(stolen.refusalOf({ kind: 'root' }), 'auth-old');
+  assert.equal(withNewToken().refusalOf({ kind: 'root' }), undefined);
+});

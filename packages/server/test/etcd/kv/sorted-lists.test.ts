@@ -1,0 +1,71 @@
+/** Tests that large range requests with sorting share one memory budget. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { slicedWork } from '@quorate/replica/internal';
+import { rangeOf, type Store } from '@quorate/store';
+import { SortedLists } from '../../../src/etcd/common/sorted-lists.js';
+
+const MILLION = 1_000_000;
+
+/** A fake store that reports `count` keys for every range. */
+const storeWith = (count: number): Store => ({ range: () => ({ kind: 'range', count }) }) as unknown as Store;
+
+async function slicesDone(): Promise<void> {
+  while (!slicedWork.isIdle) await nextTurn();
+}
+
+test('long sorted lists wait for memory in their order, and others do not wait', async () => {
+  const lists = new SortedLists(2 ** 32);
+  const begun: string[] = [];
+  const ends: (() => void)[] = [];
+  const list = (name: string, keys: number, options: Parameters<typeof rangeOf>[2] = { sortTarget: 'mod' }): void => {
+    lists.whenRoom(storeWith(keys), [rangeOf('a', 'b', options)], (room) => {
+      begun.push(name);
+      ends.push(() => room.release());
+    });
+  };
+  list('larger than all memory', 9 * MILLION);
+  list('second', 3 * MILLION);
+  list('third', 2 * MILLION);
+  list('fourth', MILLION);
+  list('by key', 9 * MILLION, {});
+  list('the newest ten', 9 * MILLION, { sortTarget: 'mod', sortOrder: 'descending', limit: 10 });
+  list('short', 10_000);
+  assert.deepEqual(begun.splice(0), ['larger than all memory', 'by key', 'the newest ten', 'short']);
+  const [first] = ends.splice(0);
+  first?.();
+  first?.();
+  assert.deepEqual(begun, [], 'no list begins inside the call that ends another');
+  await slicesDone();
+  assert.deepEqual(begun.splice(0), ['second']);
+  ends.pop()?.();
+  await slicesDone();
+  assert.deepEqual(begun, ['third', 'fourth']);
+});
+
+test('a transaction whose sorted ranges would not fit into the heap is refused', () => {
+  const lists = new SortedLists(64 * MILLION);
+  let begun = 0;
+  const isAccepted = (ranges: number, limit: number): boolean => {
+    const operations = Array.from({ length: ranges }, () => rangeOf('a', 'b', { sortTarget: 'mod', limit }));
+    return lists.whenRoom(storeWith(MILLION / 2), operations, () => void begun++);
+  };
+  assert.deepEqual([isAccepted(3, 0), isAccepted(101, 10_000), begun], [false, false, 0]);
+  assert.deepEqual([isAccepted(2, 0), begun], [true, 1]);
+});
+
+test('a list may sort more than it has reserved, as far as the memory goes', async () => {
+  const lists = new SortedLists(64 * MILLION);
+  const [first, second] = [lists.reserve(MILLION), lists.reserve(0)];
+  assert.deepEqual([first.holds(MILLION), first.holds(MILLION + 1)], [true, false]);
+  assert.deepEqual([second.holds(MILLION / 2), second.holds(MILLION / 2 + 1)], [true, false]);
+  let begun = 0;
+  lists.whenRoom(storeWith(MILLION), [rangeOf('a', 'b', { sortTarget: 'mod' })], () => void begun++);
+  first.release();
+  await slicesDone();
+  assert.equal(begun, 0);
+  second.release();
+  await slicesDone();
+  assert.equal(begun, 1);
+});

@@ -1,0 +1,21 @@
+/** Tests the end of a backup's stream when the member has aborted the snapshot. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { GRPC_CODES } from '@quorate/proto';
+import { QuorateError } from '@quorate/replica';
+import { streamSnapshot } from '../../../src/etcd/maintenance/snapshot-stream.js';
+
+function next(): never {
+  throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
+}
+
+test('an aborted backup fails as unavailable, without the checksum that marks a whole backup', (t) => {
+  const blobs = { isFull: false, send: t.mock.fn(), end: t.mock.fn(), onDrain: () => {} };
+  const call = { isCancelled: false, onCancel: () => {} };
+  streamSnapshot({ revision: 1, bytesEstimate: 1, next, release: () => {} }, blobs as never, call as never, '3.7.0');
+  assert.equal(blobs.send.mock.callCount(), 0);
+  assert.deepEqual(
+    blobs.end.mock.calls.map((one) => one.arguments),
+    [[{ code: GRPC_CODES.UNAVAILABLE, message: 'etcdserver: the snapshot was read too slowly' }]],
+  );
+});

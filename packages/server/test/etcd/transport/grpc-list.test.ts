@@ -1,0 +1,34 @@
+/** Tests that range responses do not overwrite each other, although they are all encoded in one shared buffer. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { UnaryCall } from '@quorate/grpc';
+import { RangeResponse } from '@quorate/proto';
+import { directDoor } from '@quorate/replica';
+import { rangeOf, type Store, unreadRange } from '@quorate/store';
+import { runEtcd, text } from '@quorate/testkit/servers/server';
+import { OpenList } from '../../../src/etcd/kv/list.js';
+import { GrpcList } from '../../../src/etcd/transport/grpc-list.js';
+
+test('a list that begins because another one ends does not overwrite that one’s response', async (t) => {
+  const { member } = await runEtcd(t);
+  await member.kv.put('a', 'first');
+  await member.kv.put('b', 'other');
+  const store = directDoor(member.door).store() as Store;
+  const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: store.revision };
+  const answers: Record<string, string[]> = {};
+  const list = (key: string, ended: () => void): void => {
+    const walk = store.walkRange(rangeOf(key, `${key}~`));
+    assert.ok(!('kind' in walk));
+    const reply = (message: Uint8Array): void => {
+      answers[key] = RangeResponse.decode(message).kvs.map(({ value }) => text(value));
+    };
+    const response = unreadRange(store.revision);
+    new GrpcList(
+      { reply } as UnaryCall,
+      new OpenList(header, { response, walks: new Map([[response, walk]]) }, { holds: () => true, release: ended }),
+      () => {},
+    ).begin();
+  };
+  list('a', () => list('b', () => {}));
+  assert.deepEqual(answers, { a: ['first'], b: ['other'] });
+});

@@ -1,0 +1,22 @@
+/** Tests the encodings of request bodies at /key. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runEtcd } from '@quorate/testkit/servers/server';
+
+test('a body that is not UTF-8 is refused with the cause, and a replacement character is text', async (t) => {
+  const { address, member } = await runEtcd(t);
+  const send = async (method: string, path: string, body: Buffer): Promise<unknown> => {
+    const response = await fetch(`http://${address}${path}`, { method, body });
+    return [response.status, await response.text()];
+  };
+  const json = '{"key":"city","value":"Zürich"}';
+  const refusal = [400, 'Unable to decode body: it is not UTF-8\n'];
+  for (const body of [Buffer.from(json, 'latin1'), Buffer.from(`\ufeff${json}`, 'utf16le')]) {
+    assert.deepEqual([await send('POST', '/key', body), await send('PUT', '/key/city', body)], [refusal, refusal]);
+  }
+  assert.equal(await member.kv.get('city'), undefined);
+  const added = await send('POST', '/cluster/members', Buffer.from('{"name":"Zürich","peerAddress":"p:1"}', 'latin1'));
+  assert.match(String(added), /^400,.*not a JSON object in UTF-8/);
+  await send('POST', '/key', Buffer.from('{"key":"city","value":"Zürich \ufffd"}'));
+  assert.equal((await member.kv.get('city'))?.value.toString(), 'Zürich \ufffd');
+});

@@ -1,0 +1,107 @@
+/** Tests which responses from a join address keep a new member from bootstrapping. The other addresses are fake servers. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { createServer, type RequestListener } from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { TestCa } from '@quorate/testkit';
+import { HTTPS_ONLY_TEXT } from '../../src/common/https-only.js';
+import { type JoinOptions, joinCluster } from '../../src/run/join.js';
+import { createLog } from '../../src/run/log.js';
+import { secureCalls } from '../../src/tls/call-security.js';
+
+const log = createLog({ level: 'silent', format: 'json' });
+const SELF = { name: 'one', peerAddress: '127.0.0.1:1', clientAddress: '127.0.0.1:2', instance: 'i1' };
+const NO_CLUSTER = { error: 'no-cluster', message: 'empty', name: 'two', peerAddress: '127.0.0.1:3', instance: 'i2' };
+const NO_LEADER = JSON.stringify({ error: 'no-leader', message: 'no leader' });
+/** A member that has not bootstrapped when this round begins counts as waiting. */
+const LAST_ROUND = 3;
+
+async function listen(t: TestContext, server: Server): Promise<string> {
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => void server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+function responding(status: number, body: string): RequestListener {
+  return (_, response) => response.writeHead(status).end(body);
+}
+
+/** A server that stops listening after its first response, like a member that restarts. */
+function memberThatStops(): Server {
+  const server: Server = createServer((request, response) => {
+    server.close();
+    responding(503, NO_LEADER)(request, response);
+  });
+  return server;
+}
+
+function serverOf(issuer: TestCa): (listener: RequestListener) => Server {
+  const { certFile, keyFile } = issuer.issue('node', 'server');
+  return (listener) => createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, listener);
+}
+
+/** Starts a member whose join addresses lead to an empty member and to `last`. */
+async function outcome(
+  t: TestContext,
+  last: Server,
+  options: Partial<JoinOptions> = { expect: 2 },
+  serve: (listener: RequestListener) => Server = createServer,
+): Promise<'bootstraps' | 'waits'> {
+  const stop = new AbortController();
+  let round = 0;
+  const empty = serve((request, response) => {
+    round += 1;
+    if (round === LAST_ROUND) stop.abort();
+    responding(503, JSON.stringify(NO_CLUSTER))(request, response);
+  });
+  const itself = serve(responding(503, JSON.stringify({ ...NO_CLUSTER, ...SELF })));
+  const addresses = await Promise.all([itself, empty, last].map((server) => listen(t, server)));
+  try {
+    await joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, signal: stop.signal, ...options });
+    return 'bootstraps';
+  } catch (error) {
+    if (error !== stop.signal.reason) throw error;
+    return 'waits';
+  }
+}
+
+test('[M9] a member that has answered once still counts while it restarts', async (t) => {
+  assert.equal(await outcome(t, memberThatStops()), 'waits');
+  assert.equal(await outcome(t, memberThatStops(), { found: true }), 'waits');
+});
+
+test('[M9] a refusal in plain text may hide a cluster', async (t) => {
+  for (const status of [401, 403, 429]) {
+    assert.equal(await outcome(t, createServer(responding(status, 'no'))), 'waits', String(status));
+  }
+  assert.equal(await outcome(t, createServer(responding(400, HTTPS_ONLY_TEXT))), 'waits');
+});
+
+test('[M9] a live member counts although its join request fails', async (t) => {
+  const failures: readonly RequestListener[] = [responding(504, 'timed out'), ({ socket }) => socket.destroy()];
+  for (const fail of failures) {
+    const live = createServer((request, response) =>
+      (request.url === '/livez' ? responding(200, 'ok\n') : fail)(request, response),
+    );
+    assert.equal(await outcome(t, live), 'waits');
+  }
+});
+
+test('a load balancer without members does not hold up a bootstrap', async (t) => {
+  for (const status of [404, 502, 503]) {
+    assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));
+  }
+  const closing = createTcpServer((socket) => socket.destroy());
+  assert.equal(await outcome(t, closing), 'bootstraps');
+});
+
+test('[M9] a server with which TLS fails may hide a cluster, unless it only closes the connection', async (t) => {
+  const ca = new TestCa(t);
+  const security = secureCalls(() => ({ ca: ca.pair.cert, checkServerIdentity: () => undefined }));
+  const beside = (last: Server): Promise<string> => outcome(t, last, { expect: 2, security }, serverOf(ca));
+  assert.equal(await beside(createTcpServer((socket) => socket.destroy())), 'bootstraps');
+  assert.equal(await beside(serverOf(new TestCa(t, 'another CA'))(responding(503, NO_LEADER))), 'waits');
+  assert.equal(await beside(createServer(responding(503, NO_LEADER))), 'waits');
+});

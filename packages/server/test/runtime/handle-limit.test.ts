@@ -1,0 +1,24 @@
+/** Tests that client connections cannot use up the file handles that the write-ahead log needs. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { connectionsWithin, handleLimit } from '../../src/runtime/handle-limit.js';
+
+const MODULE = fileURLToPath(new URL('../../src/runtime/handle-limit.js', import.meta.url));
+
+test('connections get the file handles that the log and the program leave', () => {
+  assert.equal(connectionsWithin(10_000, Infinity), 10_000);
+  assert.equal(connectionsWithin(10_000, 1024), 768);
+  assert.equal(connectionsWithin(500, 1024), 500);
+  assert.equal(connectionsWithin(10_000, 100), 50);
+});
+
+test('the limit is the one of this process', {
+  skip: process.platform === 'win32' ? 'Windows has no such limit' : false,
+}, () => {
+  const program = `import(${JSON.stringify(MODULE)}).then(({ handleLimit }) => console.log(handleLimit()))`;
+  const limited = execFileSync('sh', ['-c', 'ulimit -n 300; exec "$0" -e "$1"', process.execPath, program]);
+  assert.equal(limited.toString(), '300\n');
+  assert.ok(handleLimit() > 0);
+});

@@ -1,0 +1,40 @@
+/** Tests how the server adjusts V8's --heap-growing-percent flag to the size of the heap. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { GROWTH_BYTES, HeapGrowth } from '../../src/runtime/heap-growth.js';
+
+const MEMORY_BYTES = 8 * 1024 ** 3;
+
+function looks(flags: readonly string[], ...usedBytes: readonly number[]): readonly string[] {
+  const set: string[] = [];
+  let used = 0;
+  const growth = new HeapGrowth({ flags, usedBytes: () => used, setFlag: (flag) => set.push(flag) }, MEMORY_BYTES);
+  for (used of usedBytes) growth.look();
+  return set;
+}
+
+test('a small heap may grow by as much whatever its size, a large one as V8 thinks fit', () => {
+  assert.deepEqual(looks([], GROWTH_BYTES / 5, GROWTH_BYTES / 2 - 1, GROWTH_BYTES, GROWTH_BYTES + 1, GROWTH_BYTES), [
+    '--heap-growing-percent=500',
+    '--heap-growing-percent=200',
+    '--heap-growing-percent=100',
+    '--heap-growing-percent=0',
+    '--heap-growing-percent=100',
+  ]);
+});
+
+test('V8 gets the option only when its value changes', () => {
+  assert.deepEqual(looks([], GROWTH_BYTES / 2, GROWTH_BYTES / 2.5), ['--heap-growing-percent=200']);
+  assert.deepEqual(looks([], 2 * GROWTH_BYTES, 3 * GROWTH_BYTES), []);
+});
+
+test('a flag given at the start of the process wins', () => {
+  assert.deepEqual(looks(['--heap-growing-percent=50'], 1, GROWTH_BYTES), []);
+});
+
+test('in a small container a heap grows by less', () => {
+  const set: string[] = [];
+  const engine = { flags: [], usedBytes: () => 8_000_000, setFlag: (flag: string) => void set.push(flag) };
+  new HeapGrowth(engine, 256_000_000).look();
+  assert.deepEqual(set, ['--heap-growing-percent=300']);
+});

@@ -1,0 +1,36 @@
+/** Tests that the executables accept exactly the Node.js versions that the packages declare. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { NODE_VERSIONS, serverProblem, versionProblem } from '../../src/runtime/node-version.js';
+
+const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
+
+test('unsupported versions of Node.js are refused with a sentence', () => {
+  for (const good of ['20.19.0', '20.20.2', '22.2.0', '22.24.0', '23.0.0', '24.1.0', '26.0.0']) {
+    assert.equal(versionProblem(good), undefined, good);
+  }
+  for (const bad of ['18.20.8', '20.18.3', '21.7.3', '22.0.0', '22.1.0']) {
+    assert.match(versionProblem(bad) ?? '', new RegExp(`^Quorate needs Node\\.js .*; this is Node\\.js ${bad}$`));
+  }
+});
+
+test('a server refuses Bun, where writes would happen twice', () => {
+  assert.equal(serverProblem(process.versions), undefined);
+  assert.match(
+    serverProblem({ ...process.versions, bun: '1.5.0' }) ?? '',
+    /does not run on Bun .*: start it with Node/,
+  );
+});
+
+test('every package declares them', () => {
+  const packages = readdirSync(path.join(ROOT, 'packages')).map((name) => path.join('packages', name));
+  for (const folder of ['.', ...packages]) {
+    const { engines } = JSON.parse(readFileSync(path.join(ROOT, folder, 'package.json'), 'utf8')) as {
+      readonly engines?: { readonly node?: string };
+    };
+    assert.equal(engines?.node, NODE_VERSIONS, folder);
+  }
+});

@@ -1,0 +1,86 @@
+/**
+ * Lists a member's keys incrementally, as servers do, while other clients write, delete and compact. The result must match the state at the
+ * time the listing began.
+ */
+import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/store';
+import { require } from '../../checks/violation.js';
+import type { Life } from '../../world/life.js';
+import type { Member } from '../../world/member.js';
+import type { Stream } from '../../world/random.js';
+import type { World } from '../../world/world.js';
+
+/** Maximum delay in ticks between two key listings, and also between two batches of one listing. */
+const PAUSE_TICKS_MAX = 10;
+const STEPS_MAX = 8;
+
+export class Lister {
+  readonly #world: World;
+  readonly #random: Stream;
+  lists = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#random = world.random.stream('lister');
+  }
+
+  start(): void {
+    this.#later(() => {
+      if (!this.#world.isStorm) return;
+      const { upMembers } = this.#world;
+      if (upMembers.length > 0) this.#begin(this.#random.pick(upMembers));
+      this.start();
+    });
+  }
+
+  #later(run: () => void): void {
+    const { schedule, scenario } = this.#world;
+    schedule.after(this.#random.between(0, PAUSE_TICKS_MAX * scenario.tickMs), run);
+  }
+
+  #begin(member: Member): void {
+    const { replica, life } = member;
+    if (replica === undefined || life === undefined) return;
+    const { store } = replica.state;
+    const operation = this.#draw(Math.max(1, store.compactRevision), store.revision);
+    const expected = store.range(operation);
+    const walk = store.walkRange(operation);
+    if (expected.kind === 'error' || 'kind' in walk) return;
+    this.lists += 1;
+    walk.keep();
+    this.#goOn(
+      member,
+      life,
+      walk,
+      expected.keyValues.map((found) => this.#show(found)),
+      [],
+    );
+  }
+
+  #draw(oldest: number, newest: number): RangeOperation {
+    return rangeOf('\0', '\0', {
+      revision: this.#random.chance(0.5) ? 0 : Math.floor(this.#random.between(oldest, newest + 1)),
+      limit: this.#random.chance(0.5) ? 0 : 1 + this.#random.integer(10),
+      sortTarget: this.#random.pick(['key', 'mod', 'value']),
+      sortOrder: this.#random.pick(['ascending', 'descending']),
+    });
+  }
+
+  /** Reads one batch of keys and schedules the next. Verifies the result after the last batch. */
+  #goOn(member: Member, life: Life, walk: RangeWalk, expected: readonly string[], found: string[]): void {
+    if (life.over || member.life !== life || walk.isGivenUp) return;
+    for (let steps = 1 + this.#random.integer(STEPS_MAX); steps > 0 && !walk.isDone; steps -= 1) {
+      if (walk.step()) found.push(this.#show(walk.keyValue()));
+    }
+    if (!walk.isDone) {
+      this.#later(() => this.#goOn(member, life, walk, expected, found));
+      return;
+    }
+    walk.release();
+    require(found.join('\n') === expected.join('\n'), 'past read', () =>
+      `${member.name} listed in slices:\n${found.join('\n')}\nand in one turn:\n${expected.join('\n')}`);
+  }
+
+  #show({ key, value, modRevision, version, lease }: KeyValue): string {
+    return `${key}=${this.#world.platform.latin1(value, 0, value.length)} ${modRevision} ${version} ${lease}`;
+  }
+}

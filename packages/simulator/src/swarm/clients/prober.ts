@@ -1,0 +1,46 @@
+/**
+ * Sends reads to the members most likely to return stale data, which ordinary clients reach only by chance:
+ * - members that have just learnt of a leader;
+ * - members that are still in an old term when a newer leader commits.
+ *
+ * claims.ts checks that no answer is stale. Refusing the read or not answering is allowed.
+ */
+import type { Member } from '../../world/member.js';
+import type { World } from '../../world/world.js';
+
+export class Prober {
+  readonly #world: World;
+  /** Members for which a probe read is scheduled. */
+  readonly #due = new Set<Member>();
+  probes = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  start(): void {
+    const { claims } = this.#world.rules;
+    claims.onLeader = (id) => this.#ask(this.#world.members.find((member) => member.memberId === id));
+    claims.onCommit = (_leader, term) => this.#askThoseBehind(term);
+  }
+
+  /** Sends probe reads to members that still follow a leader from an earlier term. */
+  #askThoseBehind(term: number): void {
+    for (const member of this.#world.members) {
+      const raft = member.replica?.raft;
+      if (raft !== undefined && raft.term < term && raft.leader !== 0) this.#ask(member);
+    }
+  }
+
+  /** Schedules a read from the member. The read cannot start at once, because this method is called while a member's code is executing. */
+  #ask(member: Member | undefined): void {
+    if (member === undefined || this.#due.has(member)) return;
+    this.#due.add(member);
+    this.#world.schedule.after(0, () => {
+      this.#due.delete(member);
+      if (!member.isUp) return;
+      this.probes += 1;
+      member.read(() => {});
+    });
+  }
+}

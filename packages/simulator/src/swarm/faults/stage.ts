@@ -1,0 +1,204 @@
+/** The API through which fault plans (plans.ts) inspect and change the simulation. Effects are undone when the plan ends or faults stop. */
+import type { Member, TraceListener } from '../../world/member.js';
+import type { Stream } from '../../world/random.js';
+import type { CrashKind } from '../../world/resident.js';
+import type { World } from '../../world/world.js';
+import { type Cuts, type Link, linksBetween } from './cuts.js';
+import type { Membership } from './membership.js';
+
+/** A scripted sequence of faults, written as a generator. Each `yield` waits for half a tick on average. */
+export type Plan = Generator<void, void>;
+/** A part of a fault plan that waits for a condition. Returns whether the condition became true. */
+export type Wait = Generator<void, boolean>;
+
+/** A leader, together with the running voters that follow it. */
+export interface Scene {
+  readonly leader: Member;
+  readonly others: readonly Member[];
+  /** Term of the leader. */
+  readonly term: number;
+}
+
+export class Stage {
+  readonly world: World;
+  readonly random: Stream;
+  readonly cuts: Cuts;
+  readonly membership: Membership;
+  readonly #undo: (() => void)[] = [];
+
+  constructor(world: World, cuts: Cuts, membership: Membership) {
+    this.membership = membership;
+    this.world = world;
+    this.random = world.random.stream('plan');
+    this.cuts = cuts;
+  }
+
+  get electionMs(): number {
+    const { electionTicks, tickMs } = this.world.scenario;
+    return electionTicks * tickMs;
+  }
+
+  /** Undoes all of the plan's effects in reverse order. */
+  clear(): void {
+    for (const undo of this.#undo.splice(0).toReversed()) undo();
+  }
+
+  undoLater(undo: () => void): void {
+    this.#undo.push(undo);
+  }
+
+  *sleep(ms: number): Plan {
+    const untilMs = this.world.schedule.nowMs + ms;
+    while (this.world.schedule.nowMs < untilMs) yield;
+  }
+
+  /** Waits until `condition` is true, for at most `elections` election timeouts. */
+  *until(condition: () => boolean, elections: number): Wait {
+    const untilMs = this.world.schedule.nowMs + elections * this.electionMs;
+    while (!condition()) {
+      if (this.world.schedule.nowMs >= untilMs) return false;
+      yield;
+    }
+    return true;
+  }
+
+  /**
+   * Waits until a leader has committed an entry in its own term, and at least `othersMin` running voters follow it. Returns undefined on a
+   * timeout.
+   */
+  *scene(othersMin: number): Generator<void, Scene | undefined> {
+    let scene: Scene | undefined;
+    const look = (): boolean => {
+      scene = this.#look(othersMin);
+      return scene !== undefined;
+    };
+    yield* this.until(look, 10);
+    return scene;
+  }
+
+  #look(othersMin: number): Scene | undefined {
+    const { leader, upMembers } = this.world;
+    const raft = leader?.replica?.raft;
+    if (leader?.isUp !== true || raft?.core.hasCommittedInTerm !== true) return undefined;
+    const others = upMembers.filter(
+      ({ replica, memberId }) =>
+        replica?.raft.leader === leader.memberId &&
+        memberId !== leader.memberId &&
+        raft.config.voters.includes(memberId),
+    );
+    if (others.length < othersMin || others.length * 2 < raft.config.voters.length) return undefined;
+    return { leader, others: this.shuffle(others), term: raft.term };
+  }
+
+  shuffle<T>(items: readonly T[]): T[] {
+    const left = [...items];
+    const shuffled: T[] = [];
+    while (left.length > 0) shuffled.push(...left.splice(this.random.integer(left.length), 1));
+    return shuffled;
+  }
+
+  // ---- actions -----------------------------------------------------------------------------------------------------
+
+  cut(links: readonly Link[]): void {
+    this.cuts.add(links);
+    this.undoLater(() => this.cuts.remove(links));
+  }
+
+  uncut(links: readonly Link[]): void {
+    this.cuts.remove(links);
+  }
+
+  /** Partitions the network into the given groups. Members in no group are isolated. */
+  allow(...groups: readonly (readonly Member[])[]): void {
+    const { members } = this.world;
+    const groupOf = (member: Member): number => groups.findIndex((group) => group.includes(member));
+    const apart = (a: Member, b: Member): boolean => groupOf(a) < 0 || groupOf(a) !== groupOf(b);
+    this.cuts.clear();
+    this.cut(members.flatMap((a) => members.filter((b) => apart(a, b)).flatMap((b) => linksBetween([a], [b]))));
+  }
+
+  /** Delays the member's incoming frames until release(), either all of them or only appends. */
+  delay(member: Member, what: 'append' | 'everything'): void {
+    const { inbox } = member;
+    inbox?.delay((_from, channel) => what === 'everything' || channel === what);
+    this.undoLater(() => inbox?.release());
+  }
+
+  release(member: Member): void {
+    member.inbox?.release();
+  }
+
+  /** Kills the member and keeps it from restarting until letUp() is called. */
+  keepDown(member: Member): void {
+    member.keepDown(true);
+    this.undoLater(() => this.letUp(member));
+  }
+
+  letUp(member: Member): void {
+    member.keepDown(false);
+    member.start();
+  }
+
+  hang(member: Member): void {
+    const { disk } = member;
+    disk.hang();
+    this.undoLater(() => disk.resume());
+  }
+
+  pause(member: Member): void {
+    member.pause();
+    this.undoLater(() => member.resume());
+  }
+
+  /** Restricts clients to read requests until loud() is called. */
+  quiet(): void {
+    this.world.isQuiet = true;
+    this.undoLater(() => this.loud());
+  }
+
+  loud(): void {
+    this.world.isQuiet = false;
+  }
+
+  /** Passes each of the member's trace events to the listener, even after the member restarts. */
+  watch(member: Member, event: TraceListener): void {
+    member.onTrace = event;
+    this.undoLater(() => {
+      member.onTrace = undefined;
+    });
+  }
+
+  /** Makes the member crash before the first matching operation of its disk. */
+  crashAt(
+    member: Member,
+    matches: (operation: string, path: string, bytes: number) => boolean,
+    kind: CrashKind = 'power',
+  ): void {
+    member.onDisk = (operation, path, bytes) => {
+      if (!matches(operation, path, bytes)) return undefined;
+      member.onDisk = undefined;
+      return kind;
+    };
+    this.undoLater(() => {
+      member.onDisk = undefined;
+    });
+  }
+
+  /** Calls `step` each time the member has finished handling an input. */
+  follow(member: Member, step: () => void): void {
+    member.onStep = step;
+    this.undoLater(() => {
+      member.onStep = undefined;
+    });
+  }
+
+  // ---- queries -----------------------------------------------------------------------------------------------------
+
+  /** Whether some leader has a term higher than `term` and has committed an entry of its own term. */
+  isSucceeded(term: number): boolean {
+    return this.world.members.some(({ replica }) => {
+      const raft = replica?.raft;
+      return raft !== undefined && raft.role === 'leader' && raft.term > term && raft.core.hasCommittedInTerm;
+    });
+  }
+}

@@ -1,0 +1,18 @@
+/** Wraps a member's network so that the simulation can crash the member just before it sends a frame. */
+import type { MemoryEndpoint, Network } from '@quorate/replica/internal';
+import type { Life } from '../life.js';
+
+/** `crashes` is called before each send. If it returns true, the process has ended and the frame is dropped. */
+export function gatedNetwork(life: Life, endpoint: MemoryEndpoint, crashes: () => boolean): Network {
+  return {
+    setPeers: (all) => {
+      if (!life.over) endpoint.setPeers(all);
+    },
+    send: (to, channel, chunks) => {
+      if (!crashes()) endpoint.send(to, channel, chunks);
+    },
+    flush: () => {
+      if (!life.over) endpoint.flush();
+    },
+  };
+}

@@ -1,0 +1,115 @@
+/**
+ * Simulates a data folder shared by several machines. The operating system cannot tell whether the process that owns such a folder is
+ * alive. The owner therefore renews its lock on the folder periodically. Another process may take over the folder if the renewals stop for
+ * long enough.
+ */
+import {
+  DiskError,
+  type EventLoop,
+  type ForeignClaims,
+  HeldFolder,
+  type Tenure,
+  Vigil,
+} from '@quorate/replica/internal';
+import type { Scenario } from '../scenario.js';
+import type { Schedule } from '../schedule.js';
+
+/**
+ * Number of election timeouts after which a data folder's lock expires unless its owner renews it. Another process may then take over the
+ * folder.
+ */
+const STILL_ELECTIONS = 3;
+/**
+ * Number of times that a process checks the owner's lock while waiting to take over the data folder. The wait lasts STILL_ELECTIONS
+ * election timeouts.
+ */
+const LOOKS = 40;
+
+export interface FolderUser {
+  readonly loop: EventLoop;
+  /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if the process has ended. */
+  readonly enter: (run: () => void) => void;
+  /** Called when another process has taken over the folder. */
+  readonly lost: (error: DiskError) => void;
+}
+
+export class SharedFolder {
+  readonly #schedule: Schedule;
+  readonly #stillMs: number;
+  readonly #renewMs: number;
+  readonly #claims = new Claims();
+  #claimed = 0;
+
+  constructor(schedule: Schedule, { electionTicks, tickMs, diskLatencyMinMs }: Scenario) {
+    this.#schedule = schedule;
+    this.#stillMs = STILL_ELECTIONS * electionTicks * tickMs;
+    this.#renewMs = diskLatencyMinMs;
+  }
+
+  /** Claims the folder unconditionally. Used after a restart on the same machine or after a successful takeover. */
+  claim({ loop, enter, lost }: FolderUser): Tenure {
+    this.#claimed += 1;
+    const claim = `${this.#claimed}`;
+    this.#claims.replaceAll(claim);
+    return new HeldFolder({
+      clock: { nowMs: () => this.#schedule.nowMs },
+      loop,
+      stillMs: this.#stillMs,
+      renew: (done) =>
+        this.#schedule.after(this.#renewMs, () => {
+          const isThere = this.#claims.renew(claim);
+          enter(() => done(isThere ? undefined : new DiskError('not-found', 'lock', claim, 'it is gone')));
+        }),
+      lost,
+    });
+  }
+
+  /** Tries to take over the folder from another machine, and reports success to `done`. Gives up when `isOver` returns true. */
+  take(isOver: () => boolean, done: (isTaken: boolean) => void): void {
+    const vigil = new Vigil(this.#claims, this.#claims.names, this.#stillMs, this.#schedule.nowMs);
+    const look = (): void => {
+      const seen = isOver() ? 'ended' : vigil.look(this.#schedule.nowMs);
+      if (seen === undefined) this.#schedule.after(this.#stillMs / LOOKS, look);
+      else done(seen === 'over');
+    };
+    look();
+  }
+}
+
+/** Tracks in memory which processes claim to own the folder. Each claim has a renewal counter that serves as a heartbeat. */
+class Claims implements ForeignClaims {
+  readonly #renewals = new Map<string, number>();
+  readonly #taken = new Map<string, number>();
+
+  get names(): readonly string[] {
+    return [...this.#renewals.keys()];
+  }
+
+  replaceAll(claim: string): void {
+    this.#renewals.clear();
+    this.#renewals.set(claim, 0);
+  }
+
+  /** Renews a process's lock on the folder. Returns false if another process has taken over the folder. */
+  renew(claim: string): boolean {
+    const renewals = this.#renewals.get(claim);
+    if (renewals !== undefined) this.#renewals.set(claim, renewals + 1);
+    return renewals !== undefined;
+  }
+
+  signOf(claim: string): string | undefined {
+    return this.#renewals.get(claim)?.toString();
+  }
+
+  take(claim: string): string | undefined {
+    const renewals = this.#renewals.get(claim);
+    if (renewals === undefined) return undefined;
+    this.#renewals.delete(claim);
+    this.#taken.set(claim, renewals);
+    return renewals.toString();
+  }
+
+  giveBack(claim: string): void {
+    this.#renewals.set(claim, this.#taken.get(claim) ?? 0);
+  }
+}

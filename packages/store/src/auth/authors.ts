@@ -1,0 +1,187 @@
+/**
+ * Records which user wrote each revision, starting when authentication is first enabled.
+ *
+ * Consecutive changes by one user share an entry. Entries are encoded as bytes and grouped into blocks. At most BLOCKS_MAX blocks are
+ * kept (about 700,000 entries); beyond that, the oldest block is dropped. Compaction drops no entries, so the last author of an old key
+ * is usually known.
+ *
+ *     entry   revision delta varint | user number varint
+ *             | user name (length varint and bytes), if the block has not used this user number before
+ *
+ * The revision delta is the entry's first revision minus the first revision of the previous entry. A block's first entry stores the
+ * revision itself. Each block numbers its users from 0, in the order in which they appear. An empty name stands for changes without a
+ * user.
+ */
+
+import { ByteReader, ByteWriter, StoreCodecError } from '../bytes/bytes.js';
+import { VARINT_BYTES_MAX } from '../bytes/integers.js';
+import { type Author, SYSTEM } from '../model/auth-types.js';
+import type { Platform } from '../model/platform.js';
+
+/** A block of author entries is full once it reaches this size. */
+const BLOCK_BYTES = 4096;
+const BLOCKS_MAX = 512;
+const NOBODY = '';
+
+interface Block {
+  /** The revision at which the block's first entry starts. */
+  readonly revision: number;
+  /** The encoded entries. Existing bytes never change: an append creates a new, longer view of the buffer. */
+  readonly bytes: Uint8Array;
+}
+
+export class Authors {
+  readonly #platform: Platform;
+  /** Completed blocks of author entries. The array is replaced rather than modified, because read-only views of the store share it. */
+  #full: readonly Block[] = [];
+  /** The newest block. Its bytes are at the start of the `#room` buffer. */
+  #newest: Block | undefined;
+  #room: Uint8Array;
+  /** Starting revision and user name of the newest entry. */
+  #revision = 0;
+  #user = NOBODY;
+  /** Maps each user name to the number that represents the user in the newest block of author entries. */
+  #numbers = new Map<string, number>();
+
+  constructor(platform: Platform) {
+    this.#platform = platform;
+    this.#room = platform.allocate(0);
+  }
+
+  /** Attributes all changes from `revision` onwards to `author`, until a later call names another author. */
+  note(revision: number, author: Author | undefined): void {
+    const user = author === undefined || author === SYSTEM ? NOBODY : author.user;
+    if (user === this.#user) return;
+    if (this.#newest !== undefined && this.#newest.bytes.length >= BLOCK_BYTES) this.#begin();
+    const number = this.#numbers.get(user);
+    const writer = new ByteWriter(this.#platform, 3 * VARINT_BYTES_MAX + user.length);
+    writer.varint(this.#newest === undefined ? revision : revision - this.#revision);
+    writer.varint(number ?? this.#numbers.size);
+    if (number === undefined) {
+      writer.latin1(user);
+      this.#numbers.set(user, this.#numbers.size);
+    }
+    this.#append(revision, writer.finish());
+    this.#revision = revision;
+    this.#user = user;
+  }
+
+  #begin(): void {
+    const full = [...this.#full, this.#newest as Block];
+    this.#full = full.length < BLOCKS_MAX ? full : full.slice(1);
+    this.#newest = undefined;
+    this.#numbers = new Map();
+    this.#room = this.#platform.allocate(BLOCK_BYTES);
+  }
+
+  #append(revision: number, entry: Uint8Array): void {
+    const start = this.#newest?.bytes.length ?? 0;
+    const end = start + entry.length;
+    if (end > this.#room.length) {
+      const room = this.#platform.allocate(Math.max(end, 2 * this.#room.length));
+      room.set(this.#room.subarray(0, start));
+      this.#room = room;
+    }
+    this.#room.set(entry, start);
+    this.#newest = { revision: this.#newest?.revision ?? revision, bytes: this.#room.subarray(0, end) };
+  }
+
+  /**
+   * Returns the user who wrote each revision. The result is undefined for a revision whose author is anonymous or unknown. Consecutive
+   * lookups in the same block decode the block only once.
+   */
+  of(revisions: readonly number[]): readonly (string | undefined)[] {
+    const blocks = this.blocks();
+    let block: Block | undefined;
+    let entries: Entries | undefined;
+    return revisions.map((revision) => {
+      const holding = blocks[countUpTo(blocks.length, revision, (at) => (blocks[at] as Block).revision) - 1];
+      if (holding === undefined) return undefined;
+      if (entries === undefined || holding !== block) entries = entriesOf(this.#platform, holding.bytes);
+      block = holding;
+      const { starts, numbers, users } = entries;
+      const last = countUpTo(starts.length, revision, (at) => starts[at] as number) - 1;
+      // An empty name means no user.
+      return users[numbers[last] as number] || undefined;
+    });
+  }
+
+  /** Returns the blocks of author entries. Later changes do not affect the result. */
+  blocks(): readonly Block[] {
+    return this.#newest === undefined ? this.#full : [...this.#full, this.#newest];
+  }
+
+  /** Loads the blocks of author entries from a snapshot that was taken at `revision`. Throws a StoreCodecError for invalid blocks. */
+  static load(platform: Platform, blocks: readonly Uint8Array[], revision: number): Authors {
+    const authors = new Authors(platform);
+    if (blocks.length > BLOCKS_MAX) throw new StoreCodecError(`${blocks.length} blocks of authors`);
+    for (const [index, block] of blocks.entries()) {
+      if (index > 0 && (blocks[index - 1] as Uint8Array).length < BLOCK_BYTES) {
+        throw new StoreCodecError('a block of authors is too short');
+      }
+      if (index > 0) authors.#begin();
+      // The oldest entry must have a user name, because recording starts with a change by a named user. This rule does not apply once there
+      // are BLOCKS_MAX blocks, because the first block may have been dropped by then.
+      authors.#take(block, revision + 1, blocks.length === BLOCKS_MAX);
+    }
+    return authors;
+  }
+
+  #take(block: Uint8Array, revisionMax: number, mayBeginWithNobody: boolean): void {
+    const { starts, numbers, users } = entriesOf(this.#platform, block);
+    const [first] = starts;
+    if (first === undefined) throw new StoreCodecError('a block of authors is empty');
+    for (const [index, revision] of starts.entries()) {
+      const number = numbers[index] as number;
+      const user = users[number] as string;
+      const isNew = user !== this.#user || (this.#revision === 0 && mayBeginWithNobody);
+      const isOrdered = revision > 0 && revision >= this.#revision && revision <= revisionMax && isNew;
+      if (!isOrdered || number !== (this.#numbers.get(user) ?? this.#numbers.size)) {
+        throw new StoreCodecError('authors are out of order');
+      }
+      this.#revision = revision;
+      this.#user = user;
+      this.#numbers.set(user, number);
+    }
+    this.#room = Uint8Array.from(block);
+    this.#newest = { revision: first, bytes: this.#room };
+  }
+}
+
+/** The decoded author entries of one block, in order. */
+interface Entries {
+  /** The first revision that each author entry covers. */
+  readonly starts: readonly number[];
+  /** For each author entry, the number that identifies its user within the block. */
+  readonly numbers: readonly number[];
+  /** User names, indexed by user number. */
+  readonly users: readonly string[];
+}
+
+function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
+  const reader = new ByteReader(platform, bytes, 0, bytes.length);
+  const starts: number[] = [];
+  const numbers: number[] = [];
+  const users: string[] = [];
+  for (let revision = 0; reader.remaining > 0; ) {
+    revision += reader.varint();
+    const number = reader.varint();
+    if (number > users.length) throw new StoreCodecError(`user ${number} of ${users.length}`);
+    if (number === users.length) users.push(reader.latin1());
+    starts.push(revision);
+    numbers.push(number);
+  }
+  return { starts, numbers, users };
+}
+
+/** Returns how many revisions in a sorted list are <= `revision`. `count` is the length of the list. */
+function countUpTo(count: number, revision: number, revisionAt: (index: number) => number): number {
+  let low = 0;
+  let high = count;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (revisionAt(middle) <= revision) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,0 +1,220 @@
+/**
+ * Authorization. All permission checks are in this file.
+ *
+ * The member that receives a request checks it in order to reject it early. The state machine checks each command again on apply, so all
+ * members reach the same decision even if a permission was revoked in between.
+ *
+ * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
+ */
+import { unreachable } from '../bytes/bytes.js';
+import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
+import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from '../model/types.js';
+import { PermittedRanges } from './permitted-ranges.js';
+import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
+
+/** A request that needs authorization but is not a store operation. */
+export type OtherDemand =
+  /** Requires an authenticated user, but no particular permission. */
+  | { readonly kind: 'user' }
+  | { readonly kind: 'root' }
+  | ({ readonly kind: 'watch' } & KeyRange)
+  /** A request to list the keys attached to a lease. */
+  | { readonly kind: 'lease-keys'; readonly lease: LeaseId }
+  | { readonly kind: 'list-leases' }
+  | { readonly kind: 'show-user'; readonly user: string }
+  | { readonly kind: 'show-role'; readonly role: string };
+
+export type Demand = Command['operation'] | RangeOperation | OtherDemand;
+
+/** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
+export interface LeaseKeys {
+  keysOf(lease: LeaseId): Iterable<Key>;
+  /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
+  span(lease: LeaseId): KeyRange | undefined;
+  ids(): Iterable<LeaseId>;
+}
+
+interface Ranges {
+  readonly read: PermittedRanges;
+  readonly write: PermittedRanges;
+}
+
+/** The kinds of request that require the `root` role, regardless of the user's key permissions. */
+const FOR_ROOT: ReadonlySet<Demand['kind']> = new Set([
+  'compact',
+  'raise-revision',
+  'alarm',
+  'auth',
+  'root',
+  'show-user',
+  'show-role',
+]);
+
+function refusalOfRoot(user: User | undefined): AuthErrorCode | undefined {
+  if (user === undefined) return 'user-not-found';
+  return user.roles.includes(ROOT) ? undefined : 'permission-denied';
+}
+
+export class Judge {
+  readonly #state: AuthState;
+  readonly #leases: LeaseKeys;
+  readonly #clusterVersion: () => number;
+  /** Cache of each user's readable and writable ranges, filled on the user's first request. */
+  readonly #ranges = new Map<string, Ranges>();
+
+  constructor(state: AuthState, leases: LeaseKeys, clusterVersion: () => number) {
+    this.#state = state;
+    this.#leases = leases;
+    this.#clusterVersion = clusterVersion;
+  }
+
+  /** Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller. */
+  refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
+    const state = this.#state;
+    // Lease expiry is always allowed, because only cluster members can propose it. An expiry may also already be in flight at the moment
+    // when authentication is turned on.
+    if (!state.isEnabled || author === SYSTEM || demand.kind === 'lease-expire') return undefined;
+    if (author === undefined || author.user === '') return 'user-empty';
+    const user = state.users.get(author.user);
+    if (FOR_ROOT.has(demand.kind)) {
+      const isOwn =
+        (demand.kind === 'show-user' && author.user === demand.user) ||
+        (demand.kind === 'show-role' && user?.roles.includes(demand.role) === true);
+      return isOwn ? undefined : refusalOfRoot(user);
+    }
+    if (author.revision < state.revision) return 'auth-old';
+    if (user === undefined) return 'permission-denied';
+    return user.roles.includes(ROOT) || this.#mayKeys(this.#rangesOf(user), demand) ? undefined : 'permission-denied';
+  }
+
+  #mayKeys(ranges: Ranges, demand: Demand): boolean {
+    switch (demand.kind) {
+      case 'put':
+      case 'delete':
+      case 'txn':
+      case 'range':
+        return this.#may(ranges, demand);
+      case 'watch':
+        return this.#covers(ranges.read, demand);
+      case 'lease-grant':
+      case 'user':
+        return true;
+      case 'lease-renew':
+      case 'lease-revoke':
+        return this.#coversLease(ranges.write, demand.lease);
+      case 'lease-keys':
+        return this.#coversLease(ranges.read, demand.lease);
+      case 'list-leases':
+        for (const lease of this.#leases.ids()) if (!this.#coversLease(ranges.read, lease)) return false;
+        return true;
+      case 'compact':
+      case 'raise-revision':
+      case 'alarm':
+      case 'auth':
+      case 'root':
+      case 'show-user':
+      case 'show-role':
+      case 'lease-expire':
+        return false;
+      default:
+        return unreachable(demand);
+    }
+  }
+
+  /** `checked` lists the attachments that the enclosing transaction is already allowed, so that its puts share one check of a lease. */
+  #may(ranges: Ranges, operation: Operation, checked?: Set<string>): boolean {
+    switch (operation.kind) {
+      case 'put': {
+        const { key, lease, returnPrevious, update } = operation;
+        const at = { key, rangeEnd: undefined };
+        // A put that computes its value (such as an increment) needs read permission as well, because the response reveals the new value.
+        const reads = returnPrevious || update?.computation !== undefined;
+        return (
+          this.#covers(ranges.write, at) &&
+          (!reads || this.#covers(ranges.read, at)) &&
+          (lease === 0n || this.#mayAttachOnce(ranges.write, at, lease, checked))
+        );
+      }
+      case 'delete':
+        return (
+          this.#covers(ranges.write, operation) && (!operation.returnPrevious || this.#covers(ranges.read, operation))
+        );
+      case 'range':
+        return this.#covers(ranges.read, operation);
+      case 'txn': {
+        const { compares, success, failure } = operation;
+        const shared = checked ?? new Set<string>();
+        const may = (one: Operation): boolean => this.#may(ranges, one, shared);
+        return (
+          compares.every((compare) => this.#covers(ranges.read, compare)) && success.every(may) && failure.every(may)
+        );
+      }
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  #covers(ranges: PermittedRanges, range: KeyRange): boolean {
+    if (ranges.covers(range)) return true;
+    return this.#knowsRecipes && ownersOf(range)?.every((owner) => ranges.covers(owner)) === true;
+  }
+
+  #mayAttachOnce(write: PermittedRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
+    if (checked === undefined) return this.#mayAttach(write, key, lease);
+    const attachment = `${hasOnlyMarkers(key) ? 'marker' : 'key'} ${lease}`;
+    if (!checked.has(attachment) && !this.#mayAttach(write, key, lease)) return false;
+    checked.add(attachment);
+    return true;
+  }
+
+  /**
+   * A lease that has only markers of `once` takes any further marker, and no other key. Such a lease is never renewed, so a foreign marker
+   * takes nothing from its holder, and checking all its markers for each write would take quadratic time. Any other foreign key would keep
+   * the holder from using the lease.
+   */
+  #mayAttach(write: PermittedRanges, key: KeyRange, lease: LeaseId): boolean {
+    if (!this.#knowsRecipes) return this.#coversLease(write, lease);
+    if (hasOnlyMarkers(key)) return this.#holdsForLease(lease, hasOnlyMarkers) || this.#coversLease(write, lease);
+    return !this.#isForMarkers(lease) && this.#coversLease(write, lease);
+  }
+
+  /** Whether a lease has markers and no other key. The span cannot confirm that: it includes deleted keys, and differs between members. */
+  #isForMarkers(lease: LeaseId): boolean {
+    const span = this.#leases.span(lease);
+    if (span === undefined || !mayHaveMarkers(span)) return false;
+    let hasKeys = false;
+    for (const key of this.#leases.keysOf(lease)) {
+      if (!hasOnlyMarkers({ key, rangeEnd: undefined })) return false;
+      hasKeys = true;
+    }
+    return hasKeys;
+  }
+
+  get #knowsRecipes(): boolean {
+    return this.#clusterVersion() >= RECIPE_KEYS_VERSION;
+  }
+
+  #coversLease(ranges: PermittedRanges, lease: LeaseId): boolean {
+    return this.#holdsForLease(lease, (range) => this.#covers(ranges, range));
+  }
+
+  #holdsForLease(lease: LeaseId, holds: (range: KeyRange) => boolean): boolean {
+    // Fast path: if the condition holds for a range that contains all of the lease's keys, the keys need not be checked one by one.
+    const span = this.#leases.span(lease);
+    if (span === undefined || holds(span)) return true;
+    for (const key of this.#leases.keysOf(lease)) if (!holds({ key, rangeEnd: undefined })) return false;
+    return true;
+  }
+
+  #rangesOf(user: User): Ranges {
+    const known = this.#ranges.get(user.name);
+    if (known !== undefined) return known;
+    const permissions = user.roles.flatMap((role) => this.#state.roles.get(role)?.permissions ?? []);
+    const ranges = {
+      read: new PermittedRanges(permissions.filter(({ type }) => type !== 'write')),
+      write: new PermittedRanges(permissions.filter(({ type }) => type !== 'read')),
+    };
+    this.#ranges.set(user.name, ranges);
+    return ranges;
+  }
+}

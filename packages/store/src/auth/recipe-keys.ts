@@ -1,0 +1,56 @@
+/**
+ * Three recipes keep their records below `quorate/`, where the lists and watches of an application's own keys do not meet them. A record
+ * belongs to the keys that its name contains, and a user who has a permission on those keys has the same permission on the record.
+ *
+ *     quorate/limits/KEY          belongs to KEY
+ *     quorate/schedules/KEY       belongs to KEY
+ *     quorate/once/RANGES#ID      belongs to all RANGES together; markers.ts in @quorate/api describes the name
+ */
+import type { Key, KeyRange } from '../model/types.js';
+
+/** The first cluster version at which the records of recipes inherit permissions. */
+export const RECIPE_KEYS_VERSION = 4;
+
+const MIRRORS = ['quorate/limits/', 'quorate/schedules/'];
+const MARKERS = 'quorate/once/';
+
+/** Returns the ranges to which all keys in `range` belong, or undefined unless these keys are records of one recipe. */
+export function ownersOf(range: KeyRange): readonly KeyRange[] | undefined {
+  const { key, rangeEnd } = range;
+  if (key.startsWith(MARKERS)) return rangeEnd === undefined ? writtenRangesOf(key) : undefined;
+  const mirror = MIRRORS.find((prefix) => isBelow(prefix, range));
+  return mirror === undefined
+    ? undefined
+    : [{ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) }];
+}
+
+/** Whether all keys in the range are markers of `once`. */
+export function hasOnlyMarkers(range: KeyRange): boolean {
+  return isBelow(MARKERS, range);
+}
+
+/** Whether a range with an end includes a key that could be a marker. */
+export function mayHaveMarkers({ key, rangeEnd = key }: KeyRange): boolean {
+  return key.startsWith(MARKERS) || (key < MARKERS && rangeEnd > MARKERS);
+}
+
+function isBelow(prefix: string, { key, rangeEnd }: KeyRange): boolean {
+  return key.startsWith(prefix) && (rangeEnd === undefined || rangeEnd.startsWith(prefix));
+}
+
+function writtenRangesOf(marker: Key): readonly KeyRange[] | undefined {
+  const idAt = marker.lastIndexOf('#');
+  // A marker that is named after its id ends with a slash and a digest. Such a name says nothing about its owner.
+  if (idAt <= MARKERS.length || marker.includes('/', idAt)) return undefined;
+  return marker
+    .slice(MARKERS.length, idAt)
+    .split(',')
+    .map((range) => {
+      const [key = '', rangeEnd] = range.split('|', 2).map(unescaped);
+      return { key, rangeEnd };
+    });
+}
+
+function unescaped(text: string): Key {
+  return text.replace(/%([0-9a-f]{2})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
+}

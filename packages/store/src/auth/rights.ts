@@ -1,0 +1,49 @@
+/** A store's auth data: users and roles, the permission checker for them, and the author of each change. */
+
+import { type AuthChange, type AuthErrorCode, type Author, type AuthState, NO_AUTH } from '../model/auth-types.js';
+import type { Platform } from '../model/platform.js';
+import { Authors } from './authors.js';
+import { changed } from './changes.js';
+import { type Demand, Judge, type LeaseKeys } from './judge.js';
+
+export interface LoadedRights {
+  readonly state: AuthState;
+  readonly authors: Authors;
+}
+
+export class Rights {
+  readonly authors: Authors;
+  readonly #leases: LeaseKeys;
+  readonly #clusterVersion: () => number;
+  #state: AuthState;
+  #judge: Judge;
+
+  constructor(platform: Platform, leases: LeaseKeys, clusterVersion: () => number, loaded?: LoadedRights) {
+    this.authors = loaded?.authors ?? new Authors(platform);
+    this.#leases = leases;
+    this.#clusterVersion = clusterVersion;
+    this.#state = loaded?.state ?? NO_AUTH;
+    this.#judge = new Judge(this.#state, leases, clusterVersion);
+  }
+
+  get state(): AuthState {
+    return this.#state;
+  }
+
+  /** Returns an error code if the request is denied, or undefined if it is allowed. */
+  refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
+    return this.#judge.refusalOf(author, demand);
+  }
+
+  /** Applies an auth change at the store's current `revision`. Returns an error code if the change is rejected. */
+  change(change: AuthChange, revision: number): AuthErrorCode | undefined {
+    const next = changed(this.#state, change);
+    if (typeof next === 'string') return next;
+    if (next === this.#state) return undefined;
+    // Authentication is now disabled, so authors are no longer recorded. Mark all later revisions as having no author.
+    if (!next.isEnabled) this.authors.note(revision + 1, undefined);
+    this.#state = next;
+    this.#judge = new Judge(next, this.#leases, this.#clusterVersion);
+    return undefined;
+  }
+}

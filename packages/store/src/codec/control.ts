@@ -1,0 +1,212 @@
+/**
+ * Binary encoding of lease and alarm operations, part of the command format (codec/command.ts).
+ *
+ *     lease-grant   kind u8 | time u64 | lease int64 | ttl signed
+ *     lease-renew   kind u8 | time u64 | lease int64
+ *     lease-expire  kind u8 | time u64 | count varint | leases int64
+ *     lease-revoke  kind u8 | lease int64
+ *     alarm         kind u8 | 0 activate, 1 deactivate | 1 no-space, 2 corrupt | member varint
+ *
+ * These commands never carry write limits, so the timestamp is always at TIME_OFFSET. This lets the leader stamp a forwarded command
+ * without decoding it (stampTime). Key commands have a timestamp only if TIMED is set; it then follows the flags byte.
+ */
+
+import { type ByteReader, type ByteWriter, codeOf, StoreCodecError, unreachable } from '../bytes/bytes.js';
+import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '../bytes/integers.js';
+import type { Alarm, AlarmKind, AlarmOperation, Command, LeaseId, LeaseOperation } from '../model/types.js';
+
+export type ControlOperation = LeaseOperation | AlarmOperation;
+
+export const COMMAND_FORMAT_VERSION = 1;
+
+const KIND_LEASE_GRANT = 6;
+const KIND_LEASE_RENEW = 7;
+const KIND_LEASE_EXPIRE = 8;
+const KIND_LEASE_REVOKE = 9;
+const KIND_ALARM = 10;
+
+const THIRD_VERSION = 3;
+/** Flag in a version 3 command: write limits are present. */
+export const LIMITS = 1;
+/** Flag in a version 3 command: a cluster timestamp is present, because one of the command's puts has a TTL. */
+export const TIMED = 8;
+/** Offset of the timestamp in a lease command: after the format version, the "no limits" byte and the kind. */
+const TIME_OFFSET = 3;
+/** Offset of the timestamp in a TIMED command: after the format version and the flags. */
+const FLAGGED_TIME_OFFSET = 2;
+
+/** Highest cluster time that a command may carry, in milliseconds. Adding the longest TTL to this time still gives a safe integer. */
+export const TIME_MS_MAX: number = 2 ** 52;
+
+const ALARM_ACTIONS: readonly AlarmOperation['action'][] = ['activate', 'deactivate'];
+/** Alarm kinds, ordered by their numbers in etcd's API, starting at 1. */
+const ALARM_KINDS: readonly AlarmKind[] = ['no-space', 'corrupt'];
+
+/** Writes the leader's cluster time into an encoded command. Returns false if the command has no timestamp field. */
+export function stampTime(data: Uint8Array, timeMs: number): boolean {
+  if (!isTime(timeMs)) throw new Error(`${timeMs} is not a time`);
+  if (!carriesTime(data)) return false;
+  writeU64(data, isFlagged(data) ? FLAGGED_TIME_OFFSET : TIME_OFFSET, timeMs);
+  return true;
+}
+
+function isFlagged(data: Uint8Array): boolean {
+  return data[0] === THIRD_VERSION && ((data[1] ?? 0) & TIMED) !== 0;
+}
+
+/** Whether stampTime() would write a time into the command. */
+export function carriesTime(data: Uint8Array): boolean {
+  if (isFlagged(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
+  const kind = data[TIME_OFFSET - 1] ?? 0;
+  const isTimed = kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE;
+  // Lease commands have their timestamp at the same offset in every format version. The author that version 3 adds comes last.
+  const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
+  const isAuthored = data[0] === THIRD_VERSION && ((data[1] ?? 0) & LIMITS) === 0;
+  return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;
+}
+
+/** Whether an encoded command renews a lease. */
+export function isRenewal(data: Uint8Array): boolean {
+  return data[TIME_OFFSET - 1] === KIND_LEASE_RENEW && !isFlagged(data) && carriesTime(data);
+}
+
+export function isTime(timeMs: number): boolean {
+  return Number.isSafeInteger(timeMs) && timeMs >= 0 && timeMs <= TIME_MS_MAX;
+}
+
+export function isControlKind(kind: number): boolean {
+  return kind >= KIND_LEASE_GRANT && kind <= KIND_ALARM;
+}
+
+export function isControl(operation: Command['operation']): operation is ControlOperation {
+  switch (operation.kind) {
+    case 'put':
+    case 'delete':
+    case 'txn':
+    case 'compact':
+    case 'raise-revision':
+    case 'auth':
+      return false;
+    case 'lease-grant':
+    case 'lease-renew':
+    case 'lease-revoke':
+    case 'lease-expire':
+    case 'alarm':
+      return true;
+    default:
+      return unreachable(operation);
+  }
+}
+
+export function controlBytesMax(operation: ControlOperation): number {
+  const fixed = 1 + 2 * INT64_BYTES + 2 * (VARINT_BYTES_MAX + 1);
+  return operation.kind === 'lease-expire' ? fixed + operation.leases.length * INT64_BYTES : fixed;
+}
+
+export function writeControl(writer: ByteWriter, operation: ControlOperation): void {
+  switch (operation.kind) {
+    case 'lease-grant':
+      writeTimed(writer, KIND_LEASE_GRANT, operation.timeMs);
+      writer.int64(operation.lease);
+      writer.signed(operation.ttlSeconds);
+      break;
+    case 'lease-renew':
+      writeTimed(writer, KIND_LEASE_RENEW, operation.timeMs);
+      writer.int64(operation.lease);
+      break;
+    case 'lease-expire':
+      writeTimed(writer, KIND_LEASE_EXPIRE, operation.timeMs);
+      writeLeases(writer, operation.leases);
+      break;
+    case 'lease-revoke':
+      writer.byte(KIND_LEASE_REVOKE);
+      writer.int64(operation.lease);
+      break;
+    case 'alarm':
+      writer.byte(KIND_ALARM);
+      writer.byte(codeOf(ALARM_ACTIONS, operation.action, 'the action of an alarm'));
+      writeAlarm(writer, operation);
+      break;
+    default:
+      unreachable(operation);
+  }
+}
+
+function writeTimed(writer: ByteWriter, kind: number, timeMs: number): void {
+  writer.byte(kind);
+  writeTime(writer, timeMs);
+}
+
+export function writeTime(writer: ByteWriter, timeMs: number): void {
+  if (!isTime(timeMs)) throw new StoreCodecError(`${timeMs} is not a time`);
+  writer.uint53(timeMs);
+}
+
+export function readControl(reader: ByteReader, kind: number): ControlOperation {
+  switch (kind) {
+    case KIND_LEASE_GRANT:
+      return { kind: 'lease-grant', timeMs: readTime(reader), lease: reader.int64(), ttlSeconds: reader.signed() };
+    case KIND_LEASE_RENEW:
+      return { kind: 'lease-renew', timeMs: readTime(reader), lease: reader.int64() };
+    case KIND_LEASE_EXPIRE:
+      return { kind: 'lease-expire', timeMs: readTime(reader), leases: readLeases(reader) };
+    case KIND_LEASE_REVOKE:
+      return { kind: 'lease-revoke', lease: reader.int64() };
+    case KIND_ALARM: {
+      const action = ALARM_ACTIONS[reader.byte()];
+      if (action === undefined) throw new StoreCodecError('unknown action of an alarm');
+      return { kind: 'alarm', action, ...readAlarm(reader) };
+    }
+    default:
+      throw new StoreCodecError(`unknown kind of operation ${kind}`);
+  }
+}
+
+export function readTime(reader: ByteReader): number {
+  const timeMs = reader.uint53();
+  if (timeMs > TIME_MS_MAX) throw new StoreCodecError(`${timeMs} is not a time`);
+  return timeMs;
+}
+
+export function writeLeases(writer: ByteWriter, leases: readonly LeaseId[]): void {
+  writer.varint(leases.length);
+  for (const lease of leases) writer.int64(lease);
+}
+
+export function readLeases(reader: ByteReader): LeaseId[] {
+  const count = reader.count(INT64_BYTES);
+  const leases: LeaseId[] = [];
+  for (let index = 0; index < count; index++) leases.push(reader.int64());
+  return leases;
+}
+
+export const ALARM_BYTES_MAX: number = 1 + VARINT_BYTES_MAX;
+export const ALARM_BYTES_MIN = 2;
+
+export function writeAlarm(writer: ByteWriter, alarm: Alarm): void {
+  writer.byte(1 + codeOf(ALARM_KINDS, alarm.alarm, 'the alarm'));
+  writer.varint(alarm.member);
+}
+
+export function readAlarm(reader: ByteReader): Alarm {
+  const number = reader.byte();
+  const alarm = ALARM_KINDS[number - 1];
+  if (alarm === undefined) throw new StoreCodecError(`unknown alarm ${number}`);
+  return { alarm, member: reader.varint() };
+}
+
+export function alarmsBytesMax(alarms: readonly Alarm[]): number {
+  return VARINT_BYTES_MAX + alarms.length * ALARM_BYTES_MAX;
+}
+
+export function writeAlarms(writer: ByteWriter, alarms: readonly Alarm[]): void {
+  writer.varint(alarms.length);
+  for (const alarm of alarms) writeAlarm(writer, alarm);
+}
+
+/** Reads `count` alarms. The caller has already read and validated the count. */
+export function readAlarms(reader: ByteReader, count: number): Alarm[] {
+  const alarms: Alarm[] = [];
+  for (let index = 0; index < count; index++) alarms.push(readAlarm(reader));
+  return alarms;
+}

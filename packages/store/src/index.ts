@@ -1,0 +1,34 @@
+/** The key-value state machine's public interface, for other modules and the simulator. */
+
+export { isSameRange } from './auth/changes.js';
+export type { Demand, OtherDemand } from './auth/judge.js';
+export { StoreCodecError, StoreVersionError } from './bytes/bytes.js';
+export {
+  authChangeIn,
+  commandIn,
+  decodeCommand,
+  encodeCommand,
+  withAuthor,
+} from './codec/command.js';
+export { carriesTime, isRenewal, stampTime, TIME_MS_MAX } from './codec/control.js';
+export { PLAIN_PUT_HEAD, PlainPutReader } from './codec/plain-put.js';
+export { decodeResponse, encodeResponse } from './codec/response.js';
+export type { HeldHistory } from './history/held-history.js';
+export { type HistoryOptions, type HistoryScan, historyScan, revisionInSlices } from './history/history-scan.js';
+export { EVERY_KEY_FROM, isInRange } from './keyspace/cursor.js';
+export { LEASE_OVERHEAD_BYTES, LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './keyspace/leases.js';
+export * from './model/auth-types.js';
+export type { StoreOptions } from './model/options.js';
+export * from './model/types.js';
+export { isUnread, type LongAnswer, unreadRange } from './read/long-answer.js';
+export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './read/range.js';
+export { AbortedRead, type RangeWalk } from './read/range-walk.js';
+export type { StoreLoader } from './snapshot/loader.js';
+export type { FrozenStore, HashInSlices, SnapshotChunks, StateHeader, StoreHash } from './snapshot/snapshot.js';
+export { StateCopy, StateSummary } from './snapshot/state-copy.js';
+export { StateReader, type StateSink } from './snapshot/state-reader.js';
+export { REVISION_MAX, Store } from './store.js';
+export type { Applied } from './write/applied.js';
+export { mayPut, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from './write/control.js';
+export { Cost, costOf } from './write/cost.js';
+export { isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';

@@ -1,0 +1,238 @@
+/** Invariants of a keyspace between two commands. Tests and the simulator check them. */
+
+import { type Key, type LeaseId, NO_LEASE } from '../model/types.js';
+import type { KeyHandle } from './key-table.js';
+import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
+import { RecordReader } from './record.js';
+import { CHANGE_BYTES, isCurrentAt } from './revision-index.js';
+import type { Slab } from './slabs.js';
+import { NODE_ITEMS_MAX, type Node } from './tree.js';
+import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
+
+function check(condition: boolean, message: string): asserts condition {
+  if (!condition) throw new Error(`the store's invariant is broken: ${message}`);
+}
+
+interface Account {
+  bytes: number;
+  historyBytes: number;
+  readonly liveBytes: Map<Slab, number>;
+  readonly record: RecordReader;
+  /** All versions found so far. */
+  readonly versions: Version[];
+}
+
+/** Throws an Error that names the first broken invariant. `removed` lists the tombstones that wait outside the tree. */
+export function checkKeyspace(
+  keyspace: Keyspace,
+  revision: number,
+  compactRevision: number,
+  indexedRevision: number,
+  removed: readonly Version[],
+): void {
+  check(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
+  const { versions } = keyspace;
+  const record = new RecordReader(versions);
+  const account: Account = { bytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
+  const changes: Change[] = [];
+  const attached = keyspace.leases.attached();
+  const marked: Node[] = [];
+  const keys: KeyHandle[] = removed.map((tombstone) => versions.keyHandle(tombstone));
+  checkNode(keyspace.tree.root, versions, undefined, undefined, marked, (key, head) => {
+    keys.push(versions.keyHandle(head));
+    // A lazily deleted key may still name a lease that has already ended. Treat the key as attached to that lease, so that checkLease()
+    // raises no false alarm.
+    if (marked.length > 0 && !attached.has(key)) attached.set(key, leaseOf(head, record));
+    checkChain(key, head, revision, compactRevision, account);
+    checkLease(key, head, attached, account.record);
+    gatherChanges(key, head, indexedRevision, changes, account.record);
+  });
+  check(attached.size === 0, 'no lease holds a key that does not name it');
+  keyspace.leases.check();
+  // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which modifies the tree.
+  if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
+  for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, account);
+  check(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= account.historyBytes, 'only history is pinned');
+  check(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
+  check(account.bytes === keyspace.bytes, `bytes are ${account.bytes}, on the account ${keyspace.bytes}`);
+  check(
+    account.historyBytes === keyspace.historyBytes,
+    `history bytes are ${account.historyBytes}, on the account ${keyspace.historyBytes}`,
+  );
+  versions.check(account.versions);
+  checkSlabs(keyspace, account);
+}
+
+/**
+ * Checks key order, leaf depth, node sizes and live key counts, and returns the subtree's height. Keys whose deletion is still pending
+ * count as live, because the memory estimates and the leases still include those keys.
+ */
+function checkNode(
+  node: Node,
+  versions: Versions,
+  low: Key | undefined,
+  high: Key | undefined,
+  marked: Node[],
+  visit: (key: Key, head: Version) => void,
+): number {
+  check(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
+  if (node.mark !== undefined) marked.push(node);
+  const source = node.mark?.source;
+  if (source !== undefined) {
+    check(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
+    return checkNode(source, versions, low, high, marked, visit);
+  }
+  let before: Key | undefined;
+  const keys = node.children === undefined ? node.versions.map((version) => versions.key(version)) : node.separators;
+  for (const key of keys) {
+    check(before === undefined || before < key, 'keys of a node are in order');
+    check((low === undefined || key >= low) && (high === undefined || key < high), 'keys are within their separators');
+    before = key;
+  }
+  if (node.children === undefined) {
+    keys.forEach((key, index) => visit(key, node.versions[index] as Version));
+    checkLive(node, node.versions.filter((version) => !isTombstone(version)).length);
+    return 0;
+  }
+  check(node.children.length === keys.length + 1, 'an inner node has a separator between each two children');
+  let live = 0;
+  const heights = new Set<number>();
+  node.children.forEach((child, index) => {
+    check(child.items > 0, 'no node below the root is empty');
+    heights.add(checkNode(child, versions, keys[index - 1] ?? low, keys[index] ?? high, marked, visit));
+    live += child.live;
+  });
+  checkLive(node, live);
+  check(heights.size === 1, 'all leaves are at one depth');
+  return 1 + Math.max(...heights);
+}
+
+function checkLive(node: Node, live: number): void {
+  check(node.live === (node.mark === undefined ? live : 0), 'live keys of a node');
+}
+
+function checkChain(key: Key, head: Version, revision: number, compactRevision: number, account: Account): void {
+  const { versions } = account.record;
+  check(versions.modRevision(head) <= revision, 'no version is of the future');
+  const keyBytes = KEY_OVERHEAD_BYTES + key.length;
+  account.bytes += keyBytes;
+  account.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
+  charge(head, account);
+  let newer = head;
+  for (let version = versions.previous(head); version !== NO_VERSION; version = versions.previous(version)) {
+    const newerBy = versions.modRevision(newer) - versions.modRevision(version);
+    // The sweep may have left a gap between two compacted versions.
+    const mayHaveGap = versions.modRevision(version) < compactRevision;
+    const inTurns = mayHaveGap || isTombstone(newer) !== isTombstone(version);
+    check(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');
+    check(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
+    check(inTurns || !isTombstone(version), 'what is deleted is not deleted again');
+    charge(version, account);
+    account.historyBytes += versionBytes(version, account);
+    newer = version;
+  }
+}
+
+function leaseOf(version: Version, record: RecordReader): LeaseId {
+  record.read(version);
+  return record.lease;
+}
+
+/**
+ * Checks that `attached` maps the key to the lease stored in `head`, the key's newest version. Then removes the key from `attached`: once
+ * the caller has checked all keys, any remaining entry is a key that a lease holds wrongly.
+ */
+function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
+  record.read(head);
+  check(
+    (attached.get(key) ?? NO_LEASE) === record.lease,
+    'a key is attached to the lease that its newest version names',
+  );
+  attached.delete(key);
+}
+
+interface Change {
+  readonly key: Key;
+  readonly version: Version;
+  readonly revision: number;
+  readonly order: number;
+}
+
+function gatherChanges(
+  key: Key,
+  head: Version,
+  compactRevision: number,
+  changes: Change[],
+  record: RecordReader,
+): void {
+  const { versions } = record;
+  for (let version = head; version !== NO_VERSION; version = versions.previous(version)) {
+    record.read(version);
+    const { modRevision: revision, order } = record;
+    if (revision >= compactRevision) changes.push({ key, version, revision, order });
+    if (revision <= compactRevision) return;
+  }
+}
+
+/** Compares the index of changes with the versions in the tree. */
+function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Change[]): void {
+  changes.sort(compareChanges);
+  const expected = changes.values();
+  let count = 0;
+  const cursor = keyspace.changes.cursor(compactRevision);
+  for (let version = cursor.version; version !== NO_VERSION; cursor.next(), version = cursor.version) {
+    count += cursor.isOfRange ? 0 : 1;
+    if (isCurrentAt(keyspace.tree, keyspace.versions, cursor, compactRevision)) {
+      const { value: change } = expected.next();
+      const isEqual = version === change?.version && cursor.revision === change.revision;
+      check(isEqual, 'the index of changes follows the chains');
+    }
+  }
+  check(expected.next().done === true, 'the index of changes has all of them');
+  check(
+    keyspace.changes.bytes === (count + keyspace.changes.deletions) * CHANGE_BYTES,
+    'memory of the index of changes',
+  );
+}
+
+function compareChanges(left: Change, right: Change): number {
+  if (left.revision !== right.revision) return left.revision - right.revision;
+  if (left.order !== right.order) return left.order - right.order;
+  return left.key < right.key ? -1 : 1;
+}
+
+function versionBytes(version: Version, account: Account): number {
+  account.record.read(version);
+  return VERSION_OVERHEAD_BYTES + account.record.recordBytes;
+}
+
+function charge(version: Version, account: Account): void {
+  const bytes = versionBytes(version, account);
+  account.bytes += bytes;
+  account.versions.push(version);
+  if (!isTombstone(version)) {
+    const { versions } = account.record;
+    const slab = versions.slab(version);
+    check(
+      versions.offset(version) + account.record.recordBytes <= slab.usedBytes,
+      'a record lies in the used part of its slab',
+    );
+    account.liveBytes.set(slab, (account.liveBytes.get(slab) ?? 0) + account.record.recordBytes);
+  }
+}
+
+function checkSlabs(keyspace: Keyspace, account: Account): void {
+  let allocatedBytes = 0;
+  let liveBytes = 0;
+  const known = new Set<Slab>(keyspace.slabs.all());
+  keyspace.slabs.all().forEach((slab) => {
+    check(keyspace.slabs.byNumber[slab.number] === slab, 'a slab knows its number');
+    check(slab.liveBytes === (account.liveBytes.get(slab) ?? 0), 'live bytes of a slab');
+    check(slab.liveBytes <= slab.usedBytes && slab.usedBytes <= slab.bytes.length, 'a slab is not overfull');
+    allocatedBytes += slab.bytes.length;
+    liveBytes += slab.liveBytes;
+  });
+  for (const slab of account.liveBytes.keys()) check(known.has(slab), 'a slab in use is on the list');
+  check(keyspace.slabs.allocatedBytes === allocatedBytes, 'memory of all slabs');
+  check(keyspace.slabs.liveBytes === liveBytes, 'live bytes of all slabs');
+}

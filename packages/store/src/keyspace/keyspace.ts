@@ -1,0 +1,275 @@
+/**
+ * Owns the key tree, keys, versions, slabs, leases and change index, and keeps them and the memory estimates consistent. Callers are responsible
+ * for validation and for assigning revisions.
+ */
+
+import type { LeaseKeys } from '../auth/judge.js';
+import type { Platform } from '../model/platform.js';
+import { type Key, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
+import { DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../write/cost.js';
+import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
+import { Leases } from './leases.js';
+import { Pins } from './pins.js';
+import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
+import { RevisionIndex } from './revision-index.js';
+import { Slabs } from './slabs.js';
+import { Tree } from './tree.js';
+import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
+
+/**
+ * Estimated heap bytes per key. A key's slot in a leaf takes up to 20 bytes. The rest is room for a command that lists every key, such as a
+ * deletion, or for the header of a long key's string.
+ */
+export const KEY_OVERHEAD_BYTES = 40;
+/** Size of one row of the version table, in bytes. Each version needs one row in addition to its record. Unused rows are not counted. */
+export const VERSION_OVERHEAD_BYTES: number = ROW_BYTES;
+/**
+ * Bytes per key to subtract from the memory estimate to get the size of a snapshot. This is the in-memory overhead of a key, less about
+ * five bytes that a snapshot needs for the key's length and revision.
+ */
+const OBJECT_BYTES = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES - 5;
+
+export class Keyspace {
+  tree: Tree;
+  readonly keys: KeyTable;
+  readonly slabs: Slabs;
+  readonly versions: Versions;
+  readonly leases: Leases = new Leases();
+  readonly pins: Pins = new Pins();
+  changes: RevisionIndex = new RevisionIndex();
+  /** Record reader shared by all callers. Each read overwrites the previous result. */
+  readonly record: RecordReader;
+  /**
+   * A second record reader, used only by bury() to write the tombstones of lazy deletions. bury() needs its own reader, because it can run
+   * while the shared reader is in use.
+   */
+  readonly #buried: RecordReader;
+  /** Estimated memory of keys, values and history, in bytes. */
+  bytes = 0;
+  /** The part of `bytes` for history: old versions and deleted keys. */
+  historyBytes = 0;
+  /**
+   * Total bytes that the tombstones of lazy deletions (see bury()) have added to the memory estimate. They are counted separately, because
+   * rolling back a transaction must not remove them from the estimate.
+   */
+  chargedBytes = 0;
+  chargedHistoryBytes = 0;
+  /** Bytes of work so far that the length of the commands does not show (cost.ts). */
+  workBytes = 0;
+  /** Estimated bytes of all puts so far. This count only grows. */
+  writtenBytes = 0;
+  /** The leases as permission checks see them. A check that visits a lease's keys counts as work. */
+  readonly judgedLeases: LeaseKeys = {
+    ids: () => this.leases.ids(),
+    span: (lease) => this.leases.span(lease),
+    keysOf: (lease) =>
+      this.leases.visitKeys(lease, () => {
+        this.workBytes += PERMISSION_WORK_BYTES;
+      }),
+  };
+  /** Bytes of all history that the sweep has freed. */
+  #freedBytes = 0;
+
+  constructor(platform: Platform, slabBytes: number) {
+    this.slabs = new Slabs(platform, slabBytes);
+    this.keys = new KeyTable(platform);
+    this.versions = new Versions(this.slabs, this.keys);
+    this.tree = new Tree(this.versions);
+    this.record = new RecordReader(this.versions);
+    this.#buried = new RecordReader(this.versions);
+  }
+
+  /**
+   * Writes the next version of `key`. `head` is the key's newest version, which the caller must get from tree.locate(key) immediately
+   * before this call.
+   */
+  put(key: Key, head: Version, value: Uint8Array, lease: LeaseId, revision: number, order: number): Version {
+    const { record, versions } = this;
+    const handle = head === NO_VERSION ? this.keys.add(key) : versions.keyHandle(head);
+    let createRevision = revision;
+    let version = 1;
+    let leaseBefore = NO_LEASE;
+    if (head !== NO_VERSION && !isTombstone(head)) {
+      record.read(head);
+      createRevision = record.createRevision;
+      version = record.version + 1;
+      leaseBefore = record.lease;
+      this.historyBytes += VERSION_OVERHEAD_BYTES + record.recordBytes;
+    }
+    const slabs = this.slabs;
+    const slab = slabs.reserve(RECORD_HEADER_BYTES_MAX + value.length);
+    const offset = slab.usedBytes;
+    const end = writeRecord(slab.bytes, offset, revision - createRevision, version, lease, order, value);
+    slabs.commit(slab, end);
+    this.bytes += VERSION_OVERHEAD_BYTES + end - offset;
+    this.writtenBytes += VERSION_OVERHEAD_BYTES + end - offset + key.length;
+    const next = versions.add(handle, revision, slab, offset, head);
+    if (head === NO_VERSION) {
+      this.bytes += KEY_OVERHEAD_BYTES + key.length;
+      this.tree.insert(next);
+    } else {
+      if (isTombstone(head)) {
+        this.historyBytes -= KEY_OVERHEAD_BYTES + key.length;
+        this.pins.set(head, 0, 0);
+      }
+      this.tree.replace(next);
+    }
+    this.changes.push(next, revision);
+    // Give the lease the table's string, so that a long key is not in memory twice.
+    if (leaseBefore !== lease) this.leases.move(versions.key(next), leaseBefore, lease);
+    return next;
+  }
+
+  /** Deletes `key` and returns the tombstone. `head` must be the live version that tree.locate(key) has just returned. */
+  delete(key: Key, head: Version, revision: number, order: number): Version {
+    this.record.read(head);
+    this.bytes += VERSION_OVERHEAD_BYTES;
+    this.workBytes += DELETE_WORK_BYTES;
+    this.historyBytes += deletedBytes(key.length, this.record.recordBytes);
+    this.leases.move(key, this.record.lease, NO_LEASE);
+    const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);
+    this.changes.push(tombstone, revision);
+    this.tree.replace(tombstone);
+    return tombstone;
+  }
+
+  /**
+   * Ends each lease that was created for a key's TTL and lost its last key in this command (see `leases.left`). Call this after every
+   * command, so that empty leases do not accumulate.
+   *
+   * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at different speeds, so
+   * they would disagree on when the lease ends. The leader ends such a lease with a command instead (Control.abandoned()).
+   */
+  endLeft(): void {
+    const { leases, tree } = this;
+    for (const lease of leases.left) {
+      const keys = leases.keysNow(lease);
+      for (const key of keys) {
+        // Call find() only for its side effect. If a lazy range deletion has deleted the key, the lookup detaches the key from its lease.
+        tree.find(key);
+        if (keys.has(key)) break;
+      }
+      if (keys.size === 0 && leases.has(lease)) leases.end(lease);
+    }
+    leases.left.length = 0;
+  }
+
+  /**
+   * Creates the tombstone for a key that a lazy deletion has so far only marked as deleted. The caller inserts the tombstone into the tree.
+   *
+   * The memory estimates grow by the tombstone's size. Rolling back the current command does not undo that growth.
+   */
+  bury(head: Version, revision: number, order: number): Version {
+    const key = this.versions.keyHandle(head);
+    this.#buried.read(head);
+    const { recordBytes, lease } = this.#buried;
+    const historyBytes = deletedBytes(this.keys.length(key), recordBytes);
+    this.bytes += VERSION_OVERHEAD_BYTES;
+    this.historyBytes += historyBytes;
+    this.chargedBytes += VERSION_OVERHEAD_BYTES;
+    this.chargedHistoryBytes += historyBytes;
+    if (lease !== NO_LEASE) this.leases.detach(this.keys.text(key), lease);
+    return this.versions.addTombstone(key, revision, order, head);
+  }
+
+  /** Undoes the change that created `undone`, which must be its key's newest version. The caller must restore the memory estimates. */
+  restore(undone: Version): void {
+    const key = this.versions.key(undone);
+    const head = this.versions.previous(undone);
+    if (this.tree.locate(key) !== undone) throw new Error('a change to be undone is not there');
+    this.leases.move(key, this.#leaseOf(undone), this.#leaseOf(head));
+    this.changes.pop();
+    if (head === NO_VERSION) {
+      this.tree.remove();
+      this.keys.free(this.versions.keyHandle(undone));
+    } else {
+      this.tree.replace(head);
+    }
+    this.#releaseRecord(undone);
+    this.versions.free(undone);
+  }
+
+  #leaseOf(version: Version): LeaseId {
+    if (version === NO_VERSION) return NO_LEASE;
+    this.record.read(version);
+    return this.record.lease;
+  }
+
+  /** Counts a compacted version as pinned by readers. `withKey` is for the last tombstone of a deleted key. */
+  pin(version: Version, withKey: boolean): void {
+    this.record.read(version);
+    const keyBytes = withKey ? this.keys.length(this.versions.keyHandle(version)) : 0;
+    const slotBytes = withKey ? KEY_OVERHEAD_BYTES : 0;
+    const heapBytes = slotBytes + (keyBytes > PACKED_BYTES_MAX ? keyBytes : 0);
+    this.pins.set(version, VERSION_OVERHEAD_BYTES + this.record.recordBytes + slotBytes + keyBytes, heapBytes);
+  }
+
+  /** Frees a compacted version that no reader can reach. `withKey` is for the tombstone of a key that has left the tree. */
+  free(version: Version, withKey: boolean): void {
+    let bytes = VERSION_OVERHEAD_BYTES + this.#releaseRecord(version);
+    if (withKey) {
+      const key = this.versions.keyHandle(version);
+      bytes += KEY_OVERHEAD_BYTES + this.keys.length(key);
+      this.keys.free(key);
+    }
+    this.pins.set(version, 0, 0);
+    this.versions.free(version);
+    this.bytes -= bytes;
+    this.historyBytes -= bytes;
+    this.#freedBytes += bytes;
+  }
+
+  /** Bytes of all versions that have ever been replaced or deleted. */
+  get replacedBytes(): number {
+    return this.historyBytes + this.#freedBytes;
+  }
+
+  /** Releases a version's record and returns the record's length. */
+  #releaseRecord(version: Version): number {
+    if (isTombstone(version)) return 0;
+    this.record.read(version);
+    const bytes = this.record.recordBytes;
+    this.slabs.release(this.versions.slab(version), bytes);
+    return bytes;
+  }
+
+  /**
+   * Moves a version's record into another memory block (slab), and returns the record's length. Existing views of the old bytes stay valid.
+   */
+  moveRecord(version: Version): number {
+    this.record.read(version);
+    const bytes = this.record.recordBytes;
+    const from = this.versions.slab(version);
+    const start = this.versions.offset(version);
+    const to = this.slabs.reserve(bytes);
+    const offset = to.usedBytes;
+    to.bytes.set(from.bytes.subarray(start, start + bytes), offset);
+    this.slabs.commit(to, offset + bytes);
+    this.versions.setRecord(version, to, offset);
+    this.slabs.release(from, bytes);
+    return bytes;
+  }
+
+  /**
+   * Estimated bytes on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. The objects around their
+   * arrays take less than one byte per version.
+   */
+  get heapBytes(): number {
+    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count;
+  }
+
+  /** See Store.streamBytes. */
+  get streamBytes(): number {
+    const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
+    return this.leases.bytes + Math.max(0, bytes - this.pins.bytes);
+  }
+
+  keyValue(key: Key, version: Version): KeyValue {
+    return this.record.keyValue(key, version, false);
+  }
+}
+
+/** Returns how many bytes the history gains when a key is deleted. Counts the key, its last version and the tombstone. */
+function deletedBytes(keyBytes: number, recordBytes: number): number {
+  return 2 * VERSION_OVERHEAD_BYTES + recordBytes + KEY_OVERHEAD_BYTES + keyBytes;
+}

@@ -1,0 +1,296 @@
+/**
+ * An ordered index of all changes since the last compaction. A lagging watcher finds its start revision here by binary search, instead of
+ * scanning every key's versions.
+ *
+ * Each entry holds a revision and a Version, which is an integer handle to a row in versions.ts. Entries are stored in chunks of typed
+ * arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's index in its transaction), then by key.
+ *
+ * Two kinds of deletion take one entry for all their keys:
+ *
+ * - The deletion of a large range (range-deletion.ts). The entry holds the deletion's negated id in place of a Version, and cursors ask
+ *   the deletion for its tombstones.
+ * - The deletion of a lease's keys, when a lease with many keys ends (scattered-deletion.ts).
+ *
+ * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the next compaction.
+ * If a key changed several times in R, readers must see only its last change: use isCurrentAt() to skip the earlier ones.
+ */
+
+import type { KeyRange } from '../model/types.js';
+import { EVERY_KEY } from './cursor.js';
+import type { Tree } from './tree.js';
+import { NO_VERSION, type Version, type Versions } from './versions.js';
+
+export const CHUNK_CHANGES = 1024;
+/** Estimated bytes per change. An entry takes 8 bytes, and building the index from a snapshot takes about twice as much. */
+export const CHANGE_BYTES = 16;
+
+/** Maximum difference between a change's revision and the first revision in its chunk. */
+const DISTANCE_MAX = 2 ** 32 - 1;
+
+/** The deletion of a large range (range-deletion.ts), or of a large lease's keys. */
+export interface ManyChanges {
+  readonly revision: number;
+  /** Iterates in order over the deleted keys that lie in the given range. */
+  walk(within: KeyRange): ChangesWalk;
+}
+
+export interface ChangesWalk {
+  /** The tombstone that the deletion wrote for the current key. */
+  readonly version: Version;
+  /** Advances to the next key; the first call moves to the first key. Returns false at the end. */
+  next(): boolean;
+}
+
+export class Chunk {
+  /** Revision of the chunk's first change, even if compaction has since removed that change. */
+  readonly firstRevision: number;
+  /**
+   * Two integers per change: the version handle, and the revision minus `firstRevision`. NO_VERSION marks the end.
+   */
+  readonly #ints: Int32Array;
+  /**
+   * Number of changes in this chunk. A chunk built from a snapshot may exceed CHUNK_CHANGES, so that no revision is split across two
+   * chunks.
+   */
+  length = 0;
+
+  constructor(firstRevision: number, changesMax: number = CHUNK_CHANGES) {
+    this.firstRevision = firstRevision;
+    this.#ints = new Int32Array(2 * changesMax);
+  }
+
+  /** Returns the version at `index`, or NO_VERSION past the last change. */
+  version(index: number): Version {
+    return (this.#ints[2 * index] ?? NO_VERSION) as Version;
+  }
+
+  revision(index: number): number {
+    return this.firstRevision + ((this.#ints[2 * index + 1] as number) >>> 0);
+  }
+
+  /** Whether a change at `revision` can be appended to this chunk. */
+  takes(revision: number): boolean {
+    return this.length < CHUNK_CHANGES && revision - this.firstRevision <= DISTANCE_MAX;
+  }
+
+  push(version: Version, revision: number): void {
+    this.set(this.length, version, revision);
+    this.length++;
+  }
+
+  set(index: number, version: Version, revision: number): void {
+    this.#ints[2 * index] = version;
+    this.#ints[2 * index + 1] = revision - this.firstRevision;
+  }
+
+  /** Removes the last change. */
+  pop(): void {
+    this.length--;
+    this.#ints[2 * this.length] = NO_VERSION;
+  }
+}
+
+export class RevisionIndex {
+  /** trim() replaces this array and #deletions instead of changing them, because a cursor may still read them. */
+  #chunks: Chunk[] = [];
+  /** Number of leading changes in the first chunk that no longer count, because compaction has removed them. */
+  #start = 0;
+  #last: Chunk | undefined;
+  #count = 0;
+  /** Large range deletions, keyed by the id that their index entry stores. */
+  #deletions: Map<number, ManyChanges> = new Map();
+  #nextDeletion = 1;
+
+  /** Builds an index from `chunks`, which must all be non-empty. */
+  static of(chunks: readonly Chunk[]): RevisionIndex {
+    const index = new RevisionIndex();
+    for (const chunk of chunks) {
+      index.#chunks.push(chunk);
+      index.#count += chunk.length;
+      index.#last = chunk;
+    }
+    return index;
+  }
+
+  /** Estimated memory, in bytes. */
+  get bytes(): number {
+    return this.#count * CHANGE_BYTES;
+  }
+
+  /** The part of `bytes` for the changes below `revision`. Takes time linear in the number of chunks. */
+  bytesBelow(revision: number): number {
+    const { chunk, index } = this.#find(revision);
+    return this.#chunks.slice(0, chunk).reduce((sum, { length }) => sum + length, index - this.#start) * CHANGE_BYTES;
+  }
+
+  /** Number of entries that represent large range deletions. */
+  get deletions(): number {
+    return this.#deletions.size;
+  }
+
+  /** Appends a change, which must come after all changes in the index. */
+  push(version: Version, revision: number): void {
+    let last = this.#last;
+    if (last?.takes(revision) !== true) {
+      last = new Chunk(revision);
+      this.#chunks.push(last);
+      this.#last = last;
+    }
+    last.push(version, revision);
+    this.#count++;
+  }
+
+  /** Adds the deletion of a large range as one entry. */
+  pushDeletion(deletion: ManyChanges): void {
+    this.#deletions.set(this.#nextDeletion, deletion);
+    this.push(-this.#nextDeletion as Version, deletion.revision);
+    this.#nextDeletion++;
+  }
+
+  /** Removes the latest change, which must not be a range deletion. */
+  pop(): void {
+    const last = this.#last;
+    if (last === undefined) throw new Error('there is no change to take back');
+    this.#count--;
+    last.pop();
+    if (last.length === (this.#chunks.length === 1 ? this.#start : 0)) {
+      this.#chunks.pop();
+      this.#last = this.#chunks.at(-1);
+      this.#start = this.#chunks.length === 0 ? 0 : this.#start;
+    }
+  }
+
+  /** Removes all changes below `revision`. Takes time linear in the number of chunks. */
+  trim(revision: number): void {
+    this.#deletions = new Map([...this.#deletions].filter(([, deletion]) => deletion.revision >= revision));
+    this.#count -= this.bytesBelow(revision) / CHANGE_BYTES;
+    const { chunk, index } = this.#find(revision);
+    this.#chunks = this.#chunks.slice(chunk);
+    this.#last = this.#chunks.at(-1);
+    this.#start = index;
+  }
+
+  /**
+   * Returns a cursor over the changes from `revision` to `through`. The cursor survives a trim() only if `through` is a past revision.
+   *
+   * `within` applies only to large range deletions, whose keys outside that range are skipped. The cursor returns all other changes
+   * unfiltered.
+   */
+  cursor(revision: number, within: KeyRange = EVERY_KEY, through: number = Number.POSITIVE_INFINITY): ChangeCursor {
+    const { chunk, index } = this.#find(revision);
+    const deletions = this.#deletions;
+    const walkOf = (number: number): ChangesWalk => (deletions.get(number) as ManyChanges).walk(within);
+    return new ChangeCursor(this.#chunks, chunk, index, through, walkOf);
+  }
+
+  #find(revision: number): { readonly chunk: number; readonly index: number } {
+    // Find the last chunk that starts before `revision`. The target is either in that chunk or at the start of the next.
+    let low = 0;
+    let high = this.#chunks.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#chunks[middle] as Chunk).firstRevision < revision) {
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
+    }
+    const chunk = Math.max(0, low - 1);
+    const found = this.#chunks[chunk];
+    if (found === undefined) return { chunk: 0, index: 0 };
+    let from = chunk === 0 ? this.#start : 0;
+    let to = found.length;
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      if (found.revision(middle) < revision) {
+        from = middle + 1;
+      } else {
+        to = middle;
+      }
+    }
+    return from < found.length ? { chunk, index: from } : { chunk: chunk + 1, index: 0 };
+  }
+}
+
+/** Whether a change is still visible after compaction. At the compacted revision, only the last change of each key stays visible. */
+export function isCurrentAt(
+  tree: Tree,
+  versions: Versions,
+  change: { readonly version: Version; readonly revision: number },
+  compactRevision: number,
+): boolean {
+  const { version, revision } = change;
+  if (revision > compactRevision) return true;
+  return versions.at(tree.find(versions.key(version)), compactRevision) === version;
+}
+
+export class ChangeCursor {
+  readonly #chunks: readonly Chunk[];
+  readonly #walkOf: (deletion: number) => ChangesWalk;
+  readonly #through: number;
+  #chunk: number;
+  #index: number;
+  /** Iterator over the deleted keys while the cursor is at a large range deletion; otherwise undefined. */
+  #walk: ChangesWalk | undefined;
+
+  constructor(
+    chunks: readonly Chunk[],
+    chunk: number,
+    index: number,
+    through: number,
+    walkOf: (deletion: number) => ChangesWalk,
+  ) {
+    this.#chunks = chunks;
+    this.#chunk = chunk;
+    this.#index = index;
+    this.#through = through;
+    this.#walkOf = walkOf;
+  }
+
+  /** The current change's version, or NO_VERSION past the last change. */
+  get version(): Version {
+    if (this.#walk === undefined && this.#entry < 0) this.#enter();
+    return this.#walk === undefined ? this.#entry : this.#walk.version;
+  }
+
+  /** Whether the change belongs to the deletion of a large range. */
+  get isOfRange(): boolean {
+    return this.#walk !== undefined;
+  }
+
+  get #entry(): Version {
+    const entry = this.#chunks[this.#chunk]?.version(this.#index) ?? NO_VERSION;
+    return this.revision > this.#through ? NO_VERSION : entry;
+  }
+
+  get revision(): number {
+    return this.#chunks[this.#chunk]?.revision(this.#index) as number;
+  }
+
+  next(): void {
+    if (this.#walk?.next() === true) return;
+    this.#walk = undefined;
+    this.#advance();
+  }
+
+  /** If the cursor is at a range deletion, moves to that deletion's first key. Skips deletions that have no keys in the requested range. */
+  #enter(): void {
+    for (let entry = this.#entry; entry < 0; entry = this.#entry) {
+      const walk = this.#walkOf(-Number(entry));
+      if (walk.next()) {
+        this.#walk = walk;
+        return;
+      }
+      this.#advance();
+    }
+  }
+
+  #advance(): void {
+    this.#index++;
+    const length = this.#chunks[this.#chunk]?.length ?? 0;
+    if (this.#index >= length && (length >= CHUNK_CHANGES || this.#chunk + 1 < this.#chunks.length)) {
+      this.#chunk++;
+      this.#index = 0;
+    }
+  }
+}

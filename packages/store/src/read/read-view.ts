@@ -1,0 +1,29 @@
+/** Defines a read-only view of the keyspace, and counts the keys in a range. */
+import { endOf } from '../keyspace/cursor.js';
+import type { RecordReader } from '../keyspace/record.js';
+import { type Node, rank } from '../keyspace/tree.js';
+import type { Versions } from '../keyspace/versions.js';
+import type { KeyRange, RangeOperation } from '../model/types.js';
+
+/** The state that a read sees: the current state, a frozen view, or the intermediate state of a transaction. */
+export interface ReadView {
+  readonly root: Node;
+  readonly record: RecordReader;
+  /** Revision that the response reports. */
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** Compares two values. The default compares them byte by byte. */
+  readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
+  /**
+   * Counts the keys in a range at a past revision, without a scan. Returns undefined if that is not possible; the caller must then scan the
+   * range.
+   */
+  readonly countAt?: (operation: RangeOperation) => number | undefined;
+}
+
+/** Number of live keys in the range at the latest revision. O(log n). */
+export function countLatest(root: Node, versions: Versions, range: KeyRange): number {
+  const end = endOf(range);
+  if (end === undefined) return root.live - rank(root, versions, range.key);
+  return range.key < end ? rank(root, versions, end) - rank(root, versions, range.key) : 0;
+}

@@ -1,0 +1,170 @@
+/** Builds a store from a snapshot stream (snapshot.ts) that arrives in chunks of any size. */
+
+import type { LoadedRights } from '../auth/rights.js';
+import { Copier } from '../bytes/copier.js';
+import type { KeyHandle } from '../keyspace/key-table.js';
+import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from '../keyspace/keyspace.js';
+import { RECORD_MORE } from '../keyspace/record.js';
+import { TreeBuilder } from '../keyspace/tree.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import type { Platform } from '../model/platform.js';
+import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
+import { RevisionIndexBuilder } from './revision-index-builder.js';
+import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
+import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
+
+export interface LoadedState {
+  /** The keys, with their leases and the index of changes. */
+  readonly keyspace: Keyspace;
+  readonly clusterVersion: number;
+  readonly timeMs: number;
+  readonly alarms: readonly Alarm[];
+  /** Auth data, or undefined if the snapshot has no auth section. */
+  readonly rights: LoadedRights | undefined;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+const EMPTY: StateHeader = {
+  clusterVersion: FIRST_CLUSTER_VERSION,
+  timeMs: 0,
+  alarms: [],
+  revision: 1,
+  compactRevision: 0,
+  leases: 0,
+};
+
+export class StoreLoader<Store> {
+  readonly #open: (state: LoadedState) => Store;
+  readonly #keyspace: Keyspace;
+  readonly #content: Content;
+  readonly #reader: StateReader;
+  #changes: RevisionIndexBuilder | undefined;
+  #laterBytes = 0;
+
+  constructor(platform: Platform, slabBytes: number, open: (state: LoadedState) => Store) {
+    this.#open = open;
+    this.#keyspace = new Keyspace(platform, slabBytes);
+    this.#content = new Content(this.#keyspace);
+    this.#reader = new StateReader(platform, this.#content);
+  }
+
+  /**
+   * Preallocates memory for a snapshot stream of about `bytes` bytes, and `laterBytes` for writes to the loaded store. After those writes,
+   * call Store.endExpecting().
+   */
+  expect(bytes: number, laterBytes = 0): void {
+    this.#keyspace.slabs.expect(bytes + laterBytes);
+    this.#laterBytes += laterBytes;
+  }
+
+  /** Consumes the next chunk of the stream. The caller may reuse the array. Throws a StoreCodecError for invalid data. */
+  push(chunk: Uint8Array): void {
+    this.#reader.push(chunk);
+  }
+
+  /** Throws a StoreCodecError unless the whole stream has been pushed. */
+  checkComplete(): void {
+    this.#reader.finish();
+  }
+
+  /**
+   * Builds part of the change index, so that finish() has less to do. Call this after the whole stream has been pushed. Returns true if
+   * work remains.
+   */
+  prepare(): boolean {
+    return this.#reader.isDone && this.#indexChanges().step();
+  }
+
+  /** Returns the loaded store. Call this after the whole stream has been pushed. */
+  finish(): Store {
+    this.#reader.finish();
+    this.#keyspace.slabs.endExpecting(this.#laterBytes);
+    this.#keyspace.changes = this.#indexChanges().finish();
+    return this.#open({ keyspace: this.#keyspace, rights: this.#content.rights, ...this.#content.state });
+  }
+
+  #indexChanges(): RevisionIndexBuilder {
+    if (this.#changes === undefined) {
+      this.#keyspace.tree = this.#content.tree.finish();
+      this.#changes = new RevisionIndexBuilder(this.#keyspace, this.#content.state.compactRevision);
+    }
+    return this.#changes;
+  }
+}
+
+/** Loads the items of a snapshot stream into a keyspace. */
+class Content implements StateSink {
+  readonly #keyspace: Keyspace;
+  readonly #copier: Copier = new Copier();
+  readonly tree: TreeBuilder;
+  state: StateHeader = EMPTY;
+  rights: LoadedRights | undefined;
+  /** The most recently loaded key version. */
+  #newer: Version = NO_VERSION;
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+    this.tree = new TreeBuilder(keyspace.versions);
+  }
+
+  header(header: StateHeader, rights: LoadedRights | undefined): void {
+    this.state = header;
+    this.rights = rights;
+  }
+
+  lease(lease: LeaseInfo): void {
+    this.#keyspace.leases.grant(lease);
+  }
+
+  hasLease(lease: LeaseId): boolean {
+    return this.#keyspace.leases.has(lease);
+  }
+
+  plain(entry: PlainEntry, source: Uint8Array, _start: number, end: number): void {
+    const { keyStart, keyEnd, modRevision, recordStart } = entry;
+    const key = this.#keyspace.keys.addBytes(source, keyStart, keyEnd);
+    this.tree.push(this.#store(key, modRevision, source, recordStart, end));
+    this.#keyspace.bytes += VERSION_OVERHEAD_BYTES + end - recordStart + KEY_OVERHEAD_BYTES + keyEnd - keyStart;
+  }
+
+  version(item: VersionItem, source: Uint8Array, _start: number, recordStart: number, end: number): void {
+    const { key, modRevision, isNewest, isDelete, lease, order } = item;
+    const keyspace = this.#keyspace;
+    const handle = isNewest ? keyspace.keys.add(key) : keyspace.versions.keyHandle(this.#newer);
+    const version = isDelete
+      ? keyspace.versions.addTombstone(handle, modRevision, order, NO_VERSION)
+      : this.#store(handle, modRevision, source, recordStart, end);
+    this.#link(key, version, isNewest, isDelete ? 0 : end - recordStart);
+    if (isNewest) keyspace.leases.move(key, NO_LEASE, lease);
+  }
+
+  flush(): void {}
+
+  end(): void {}
+
+  #store(key: KeyHandle, modRevision: number, source: Uint8Array, start: number, end: number): Version {
+    const { slabs } = this.#keyspace;
+    const slab = slabs.reserve(end - start);
+    const offset = slab.usedBytes;
+    this.#copier.copy(source, start, end - start, slab.bytes, offset);
+    slab.bytes[offset] = (source[start] ?? 0) & ~RECORD_MORE;
+    slabs.commit(slab, offset + end - start);
+    return this.#keyspace.versions.add(key, modRevision, slab, offset, NO_VERSION);
+  }
+
+  #link(key: Key, version: Version, isNewest: boolean, recordBytes: number): void {
+    const keyspace = this.#keyspace;
+    keyspace.bytes += VERSION_OVERHEAD_BYTES + recordBytes;
+    if (isNewest) {
+      const keyBytes = KEY_OVERHEAD_BYTES + key.length;
+      keyspace.bytes += keyBytes;
+      if (isTombstone(version)) keyspace.historyBytes += keyBytes + VERSION_OVERHEAD_BYTES;
+      this.tree.push(version);
+    } else {
+      keyspace.historyBytes += VERSION_OVERHEAD_BYTES + recordBytes;
+      keyspace.versions.setPrevious(this.#newer, version);
+    }
+    this.#newer = version;
+  }
+}

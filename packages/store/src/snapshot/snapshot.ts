@@ -1,0 +1,520 @@
+/**
+ * Frozen views of the store, and the stream of bytes that a snapshot consists of.
+ *
+ *     header    "QSTR" | format version u8 | cluster version varint, from format 3 on | revision varint | compacted revision varint
+ *               | cluster time varint | alarms: count varint, each as in codec/control.ts | number of leases varint
+ *               | from format 4 on: users and roles, as length varint and the bytes of auth/codec.ts
+ *                 | number of blocks varint, each a length varint and the bytes of auth/authors.ts
+ *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
+ *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint
+ *               in format 5, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
+ *     entries   in ascending order of keys: length of the key varint, not 0 | key | its visible versions, newest first,
+ *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
+ *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
+ *
+ * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 uses format 4, and later
+ * versions use format 5.
+ *
+ * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
+ * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
+ *
+ * A chunk may end after any key or version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
+ */
+
+import { ByteWriter, view } from '../bytes/bytes.js';
+import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '../bytes/integers.js';
+import { encodeAuthState } from '../codec/auth.js';
+import { alarmsBytesMax, writeAlarms } from '../codec/control.js';
+import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
+import type { Reader } from '../keyspace/readers.js';
+import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from '../keyspace/record.js';
+import type { Node } from '../keyspace/tree.js';
+import { isTombstone, NO_VERSION, type Version, type Versions } from '../keyspace/versions.js';
+import { type AuthState, NO_AUTH } from '../model/auth-types.js';
+import type { Platform } from '../model/platform.js';
+import type { Alarm, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
+import { readRange } from '../read/range.js';
+import { type ControlState, LEASE_USER_VERSION } from '../write/control.js';
+
+export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
+/** Snapshot format for the initial cluster version. Release 0.1.0 reads no other format. */
+export const FIRST_SNAPSHOT_FORMAT = 2;
+/** Format of cluster version 2. */
+export const SECOND_SNAPSHOT_FORMAT = 3;
+/** Format of cluster version 3. It adds users, roles, and lease TTLs in milliseconds. */
+export const THIRD_SNAPSHOT_FORMAT = 4;
+/** Format for cluster version 4 and later. It adds the user of a lease. */
+export const SNAPSHOT_FORMAT = 5;
+/** The initial cluster version. */
+export const FIRST_CLUSTER_VERSION = 1;
+const THIRD_CLUSTER_VERSION = 3;
+export const CRC_BYTES = 4;
+const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
+/** Maximum size of a lease, without the name of its user. */
+const LEASE_BYTES_MAX = INT64_BYTES + 2 + 3 * VARINT_BYTES_MAX;
+const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
+/**
+ * Maximum number of bytes that a version takes in a snapshot in addition to its record. Every version adds its revision. A tombstone also
+ * adds its flags and its `order` field.
+ */
+const VERSION_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
+/** Bytes hashed per step: about half a millisecond of work. */
+const HASH_SLICE_BYTES = 256 * 1024;
+/**
+ * Maximum number of keys and versions to visit in one step of writing or hashing a snapshot. Skipped keys and versions count too. A step
+ * then takes one to two milliseconds.
+ */
+const SLICE_STEPS_MAX = 8192;
+
+/** A point-in-time state of the store, as read by a frozen view or by a hash computation. */
+export interface FrozenState {
+  readonly root: Node;
+  readonly versions: Versions;
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** Whether the view has been released. Reading a released view is an error, because its version handles may have been reused. */
+  readonly isReleased: () => boolean;
+}
+
+export interface SnapshotState extends FrozenState {
+  readonly control: ControlState;
+}
+
+/** Writes the entries of a state, item by item, into arrays that the caller provides. */
+class EntryStream {
+  readonly #state: FrozenState;
+  readonly #record: RecordReader;
+  readonly #cursor: Cursor;
+  /** Whether the key of #version has yet to be written. */
+  #isAtKey = false;
+  /** The next version to write. NO_VERSION while #search() is looking for the next key, and at the end of the stream. */
+  #version: Version = NO_VERSION;
+  /** Position at which #search() resumes among the current key's versions. NO_VERSION means the key's newest version. */
+  #older: Version = NO_VERSION;
+  isDone = false;
+  entries = 0;
+  live = 0;
+
+  constructor(state: FrozenState) {
+    this.#state = state;
+    this.#record = new RecordReader(state.versions);
+    this.#cursor = new Cursor(state.root, state.versions, EVERY_KEY);
+  }
+
+  /** Returns an upper bound on the next item's length. Returns 0 while fill() is still searching for the next item. */
+  nextItemBytesMax(): number {
+    const { versions } = this.#state;
+    const version = this.#version;
+    if (this.#isAtKey) return VARINT_BYTES_MAX + versions.keys.length(versions.keyHandle(version));
+    if (version === NO_VERSION) return 0;
+    this.#record.read(version);
+    return VERSION_BYTES_MAX + this.#record.recordBytes;
+  }
+
+  /** Writes items starting at `offset` until the buffer is full or the work budget runs out. Returns the offset after the last item. */
+  fill(into: Uint8Array, offset: number): number {
+    let position = offset;
+    for (let steps = 0; steps < SLICE_STEPS_MAX && !this.isDone; steps++) {
+      const version = this.#version;
+      if (version === NO_VERSION) {
+        this.#search();
+      } else if (position + this.nextItemBytesMax() <= into.length) {
+        position = this.#writeItem(into, position, version);
+      } else {
+        break;
+      }
+    }
+    return position;
+  }
+
+  #writeItem(into: Uint8Array, offset: number, version: Version): number {
+    const { versions, compactRevision } = this.#state;
+    if (this.#isAtKey) {
+      this.#isAtKey = false;
+      const key = versions.keyHandle(version);
+      const position = writeVarint(into, offset, versions.keys.length(key));
+      return position + versions.keys.copy(key, into, position);
+    }
+    const next = versions.visibleBelow(version, compactRevision);
+    const more = next === NO_VERSION ? 0 : RECORD_MORE;
+    // There is no need to read the version's record here: nextItemBytesMax() has just loaded it into #record.
+    const { modRevision, order, recordBytes } = this.#record;
+    let position = writeVarint(into, offset, modRevision);
+    if (isTombstone(version)) {
+      into[position++] = RECORD_TOMBSTONE | more | (order === 0 ? 0 : RECORD_ORDER);
+      position = order === 0 ? position : writeVarint(into, position, order);
+    } else {
+      this.#record.copyRecord(into, position);
+      into[position] = (into[position] ?? 0) | more;
+      position += recordBytes;
+    }
+    this.#version = next;
+    if (next === NO_VERSION) this.#cursor.next();
+    return position;
+  }
+
+  /**
+   * Takes one step in the search for the next key to write to the snapshot. A step skips one key, or one version that is newer than the
+   * snapshot's revision.
+   */
+  #search(): void {
+    const { versions, revision, compactRevision } = this.#state;
+    if (this.#cursor.version === NO_VERSION) {
+      this.isDone = true;
+      return;
+    }
+    const candidate = this.#older === NO_VERSION ? this.#cursor.version : this.#older;
+    this.#older = NO_VERSION;
+    let version = NO_VERSION;
+    if (versions.modRevision(candidate) <= revision) {
+      version = versions.visible(candidate, compactRevision);
+    } else {
+      this.#older = versions.previous(candidate);
+      if (this.#older !== NO_VERSION) return;
+    }
+    if (version === NO_VERSION) {
+      this.#cursor.next();
+      return;
+    }
+    this.#isAtKey = true;
+    this.#version = version;
+    this.entries++;
+    this.live += isTombstone(version) ? 0 : 1;
+  }
+}
+
+/** The header of a snapshot stream. */
+export interface StateHeader {
+  readonly clusterVersion: number;
+  readonly timeMs: number;
+  readonly alarms: readonly Alarm[];
+  readonly revision: number;
+  readonly compactRevision: number;
+  /** Number of leases. */
+  readonly leases: number;
+}
+
+export function encodeStateHeader(
+  platform: Platform,
+  header: StateHeader,
+  authState: AuthState,
+  authors: ControlState['authors'],
+): Uint8Array {
+  const isThird = header.clusterVersion >= THIRD_CLUSTER_VERSION || authState !== NO_AUTH;
+  const auth = isThird ? encodeAuthState(platform, authState) : undefined;
+  let authBytes = auth === undefined ? 0 : 2 * VARINT_BYTES_MAX + auth.length;
+  for (const { bytes } of authors) authBytes += VARINT_BYTES_MAX + bytes.length;
+  const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes);
+  for (const byte of SNAPSHOT_MAGIC) writer.byte(byte);
+  if (auth === undefined && header.clusterVersion === FIRST_CLUSTER_VERSION) {
+    writer.byte(FIRST_SNAPSHOT_FORMAT);
+  } else {
+    if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(SNAPSHOT_FORMAT);
+    else writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : THIRD_SNAPSHOT_FORMAT);
+    writer.varint(header.clusterVersion);
+  }
+  writer.varint(header.revision);
+  writer.varint(header.compactRevision);
+  writer.varint(header.timeMs);
+  writeAlarms(writer, header.alarms);
+  writer.varint(header.leases);
+  if (auth !== undefined) {
+    writer.bytes(auth);
+    writer.varint(authors.length);
+    for (const { bytes } of authors) writer.bytes(bytes);
+  }
+  return writer.finish();
+}
+
+/** Encodes the trailer that ends a snapshot stream. `checksum` is the CRC-32 of all preceding bytes. */
+export function encodeStateTrailer(platform: Platform, entries: number, live: number, checksum: number): Uint8Array {
+  const bytes = platform.allocate(TRAILER_BYTES_MAX + CRC_BYTES);
+  bytes[0] = 0;
+  const end = writeVarint(bytes, writeVarint(bytes, 1, entries), live);
+  writeU32(bytes, end, platform.crc32(view(bytes, 0, end), checksum));
+  return view(bytes, 0, end + CRC_BYTES);
+}
+
+function refuseReleased(state: FrozenState): void {
+  if (state.isReleased()) throw new Error('a released view of the store was read');
+}
+
+/** Serializes a frozen view of the store, one chunk at a time. */
+export class SnapshotChunks {
+  readonly #platform: Platform;
+  readonly #state: SnapshotState;
+  readonly #entries: EntryStream;
+  /** Leases that are still to be written. */
+  readonly #leases: Iterator<LeaseInfo, undefined>;
+  /** An encoded item that is too large for one chunk. #largeOffset counts how many of its bytes have been returned. */
+  #large: Uint8Array | undefined;
+  #largeOffset = 0;
+  #phase: 'header' | 'leases' | 'entries' | 'done' = 'header';
+  #checksum = 0;
+
+  constructor(platform: Platform, state: SnapshotState) {
+    this.#platform = platform;
+    this.#state = state;
+    this.#leases = state.control.leases[Symbol.iterator]();
+    this.#entries = new EntryStream(state);
+  }
+
+  /** CRC-32 of the bytes returned so far, excluding the checksum field at the end of the stream. */
+  get checksum(): number {
+    return this.#checksum;
+  }
+
+  /**
+   * Returns the next chunk of at most `maxBytes`, or undefined at the end. A chunk may be empty, because each call does only a limited
+   * amount of work.
+   *
+   * `into` is an optional buffer of at least `maxBytes`. If you pass one, the returned chunk may point into it.
+   */
+  next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
+    if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
+    for (;;) {
+      if (this.#large !== undefined) return this.#nextOfLarge(this.#large, maxBytes);
+      switch (this.#phase) {
+        case 'done':
+          return undefined;
+        case 'header':
+          this.#phase = 'leases';
+          this.#large = this.#header();
+          break;
+        case 'leases':
+          this.#large = this.#nextLeases(maxBytes);
+          if (this.#large === undefined) this.#phase = 'entries';
+          break;
+        case 'entries': {
+          const chunk = this.#nextOfEntries(maxBytes, into);
+          if (chunk !== undefined) return chunk;
+        }
+      }
+    }
+  }
+
+  #nextOfLarge(large: Uint8Array, maxBytes: number): Uint8Array {
+    const end = Math.min(large.length, this.#largeOffset + maxBytes);
+    const chunk = view(large, this.#largeOffset, end);
+    this.#largeOffset = end;
+    if (end === large.length) {
+      this.#large = undefined;
+      this.#largeOffset = 0;
+    }
+    return chunk;
+  }
+
+  /**
+   * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the item in #large and
+   * returns undefined.
+   */
+  #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
+    refuseReleased(this.#state);
+    if (this.#entries.isDone) {
+      this.#phase = 'done';
+      this.#large = this.#trailer();
+      return undefined;
+    }
+    const itemBytesMax = this.#entries.nextItemBytesMax();
+    if (itemBytesMax > maxBytes) {
+      const item = this.#platform.allocate(itemBytesMax);
+      this.#large = this.#summed(view(item, 0, this.#entries.fill(item, 0)));
+      return undefined;
+    }
+    const chunk = view(into ?? this.#platform.allocate(maxBytes), 0, maxBytes);
+    return this.#summed(view(chunk, 0, this.#entries.fill(chunk, 0)));
+  }
+
+  #summed(bytes: Uint8Array): Uint8Array {
+    this.#checksum = this.#platform.crc32(bytes, this.#checksum);
+    return bytes;
+  }
+
+  #header(): Uint8Array {
+    const { revision, compactRevision, control } = this.#state;
+    const { clusterVersion, timeMs, alarms, leases } = control;
+    const header = { revision, compactRevision, clusterVersion, timeMs, alarms, leases: leases.size };
+    return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
+  }
+
+  /** Encodes the next leases, about `maxBytes` of them and at least one. Returns undefined if no leases remain. */
+  #nextLeases(maxBytes: number): Uint8Array | undefined {
+    const leases: LeaseInfo[] = [];
+    let bytesMax = 0;
+    while (bytesMax < maxBytes) {
+      const { value } = this.#leases.next();
+      if (value === undefined) break;
+      leases.push(value);
+      bytesMax += LEASE_BYTES_MAX + (value.user?.length ?? 0);
+    }
+    if (leases.length === 0) return undefined;
+    const writer = new ByteWriter(this.#platform, bytesMax);
+    for (const { lease, ttlSeconds, ttlMs, deadlineMs, user } of leases) {
+      writer.int64(lease);
+      if (ttlMs !== undefined || user !== undefined) writer.byte(0);
+      if (user !== undefined) {
+        writer.byte(0);
+        writer.latin1(user);
+      }
+      writer.varint(ttlMs ?? ttlSeconds);
+      writer.varint(deadlineMs);
+    }
+    return this.#summed(writer.finish());
+  }
+
+  #trailer(): Uint8Array {
+    const { entries, live } = this.#entries;
+    const trailer = encodeStateTrailer(this.#platform, entries, live, this.#checksum);
+    this.#summed(view(trailer, 0, trailer.length - CRC_BYTES));
+    return trailer;
+  }
+}
+
+/** A hash of the store's data. Two stores that have the same data at a revision have the same hash for that revision. */
+export interface StoreHash {
+  readonly kind: 'hash';
+  /** CRC-32, unsigned. */
+  readonly hash: number;
+  readonly revision: number;
+  readonly compactRevision: number;
+}
+
+/** A hash that is computed step by step from a frozen view. The view stays in memory until finish() or giveUp() is called. */
+export interface HashInSlices {
+  /** Hashes the next part of the data. Returns true if work remains. */
+  step(): boolean;
+  /** Returns the hash. Call this only after step() has returned false. */
+  finish(): StoreHash;
+  giveUp(): void;
+}
+
+/**
+ * Incrementally computes a CRC-32 of the key-values at a revision. The hash covers only the entries that would survive a compaction at that
+ * revision. Members with equal data thus get the same hash, even if they have compacted at different revisions.
+ *
+ * If hashing takes more than one event loop turn, `state` must come from a frozen view.
+ */
+export class StateHasher {
+  readonly #platform: Platform;
+  readonly #state: FrozenState;
+  readonly #entries: EntryStream;
+  #slice: Uint8Array;
+  #checksum = 0;
+
+  constructor(platform: Platform, state: FrozenState) {
+    this.#platform = platform;
+    this.#state = state;
+    this.#entries = new EntryStream({ ...state, compactRevision: state.revision });
+    this.#slice = platform.allocate(HASH_SLICE_BYTES);
+  }
+
+  /** Checksum of the entries hashed so far. */
+  get checksum(): number {
+    return this.#checksum;
+  }
+
+  /** Hashes about HASH_SLICE_BYTES more bytes, or one whole item if that item is larger. Returns true if work remains. */
+  step(): boolean {
+    refuseReleased(this.#state);
+    const entries = this.#entries;
+    if (entries.isDone) return false;
+    if (entries.nextItemBytesMax() > this.#slice.length) {
+      this.#slice = this.#platform.allocate(entries.nextItemBytesMax());
+    }
+    const end = entries.fill(this.#slice, 0);
+    this.#checksum = this.#platform.crc32(view(this.#slice, 0, end), this.#checksum);
+    return !entries.isDone;
+  }
+}
+
+/** Hashes a frozen view's data at `revision`, and releases the view at the end. */
+export function hashInSlices(frozen: FrozenStore, revision: number): HashInSlices {
+  const hasher = frozen.hasher(revision);
+  return {
+    step: () => hasher.step(),
+    finish: () => {
+      frozen.release();
+      return { kind: 'hash', hash: hasher.checksum, revision, compactRevision: frozen.compactRevision };
+    },
+    giveUp: () => frozen.release(),
+  };
+}
+
+export function hashState(platform: Platform, state: FrozenState): number {
+  const hasher = new StateHasher(platform, state);
+  while (hasher.step());
+  return hasher.checksum;
+}
+
+/** Checksum of the whole state: the CRC-32 of its snapshot, excluding the trailer's checksum field. Takes linear time. */
+export function hashSnapshot(platform: Platform, state: SnapshotState): number {
+  const chunks = new SnapshotChunks(platform, state);
+  let checksum = 0;
+  for (let chunk = chunks.next(HASH_SLICE_BYTES); chunk !== undefined; chunk = chunks.next(HASH_SLICE_BYTES)) {
+    checksum = chunks.checksum;
+  }
+  return checksum;
+}
+
+/** A point-in-time view of the store, unaffected by later writes. The versions that it can read stay until release() is called. */
+export class FrozenStore {
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly keyCount: number;
+  /** Estimated memory of keys, values and history. */
+  readonly bytes: number;
+  readonly reader: Reader;
+  readonly #platform: Platform;
+  #content: SnapshotState | undefined;
+
+  constructor(platform: Platform, state: Omit<SnapshotState, 'isReleased'>, bytes: number, reader: Reader) {
+    this.revision = state.revision;
+    this.compactRevision = state.compactRevision;
+    this.keyCount = state.root.live;
+    this.bytes = bytes;
+    this.reader = reader;
+    this.#platform = platform;
+    this.#content = { ...state, isReleased: () => this.#content === undefined };
+  }
+
+  /** Gives the view another key for tokens. The store keeps its own. */
+  replaceTokenKey(tokenKey: Uint8Array): void {
+    const state = this.#state();
+    this.#content = { ...state, control: { ...state.control, auth: { ...state.control.auth, tokenKey } } };
+  }
+
+  /** Returns a snapshot stream of the whole state. Several streams can be read concurrently. */
+  chunks(): SnapshotChunks {
+    return new SnapshotChunks(this.#platform, this.#state());
+  }
+
+  range(operation: RangeOperation): RangeResponse | ErrorResponse {
+    const state = this.#state();
+    return readRange({ ...state, record: new RecordReader(state.versions) }, operation);
+  }
+
+  hash(): number {
+    return hashState(this.#platform, this.#state());
+  }
+
+  /** Returns an incremental hasher for the data at `revision`, usable until release(). The caller must validate the revision. */
+  hasher(revision: number): StateHasher {
+    return new StateHasher(this.#platform, { ...this.#state(), revision });
+  }
+
+  /** Releases the frozen state and invalidates its snapshot streams. A second call does nothing. */
+  release(): void {
+    this.#content = undefined;
+    this.reader.release();
+  }
+
+  /** Returns the checksum of the whole frozen state (see Store.stateHash()). */
+  stateHash(): number {
+    return hashSnapshot(this.#platform, this.#state());
+  }
+
+  #state(): SnapshotState {
+    if (this.#content === undefined) throw new Error('a released view of the store was read');
+    return this.#content;
+  }
+}

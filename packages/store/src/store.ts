@@ -1,0 +1,650 @@
+/**
+ * The key-value state machine: commands in, responses and events out.
+ *
+ *     apply(command)     txn.ts validates and chooses the branch -> writer.ts runs it -> keyspace.ts changes tree, slabs, leases and counts
+ *                        control.ts: cluster time, leases, alarms
+ *     range(operation)   range.ts
+ *     historyScan()      history-scan.ts, over revision-index.ts
+ *     sweep(keys)        compaction.ts, paced by debt.ts; readers.ts says which compacted versions must stay
+ *     freeze()           snapshot.ts -> bytes -> loader.ts -> another store
+ *
+ * The store is deterministic and uses no clock, disk, network or promise. The same commands in the same order give the same revisions,
+ * responses, events and hashes on every member. These results do not depend on memory layout, on the progress of the sweep, or on which
+ * snapshots a member has loaded.
+ *
+ * A refused command changes nothing. Nearly all refusals are decided before the first write; for the rest, writer.ts rolls the writes back.
+ */
+
+import type { Demand } from './auth/judge.js';
+import { Rights } from './auth/rights.js';
+import { unreachable } from './bytes/bytes.js';
+import { type ControlOperation, isControl } from './codec/control.js';
+import { PlainPutReader } from './codec/plain-put.js';
+import { Sweeper } from './history/compaction.js';
+import { Debt } from './history/debt.js';
+import { HeldHistory } from './history/held-history.js';
+import { changesOf, type KeyChange } from './history/key-changes.js';
+import { checkKeyspace } from './keyspace/invariants.js';
+import { Keyspace } from './keyspace/keyspace.js';
+import { compareByDeadline } from './keyspace/leases.js';
+import { Readers } from './keyspace/readers.js';
+import { SLAB_BYTES_DEFAULT } from './keyspace/slabs.js';
+import type { Node } from './keyspace/tree.js';
+import { isTombstone, NO_VERSION } from './keyspace/versions.js';
+import type { AuthErrorCode, Author, AuthState } from './model/auth-types.js';
+import type { StoreOptions } from './model/options.js';
+import type { Platform } from './model/platform.js';
+import {
+  type Alarm,
+  type Command,
+  type CompactOperation,
+  type DeleteOperation,
+  type ErrorResponse,
+  type Key,
+  type KeyRange,
+  type KeyValue,
+  type LeaseId,
+  type LeaseInfo,
+  NO_LEASE,
+  type PutOperation,
+  type RaiseRevisionOperation,
+  type RangeOperation,
+  type RangeResponse,
+  type Response,
+  type StoreErrorCode,
+  type StoreEvent,
+  type TxnOperation,
+  type WriteLimits,
+} from './model/types.js';
+import { EarlierCounts } from './read/earlier-counts.js';
+import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-answer.js';
+import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './read/range.js';
+import { RangeWalk } from './read/range-walk.js';
+import type { ReadView } from './read/read-view.js';
+import { type LoadedState, StoreLoader } from './snapshot/loader.js';
+import {
+  FIRST_CLUSTER_VERSION,
+  type FrozenState,
+  FrozenStore,
+  type HashInSlices,
+  hashInSlices,
+  hashSnapshot,
+  hashState,
+  type StoreHash,
+} from './snapshot/snapshot.js';
+import type { Applied } from './write/applied.js';
+import { Control, mayPut } from './write/control.js';
+import { PendingDeletions } from './write/pending-deletions.js';
+import { MARKED_DELETION_KEYS_MIN } from './write/range-deletion.js';
+import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
+import { NO_EVENTS, refusal, Writer } from './write/writer.js';
+
+/** The revision of an empty store. */
+const FIRST_REVISION = 1;
+/** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
+export const REVISION_MAX: number = 2 ** 52;
+
+export class Store {
+  readonly #platform: Platform;
+  /** Only history-scan.ts, the count of work (cost.ts) and tests read this field from outside. */
+  readonly keyspace: Keyspace;
+  readonly readers: Readers;
+  readonly debt: Debt;
+  readonly #control: Control;
+  readonly #sweeper: Sweeper;
+  readonly #txnOperationsMax: number;
+  readonly #plainPut: PlainPutReader;
+  readonly #earlierCounts: EarlierCounts;
+  readonly #markedKeysMin: number;
+  readonly #deletions: PendingDeletions;
+  #revision: number;
+  #compactRevision: number;
+  /** Whether apply() returns events (see StoreOptions). May be changed between commands. */
+  collectEvents: boolean;
+  /**
+   * Callback that returns the parts of a key range that have watchers, sorted and without overlaps. The store calls it for large deletions
+   * only, to avoid creating events that nobody watches. The default returns the whole range.
+   */
+  watchedWithin: (range: KeyRange) => readonly KeyRange[] = (range) => [range];
+  /** Maximum number of events that the deletions in one command may produce. May be changed between commands. */
+  eventsMax: number = Number.POSITIVE_INFINITY;
+  /** A large deletion with at least this many watched keys creates no events: see Applied.deferred. */
+  deferredKeysMin: number = Number.POSITIVE_INFINITY;
+
+  /** Creates an empty store. Only Store.loader() passes `loaded`, the state from a snapshot. */
+  constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
+    this.#platform = platform;
+    this.#plainPut = new PlainPutReader(platform);
+    this.keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
+    this.#earlierCounts = new EarlierCounts(this.keyspace);
+    this.#deletions = new PendingDeletions(this.keyspace);
+    this.#revision = loaded?.revision ?? FIRST_REVISION;
+    this.#compactRevision = loaded?.compactRevision ?? 0;
+    const { leases, judgedLeases } = this.keyspace;
+    const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
+    const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, rights);
+    this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
+    this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
+      this.#sweeper.readerLeft(from < this.#compactRevision);
+      if (from < this.#compactRevision) this.#trimChanges();
+    });
+    this.debt = new Debt(this.keyspace);
+    // Tell the Sweeper, which frees old versions, that its work is done up to the compacted revision. A snapshot contains no compacted
+    // versions.
+    this.#sweeper = new Sweeper(this.keyspace, this.readers, this.#compactRevision);
+    this.#txnOperationsMax = options.txnOperationsMax ?? TXN_OPERATIONS_MAX;
+    this.collectEvents = options.collectEvents ?? true;
+    this.#markedKeysMin = options.markedKeysMin ?? MARKED_DELETION_KEYS_MIN;
+  }
+
+  /** Returns a loader that builds a store from the output of FrozenStore.chunks(). The loader accepts the bytes in pieces of any size. */
+  static loader(platform: Platform, options: StoreOptions = {}): StoreLoader<Store> {
+    const slabBytes = options.slabBytes ?? SLAB_BYTES_DEFAULT;
+    return new StoreLoader(platform, slabBytes, (loaded) => new Store(platform, options, loaded));
+  }
+
+  /** Releases the memory that StoreLoader.expect() preallocated and that no write has used. */
+  endExpecting(): void {
+    this.keyspace.slabs.endExpecting(0);
+  }
+
+  /** Revision of the last change; 1 in an empty store. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Revision of the last compaction, or 0 if there has been none. Older revisions cannot be read. */
+  get compactRevision(): number {
+    return this.#compactRevision;
+  }
+
+  /** Number of live keys. */
+  get keyCount(): number {
+    return this.keyspace.tree.liveCount;
+  }
+
+  /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed or pinned it. */
+  get bytes(): number {
+    const { bytes, leases, changes } = this.keyspace;
+    return bytes + leases.bytes + changes.bytes - this.pinnedBytes;
+  }
+
+  /** Estimated memory of the compacted history that readers hold, in bytes. It is not part of `bytes`, so readers cannot fill the quota. */
+  get pinnedBytes(): number {
+    return this.keyspace.pins.bytes + this.keyspace.pins.indexBytes;
+  }
+
+  /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and leases with their keys. */
+  get heapBytes(): number {
+    const { heapBytes, leases, pins } = this.keyspace;
+    return heapBytes + leases.bytes + leases.copiedBytes - pins.heapBytes;
+  }
+
+  /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
+  get historyBytes(): number {
+    return this.keyspace.historyBytes + this.keyspace.changes.bytes - this.pinnedBytes;
+  }
+
+  /** Estimated size of a snapshot, in bytes. The estimate is too high if the store holds old versions. */
+  get streamBytes(): number {
+    return this.keyspace.streamBytes;
+  }
+
+  /** Bytes allocated for the memory blocks (slabs) that hold records. Includes dead records whose space has not been reclaimed yet. */
+  get slabBytes(): number {
+    return this.keyspace.slabs.allocatedBytes;
+  }
+
+  /** Highest command version allowed in the log. It is raised only when every member supports the new version. */
+  get clusterVersion(): number {
+    return this.#control.clusterVersion;
+  }
+
+  /** Raises the cluster version. Does nothing if `version` is lower than the current version. */
+  raiseClusterVersion(version: number): void {
+    this.#control.clusterVersion = Math.max(this.#control.clusterVersion, version);
+  }
+
+  /** Cluster time in milliseconds: the latest time stamp of an applied command. */
+  get timeMs(): number {
+    return this.#control.timeMs;
+  }
+
+  /** The active alarms, sorted by member. */
+  alarms(): readonly Alarm[] {
+    return this.#control.alarms;
+  }
+
+  /** Users and roles. */
+  get auth(): AuthState {
+    return this.#control.rights.state;
+  }
+
+  /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
+  refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
+    return this.#control.rights.refusalOf(author, demand);
+  }
+
+  lease(lease: LeaseId): LeaseInfo | undefined {
+    return this.#control.leases.get(lease);
+  }
+
+  get leaseCount(): number {
+    return this.#control.leases.size;
+  }
+
+  leaseCountOf(user: string): number {
+    return this.#control.leases.countOf(user);
+  }
+
+  /** See Control.abandoned(). */
+  abandonedLeases(max: number): LeaseId[] {
+    return this.#control.abandoned(max);
+  }
+
+  /** Returns all leases, sorted by deadline and then by id [E30]. O(n log n). */
+  leases(): LeaseInfo[] {
+    return [...this.#control.leases.freeze()].toSorted(compareByDeadline);
+  }
+
+  /** The keys of a lease, sorted; none if the lease does not exist. */
+  leaseKeys(lease: LeaseId): Key[] {
+    return this.#control.leases.keysOf(lease).toArray();
+  }
+
+  /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */
+  nextLeaseDeadline(): number | undefined {
+    return this.#control.leases.nextDeadlineMs;
+  }
+
+  /**
+   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
+   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
+   */
+  leasesDue(timeMs: number, max: number): LeaseId[] {
+    return this.#control.leases.due(timeMs, max);
+  }
+
+  /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */
+  holdHistory(revision: number): HeldHistory {
+    return new HeldHistory(this, this.readers, revision);
+  }
+
+  /**
+   * Applies a command. If the command is rejected, returns an error response instead of throwing. `resultsMax` is the maximum number of
+   * key-values that the command's range reads and deletions may return. With `mayPostpone`, large reads are left to Applied.walks.
+   */
+  apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY, mayPostpone = false): Applied {
+    const { rights } = this.#control;
+    this.#control.advance(command);
+    if (!rights.state.isEnabled) return this.#apply(command, resultsMax, mayPostpone);
+    const { operation, author } = command;
+    const denied = rights.refusalOf(author, operation);
+    if (denied !== undefined) {
+      if (isControl(operation)) this.#control.advance(operation);
+      return refused(denied);
+    }
+    const before = this.#revision;
+    const applied = this.#apply(command, resultsMax, mayPostpone);
+    if (this.#revision > before) rights.authors.note(before + 1, author);
+    return applied;
+  }
+
+  #apply({ operation, limits, author }: Command, resultsMax: number, mayPostpone: boolean): Applied {
+    switch (operation.kind) {
+      case 'put':
+      case 'delete':
+      case 'txn':
+        return this.#write(
+          operation,
+          this.#writer(limits, resultsMax, mayPostpone && isFewEnough(operation) ? this.#walkNow : undefined),
+        );
+      case 'auth': {
+        const denied = this.#control.rights.change(operation, this.#revision);
+        if (denied !== undefined) return refused(denied);
+        return { response: { kind: 'auth', revision: this.#revision }, events: NO_EVENTS };
+      }
+      case 'compact':
+        return { response: this.#compact(operation), events: NO_EVENTS };
+      case 'raise-revision':
+        return { response: this.#raise(operation), events: NO_EVENTS };
+      case 'lease-grant':
+      case 'lease-renew':
+      case 'lease-revoke':
+      case 'lease-expire':
+      case 'alarm':
+        return this.#applyControl(operation, author);
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  /**
+   * Applies a put request that has no options, straight from its encoded bytes. Skipping the decoding speeds up followers and log replay.
+   *
+   * Returns true if the put was applied; `this.revision` is then the put's revision. Returns false, without changing anything, if the
+   * caller must use apply() instead.
+   */
+  applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
+    const put = this.#plainPut;
+    const { alarms, rights } = this.#control;
+    if (this.collectEvents || alarms.length > 0 || !put.read(bytes, start, end) || put.key === '') return false;
+    if (rights.state.isEnabled) {
+      if (rights.refusalOf(put.author, put.demand) !== undefined) return false;
+      rights.authors.note(this.#revision + 1, put.author);
+    }
+    const keyspace = this.keyspace;
+    const head = keyspace.tree.locate(put.key);
+    this.#revision += 1;
+    keyspace.put(put.key, head, bytes.subarray(put.valueStart, put.valueEnd), NO_LEASE, this.#revision, 0);
+    if (keyspace.leases.left.length > 0) keyspace.endLeft();
+    return true;
+  }
+
+  #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: Writer): Applied {
+    const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#alarmed(operation);
+    if (invalid !== undefined) return refused(invalid);
+    let response: Response;
+    switch (operation.kind) {
+      case 'put':
+        response = writer.checkPut(operation) ?? writer.put(operation);
+        break;
+      case 'delete':
+        response = writer.delete(operation);
+        break;
+      case 'txn':
+        response = this.#transaction(writer, operation);
+        break;
+    }
+    this.#revision = writer.revisionNow;
+    if (this.keyspace.leases.left.length > 0) this.keyspace.endLeft();
+    const { changedEvents: events, deletions, deferred, hasTooManyResults, hasTooManyEvents, walks } = writer;
+    const isPartial = deletions.length > 0;
+    if (!isPartial && !hasTooManyResults && !hasTooManyEvents && walks === undefined) return { response, events };
+    this.#deletions.add(deletions);
+    return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks };
+  }
+
+  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY, walkNow?: WalkNow): Writer {
+    const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
+    return new Writer(
+      this.keyspace,
+      this.#revision,
+      this.#compactRevision,
+      limits,
+      { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax, walkNow },
+      this.#markedKeysMin,
+      this.#control.timeMs,
+    );
+  }
+
+  /** The alarm that forbids the operation, if any [E38]. */
+  #alarmed(operation: PutOperation | DeleteOperation | TxnOperation): StoreErrorCode | undefined {
+    const control = this.#control;
+    if (control.alarms.length === 0) return undefined;
+    if (control.hasAlarm('corrupt')) return 'corrupt';
+    return control.hasAlarm('no-space') && mayPut(operation) ? 'no-space' : undefined;
+  }
+
+  /**
+   * Applies a lease or alarm operation. While the `corrupt` alarm is active, only alarm operations and lease renewals succeed. This matches
+   * etcd, where renewals bypass the log and so are not blocked by the alarm.
+   */
+  #applyControl(operation: ControlOperation, author: Author | undefined): Applied {
+    const control = this.#control;
+    control.advance(operation);
+    if (operation.kind === 'alarm') {
+      const alarms = control.setAlarm(operation);
+      return { response: { kind: 'alarm', revision: this.#revision, alarms }, events: NO_EVENTS };
+    }
+    if (operation.kind === 'lease-renew') return this.#leaseResponse(control.renew(operation.lease));
+    if (control.hasAlarm('corrupt')) return refused('corrupt');
+    switch (operation.kind) {
+      case 'lease-grant':
+        return control.hasAlarm('no-space')
+          ? refused('no-space')
+          : this.#leaseResponse(control.grant(operation, author));
+      case 'lease-revoke': {
+        const { lease } = operation;
+        return control.leases.has(lease) ? this.#endLeases([lease]) : refused('lease-not-found');
+      }
+      case 'lease-expire':
+        return this.#endLeases([...new Set(operation.leases)].filter((lease) => control.hasExpired(lease)));
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  #leaseResponse(outcome: LeaseInfo | StoreErrorCode): Applied {
+    if (typeof outcome === 'string') return refused(outcome);
+    const { lease, ttlSeconds } = outcome;
+    return { response: { kind: 'lease', revision: this.#revision, lease, ttlSeconds }, events: NO_EVENTS };
+  }
+
+  /** Removes the leases, which must exist. Each lease has its keys deleted in a revision of its own [E28]. */
+  #endLeases(leases: readonly LeaseId[]): Applied {
+    const events: StoreEvent[] = [];
+    const deferred: KeyRange[] = [];
+    let isPartial = false;
+    let hasTooManyEvents = false;
+    for (const lease of leases) {
+      const writer = this.#writer(undefined);
+      writer.deleteLeased(lease);
+      this.#revision = writer.revisionNow;
+      this.#control.leases.end(lease);
+      this.#deletions.add(writer.deletions);
+      isPartial ||= writer.deletions.length > 0;
+      deferred.push(...writer.deferred);
+      hasTooManyEvents ||= writer.hasTooManyEvents;
+      for (const event of writer.changedEvents) events.push(event);
+    }
+    this.keyspace.endLeft();
+    const response = { kind: 'lease-end', revision: this.#revision, ended: leases } as const;
+    return { response, events, isPartial, deferred, hasTooManyEvents };
+  }
+
+  #transaction(writer: Writer, operation: TxnOperation): Response {
+    const path = choosePath(operation, this.keyspace);
+    return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
+  }
+
+  /** Compacts the history in nearly constant time [E16]. Old versions only become unreadable here; sweep() frees their memory later. */
+  #compact(operation: CompactOperation): Response {
+    const { revision } = operation;
+    if (this.#control.hasAlarm('corrupt')) return refusal('corrupt');
+    if (revision <= this.#compactRevision) return refusal('compacted');
+    if (revision > this.#revision) return refusal('future-revision');
+    this.#compactRevision = revision;
+    this.#trimChanges();
+    return { kind: 'compact', revision: this.#revision };
+  }
+
+  #raise({ revision }: RaiseRevisionOperation): Response {
+    if (this.#control.hasAlarm('corrupt')) return refusal('corrupt');
+    if (revision > REVISION_MAX) return refusal('future-revision');
+    this.raiseRevision(Math.max(1, revision + 1 - this.#revision));
+    return { kind: 'compact', revision: this.#revision };
+  }
+
+  /**
+   * Raises the revision by the given amount and marks all earlier revisions as compacted (etcd's --bump-revision and --mark-compacted). Use
+   * this when replacing a cluster, so that watchers of the old cluster notice that they may have missed changes.
+   */
+  raiseRevision(by: number): void {
+    this.#revision += by;
+    this.#compactRevision = this.#revision;
+    this.#trimChanges();
+  }
+
+  #trimChanges(): void {
+    const { changes, pins } = this.keyspace;
+    changes.trim(this.readers.firstIndexed(this.#compactRevision));
+    pins.indexBytes = changes.bytesBelow(this.#compactRevision);
+    this.#earlierCounts.compacted(this.#compactRevision);
+  }
+
+  /** Reads a range of keys, either at the latest revision or at an older one. */
+  range(operation: RangeOperation): RangeResponse | ErrorResponse {
+    if (operation.key === '') return refusal('key-empty');
+    return readRange(this.#view(), operation);
+  }
+
+  /** Returns an iterator over a range's results. The iterator is valid only in the current event loop turn, unless you call its keep(). */
+  walkRange(operation: RangeOperation): RangeWalk | ErrorResponse {
+    if (operation.key === '') return refusal('key-empty');
+    const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
+    if (refusedRevision !== undefined) return refusedRevision;
+    return this.#walk(this.#view(), operation);
+  }
+
+  /** A walk in the middle of a command can also read the revision before that command, which is still the store's revision. */
+  #walk(view: ReadView, operation: RangeOperation): RangeWalk {
+    const from = operation.revision > 0 ? operation.revision : this.#revision;
+    return new RangeWalk(view, operation, () => {
+      this.keyspace.tree.freeze();
+      return this.readers.open(from, this.#revision);
+    });
+  }
+
+  /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
+  readonly #walkNow: WalkNow = (operation, revision) => {
+    const { countAt, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
+    const hasCounts = revision === this.#revision && countAt !== undefined;
+    return this.#walk(hasCounts ? { ...view, countAt } : view, operation);
+  };
+
+  /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
+  rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {
+    const walk = this.walkRange(operation);
+    if ('kind' in walk) return walk;
+    walk.keep();
+    return slicesThrough(walk, { next: () => nextSlice(walk), release: () => walk.release() });
+  }
+
+  /** A view of the current state, valid only during this event loop turn. */
+  #view(): ReadView {
+    return {
+      root: this.keyspace.tree.root,
+      record: this.keyspace.record,
+      revision: this.#revision,
+      compactRevision: this.#compactRevision,
+      compare: this.#platform.compare,
+      countAt: this.#countAt,
+    };
+  }
+
+  readonly #countAt = (operation: RangeOperation): number | undefined => this.#earlierCounts.count(operation);
+
+  /** Runs a read-only transaction (see isReadOnly()), even if an alarm is active. */
+  query(operation: TxnOperation): Response {
+    return this.#query(operation, this.#writer(undefined));
+  }
+
+  /** Like query(), but postpones large reads. */
+  longQuery(operation: TxnOperation): Response | LongAnswer {
+    const writer = this.#writer(undefined, Number.POSITIVE_INFINITY, this.#walkNow);
+    const response = this.#query(operation, writer);
+    return writer.walks === undefined ? response : { response, walks: writer.walks };
+  }
+
+  #query(operation: TxnOperation, writer: Writer): Response {
+    if (!isReadOnly(operation)) throw new Error('a transaction that may write is a command');
+    const invalid = validateOperation(operation, this.#txnOperationsMax);
+    return invalid === undefined ? this.#transaction(writer, operation) : refusal(invalid);
+  }
+
+  /** Returns the key's KeyValue at the latest revision, or undefined if the key does not exist. */
+  get(key: Key): KeyValue | undefined {
+    const version = this.keyspace.tree.find(key);
+    return version === NO_VERSION || isTombstone(version) ? undefined : this.keyspace.keyValue(key, version);
+  }
+
+  /** Returns up to `changesMax` uncompacted changes of a key, newest first. */
+  changesOf(key: Key, changesMax: number): readonly KeyChange[] {
+    return changesOf(this.keyspace, this.#compactRevision, this.#control.rights.authors, key, changesMax);
+  }
+
+  #state(root: Node): FrozenState {
+    return {
+      root,
+      versions: this.keyspace.versions,
+      revision: this.#revision,
+      compactRevision: this.#compactRevision,
+      isReleased: () => false,
+    };
+  }
+
+  /** A view of the present state that later commands do not change. Nearly O(1). Call its release() when done. */
+  freeze(): FrozenStore {
+    const state = { ...this.#state(this.keyspace.tree.freeze()), control: this.#control.state };
+    return new FrozenStore(this.#platform, state, this.bytes, this.readers.open(this.#compactRevision, this.#revision));
+  }
+
+  /** Number of readers that are not released. */
+  get viewCount(): number {
+    return this.readers.size;
+  }
+
+  /** Whether sweep() has finished with the last compaction. */
+  get isSwept(): boolean {
+    return this.#sweeper.trimmedRevision >= this.#compactRevision;
+  }
+
+  /** Total number of old versions that sweep() has freed. */
+  get freedVersions(): number {
+    return this.#sweeper.freedTotal;
+  }
+
+  /**
+   * Frees the old versions of about `keysMax` keys. Returns true if there is more to free. After a result of false, new work arises only
+   * from a write, a compaction or the end of a reader.
+   */
+  sweep(keysMax: number): boolean {
+    this.#deletions.expand(keysMax);
+    const isSweeping = this.#sweeper.sweep(keysMax, this.#compactRevision);
+    const hasAborted = this.readers.enforceLimits(this.#compactRevision);
+    const hasMore = isSweeping || hasAborted || this.#deletions.size > 0;
+    this.debt.paid(keysMax, hasMore);
+    return hasMore;
+  }
+
+  /**
+   * Hashes all key-values as of `revision` (by default the latest). The hash does not depend on compactions. Takes linear time, about
+   * 0.3 s for a million keys.
+   */
+  hash(revision: number = this.#revision): StoreHash | ErrorResponse {
+    const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
+    if (refusedRevision !== undefined) return refusedRevision;
+    const readAt = revision <= 0 ? this.#revision : revision;
+    const state = { ...this.#state(this.keyspace.tree.root), revision: readAt };
+    return {
+      kind: 'hash',
+      hash: hashState(this.#platform, state),
+      revision: readAt,
+      compactRevision: this.#compactRevision,
+    };
+  }
+
+  /** Like hash(), but works incrementally on a frozen view, so later commands do not affect the result. */
+  hashInSlices(revision: number = this.#revision): HashInSlices | ErrorResponse {
+    const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
+    if (refusedRevision !== undefined) return refusedRevision;
+    return hashInSlices(this.freeze(), revision <= 0 ? this.#revision : revision);
+  }
+
+  /** The checksum of the whole state: keys, history, leases, alarms and time. Linear in the data. */
+  stateHash(): number {
+    const state = { ...this.#state(this.keyspace.tree.root), control: this.#control.state };
+    return hashSnapshot(this.#platform, state);
+  }
+
+  /** Checks the store's internal invariants and throws on a violation. Takes linear time; intended for tests. */
+  checkInvariants(): void {
+    const indexedRevision = this.readers.firstIndexed(this.#compactRevision);
+    checkKeyspace(this.keyspace, this.#revision, this.#compactRevision, indexedRevision, this.#sweeper.removed);
+  }
+}
+
+function refused(code: StoreErrorCode): Applied {
+  return { response: refusal(code), events: NO_EVENTS };
+}

@@ -1,0 +1,122 @@
+/**
+ * Delivers one revision with many events, such as the deletion of a million keys, to a set of watchers. A watcher must get all events of
+ * a revision in one call [E20], but the work before that call is spread over many turns:
+ *
+ * 1. Read the events from the history, and match them to the watched ranges.
+ * 2. Let each sink prepare its events, for example by encoding them (WatchSink.prepare()).
+ * 3. Call the sink.
+ *
+ * If the events exceed `eventsPerRevisionMax`, as many watched ranges as fit are served, starting with those that have the fewest events.
+ * Watchers of the remaining ranges are closed as if the revision had been compacted.
+ */
+import type { HeldHistory } from '../history/held-history.js';
+import { revisionInSlices } from '../history/history-scan.js';
+import type { Key } from '../model/types.js';
+import { EventSelection } from './event-selection.js';
+import type { WatchEvent, WatchLimits } from './types.js';
+import type { HubWatcher, Match, WatcherSet, WatchGroup } from './watcher-set.js';
+
+export interface LargeRevisionOwner {
+  readonly limits: WatchLimits;
+  /** Pauses the watcher and returns true if its sink is full. See WatchSink.isFull(). */
+  pauseIfFull(watcher: HubWatcher, isRetry: boolean): boolean;
+  /** Lets the watcher's sink do one slice of its preparation. Returns true if more remains. */
+  prepare(watcher: HubWatcher, events: readonly WatchEvent[]): boolean;
+  /** Advances the watcher past `through`, and calls its sink with the events, if there are any. */
+  give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void;
+  /**
+   * Closes a watcher that cannot receive its next revision: that revision was compacted, or its events exceed `eventsPerRevisionMax`. Both
+   * cases are reported as a compaction, and `compactRevision` is the revision at which a new watch can start.
+   */
+  endCompacted(watcher: HubWatcher, compactRevision: number): void;
+}
+
+/** Work that pauses after each slice, and yields the slice's cost in steps. */
+type Sliced<Result> = Generator<number, Result>;
+
+/** Delivers the revision at the set's position, and advances the set. A watcher that joins meanwhile must start after that revision. */
+export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHistory, set: WatcherSet): Sliced<void> {
+  const revision = set.position;
+  let matches = yield* readMatches(owner.limits, history, set, undefined);
+  if (matches === undefined) {
+    const served = yield* chooseServed(owner, history, set);
+    matches = (yield* readMatches(owner.limits, history, set, served)) ?? [];
+  }
+  const { eventsAtOnceMax, sliceSteps } = owner.limits;
+  for (const { group, selection } of matches) {
+    for (const watcher of group.watchers) {
+      const events = watcher.next > revision ? [] : selection.passing(watcher.filter, revision);
+      if (events.length === 0) continue;
+      if (owner.pauseIfFull(watcher, watcher.missedRevision === revision)) {
+        watcher.missedRevision = revision;
+        continue;
+      }
+      while (events.length > eventsAtOnceMax && watcher.set === set && owner.prepare(watcher, events)) yield sliceSteps;
+      if (watcher.set === set) owner.give(watcher, events, revision);
+      yield Math.min(events.length, sliceSteps);
+    }
+  }
+  set.position = revision + 1;
+}
+
+/** Reads the events of the `served` groups, by default of all groups. Returns undefined if the events exceed `eventsPerRevisionMax`. */
+function* readMatches(
+  { changesPerReadMax, eventsPerRevisionMax, sliceSteps }: WatchLimits,
+  history: HeldHistory,
+  set: WatcherSet,
+  served: ReadonlySet<WatchGroup> | undefined,
+): Sliced<Match[] | undefined> {
+  const all: WatchEvent[] = [];
+  const matched = new Map<WatchGroup, WatchEvent[]>();
+  const isServed = (group: WatchGroup): boolean => served?.has(group) ?? true;
+  const isWanted = (key: Key): boolean => {
+    let isWatched = false;
+    set.visitGroups(key, (group) => {
+      isWatched ||= isServed(group);
+    });
+    return isWatched;
+  };
+  const options = { previous: set.wantsPrevious, isWanted };
+  for (const events of revisionInSlices(history, set.range, set.position, changesPerReadMax, options)) {
+    for (const event of events) {
+      all.push(event);
+      set.visitGroups(event.keyValue.key, (group) => {
+        if (isServed(group) && matched.get(group)?.push(event) === undefined) matched.set(group, [event]);
+      });
+    }
+    if (all.length > eventsPerRevisionMax) return undefined;
+    yield sliceSteps;
+  }
+  // Groups that match every event share one array, so that their sinks encode the events only once.
+  const whole = new EventSelection(all);
+  return [...matched].map(([group, events]) => ({
+    group,
+    selection: events.length === all.length ? whole : new EventSelection(events),
+  }));
+}
+
+/** Returns the groups whose events fit into memory together, and closes the watchers of the other groups. */
+function* chooseServed(owner: LargeRevisionOwner, history: HeldHistory, set: WatcherSet): Sliced<Set<WatchGroup>> {
+  const { changesPerReadMax, eventsPerRevisionMax, sliceSteps } = owner.limits;
+  const revision = set.position;
+  const counts = new Map<WatchGroup, number>();
+  const count = (group: WatchGroup): void => void counts.set(group, 1 + (counts.get(group) ?? 0));
+  const isWanted = (key: Key): boolean => {
+    set.visitGroups(key, count);
+    return false;
+  };
+  for (const _ of revisionInSlices(history, set.range, revision, changesPerReadMax, { isWanted })) yield sliceSteps;
+  const served = new Set<WatchGroup>();
+  const ended: HubWatcher[] = [];
+  let eventsLeft = eventsPerRevisionMax;
+  for (const [group, events] of [...counts].toSorted(([, left], [, right]) => left - right)) {
+    const waiting = [...group.watchers].filter(({ position }) => position === revision);
+    if (waiting.length === 0) continue;
+    eventsLeft -= events;
+    if (eventsLeft >= 0) served.add(group);
+    else for (const watcher of waiting) ended.push(watcher);
+  }
+  for (const watcher of ended) set.remove(watcher);
+  for (const watcher of ended) if (!watcher.isClosed) owner.endCompacted(watcher, revision + 1);
+  return served;
+}

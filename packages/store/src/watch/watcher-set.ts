@@ -1,0 +1,254 @@
+/**
+ * A set of watchers that share a position in the history. Delivering a revision visits only the watchers that match its changes. The other
+ * watchers need no update, because they advance with the set's position.
+ *
+ *     WatcherSet    position: the first revision that not all its watchers have received
+ *       WatchGroup  a range of keys and its watchers
+ *         HubWatcher
+ *
+ * A watcher's position is `max(watcher.next, set.position)`. A watcher is ahead of its set if it has a later start revision. It is also
+ * ahead if it has just received events that the other watchers are still waiting for.
+ */
+import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
+import { assert } from '../model/assert.js';
+import type { Key, KeyRange } from '../model/types.js';
+import { EventSelection, filterOf } from './event-selection.js';
+import { RangeIndex } from './range-index.js';
+import type { WatchEvent, Watcher, WatchOptions, WatchSink } from './types.js';
+
+/** The watchers of one WatcherSet that watch the same key range. Watchers may be added to or removed from a group during iteration. */
+export class WatchGroup implements KeyRange {
+  readonly key: Key;
+  readonly rangeEnd: Key | undefined;
+  readonly watchers: Set<HubWatcher> = new Set();
+  /** Scratch list in which WatcherSet.match() collects this group's events. */
+  matched: WatchEvent[] | undefined;
+
+  constructor(range: KeyRange) {
+    this.key = range.key;
+    this.rangeEnd = range.rangeEnd;
+  }
+}
+
+/** The parts of the hub that a watcher needs. */
+export interface WatcherOwner {
+  /** The last revision that all synced watchers have received. */
+  revision(): number;
+  /** The last published revision, which may still be on its way to watchers. */
+  frontier(): number;
+  resume(watcher: HubWatcher): void;
+  close(watcher: HubWatcher): void;
+}
+
+export class HubWatcher implements Watcher, KeyRange {
+  readonly key: Key;
+  readonly rangeEnd: Key | undefined;
+  readonly sink: WatchSink;
+  /** Bit mask of the event types that the watcher does not want: see filterOf(). */
+  readonly filter: number;
+  readonly wantsPrevious: boolean;
+  /** Lowest revision that the watcher may still receive. It never decreases. */
+  next: number;
+  /**
+   * The set that contains this watcher. Undefined in three cases: the watcher is paused, is closed, or is about to be closed because of a
+   * compaction.
+   */
+  set: WatcherSet | undefined;
+  isClosed = false;
+  /** The last large revision that was read for this watcher in vain, because its sink was full. */
+  missedRevision = 0;
+  readonly #owner: WatcherOwner;
+  readonly #startRevision: number;
+
+  constructor(owner: WatcherOwner, options: WatchOptions, next: number, sink: WatchSink) {
+    this.#owner = owner;
+    this.key = options.key;
+    this.rangeEnd = options.rangeEnd;
+    this.sink = sink;
+    this.filter = filterOf(options);
+    this.wantsPrevious = options.previous;
+    this.#startRevision = options.startRevision;
+    this.next = next;
+  }
+
+  /**
+   * True if the watcher receives events live and the store has reached its start revision. Progress notifications require this, so a
+   * watcher gets none before its start revision [E19] [B80].
+   */
+  get isSynced(): boolean {
+    return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision;
+  }
+
+  get isBehind(): boolean {
+    return this.set?.isSynced !== true;
+  }
+
+  /**
+   * The last revision whose events have all been delivered [B72]. During a delivery, this value may lag behind the store's revision.
+   *
+   * The value never exceeds the last published revision, even if the watcher starts at a future revision.
+   */
+  get revision(): number {
+    return Math.min(this.position - 1, this.#owner.frontier());
+  }
+
+  /** The next revision that the watcher needs. */
+  get position(): number {
+    return this.set === undefined ? this.next : Math.max(this.next, this.set.position);
+  }
+
+  resume(): void {
+    this.#owner.resume(this);
+  }
+
+  close(): void {
+    this.#owner.close(this);
+  }
+}
+
+/** Returns the first key after a range, or EVERY_KEY_FROM if the range has no upper bound. */
+function endOf({ key, rangeEnd }: KeyRange): Key {
+  return rangeEnd ?? `${key}\0`;
+}
+
+function earlierEnd(one: Key, other: Key): Key {
+  if (one === EVERY_KEY_FROM) return other;
+  return other === EVERY_KEY_FROM || one < other ? one : other;
+}
+
+function overlap(one: KeyRange, other: KeyRange): boolean {
+  const end = earlierEnd(endOf(one), endOf(other));
+  return end === EVERY_KEY_FROM || (one.key < end && other.key < end);
+}
+
+/** A watch group and the events that match its key range. */
+export interface Match {
+  readonly group: WatchGroup;
+  readonly selection: EventSelection;
+}
+
+export class WatcherSet {
+  /** The first revision that has not been delivered to all watchers in the set. */
+  position: number;
+  /** Whether the set's watchers receive events live. */
+  isSynced: boolean;
+  /** Number of watchers. */
+  size = 0;
+  readonly #groups: RangeIndex<WatchGroup> = new RangeIndex();
+  #wantingPrevious = 0;
+
+  constructor(position: number, isSynced: boolean) {
+    this.position = position;
+    this.isSynced = isSynced;
+  }
+
+  get wantsPrevious(): boolean {
+    return this.#wantingPrevious > 0;
+  }
+
+  /** A key range that covers all watchers: their common range if they all watch the same keys, otherwise the whole keyspace. */
+  get range(): KeyRange {
+    const [only] = this.#groups.size === 1 ? this.#groups.all() : [];
+    return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
+  }
+
+  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. Visits every group. */
+  within(range: KeyRange): readonly KeyRange[] {
+    const parts: { key: Key; rangeEnd: Key }[] = [];
+    for (const group of this.#groups.all()) {
+      const key = group.key > range.key ? group.key : range.key;
+      const rangeEnd = earlierEnd(endOf(group), endOf(range));
+      if (rangeEnd === EVERY_KEY_FROM || key < rangeEnd) parts.push({ key, rangeEnd });
+    }
+    parts.sort((left, right) => (left.key < right.key ? -1 : 1));
+    const merged: { key: Key; rangeEnd: Key }[] = [];
+    for (const part of parts) {
+      const last = merged.at(-1);
+      if (last === undefined || (last.rangeEnd !== EVERY_KEY_FROM && last.rangeEnd < part.key)) merged.push(part);
+      else if (earlierEnd(last.rangeEnd, part.rangeEnd) === last.rangeEnd) last.rangeEnd = part.rangeEnd;
+    }
+    return merged;
+  }
+
+  /** The first revision that any watcher in the set needs. Visits every watcher. */
+  get firstNeeded(): number {
+    let first = Number.POSITIVE_INFINITY;
+    for (const { position } of this.all()) first = Math.min(first, position);
+    return first;
+  }
+
+  /** Removes and returns the watchers of keys in `ranges`, except for watchers that start after `revision`. */
+  removeWatchersOf(ranges: readonly KeyRange[], revision: number): readonly HubWatcher[] {
+    const groups = [...this.#groups.all()].filter((group) => ranges.some((range) => overlap(group, range)));
+    const removed = groups.flatMap(({ watchers }) => [...watchers]).filter(({ next }) => next <= revision);
+    for (const watcher of removed) this.remove(watcher);
+    return removed;
+  }
+
+  isWatched(key: Key): boolean {
+    let isWatched = false;
+    this.#groups.find(key, () => {
+      isWatched = true;
+    });
+    return isWatched;
+  }
+
+  /** Adds a watcher. The watcher must not belong to another set or be behind this set's position. */
+  add(watcher: HubWatcher): void {
+    assert(watcher.set === undefined && !watcher.isClosed, () => 'a watcher enters a set from another one');
+    assert(watcher.next >= this.position, () => `${watcher.next} enters at ${this.position}`);
+    let group = this.#groups.get(watcher);
+    if (group === undefined) {
+      group = new WatchGroup(watcher);
+      this.#groups.add(group);
+    }
+    group.watchers.add(watcher);
+    watcher.set = this;
+    this.size++;
+    this.#wantingPrevious += watcher.wantsPrevious ? 1 : 0;
+  }
+
+  /** Removes a watcher from the set. The watcher remembers its position. */
+  remove(watcher: HubWatcher): void {
+    const group = this.#groups.get(watcher);
+    assert(watcher.set === this && group !== undefined, () => 'a watcher leaves a set that it is not in');
+    watcher.next = watcher.position;
+    watcher.set = undefined;
+    group.watchers.delete(watcher);
+    if (group.watchers.size === 0) this.#groups.remove(group);
+    this.size--;
+    this.#wantingPrevious -= watcher.wantsPrevious ? 1 : 0;
+  }
+
+  *all(): IterableIterator<HubWatcher> {
+    for (const group of this.#groups.all()) yield* group.watchers;
+  }
+
+  /** Calls `visit` for each group that watches the key. */
+  visitGroups(key: Key, visit: (group: WatchGroup) => void): void {
+    this.#groups.find(key, visit);
+  }
+
+  /**
+   * Finds the watch groups whose key ranges match any of the events. Returns each such group with its matching events, in their original
+   * order. Groups that match all the events share one EventSelection.
+   */
+  match(events: readonly WatchEvent[]): Match[] {
+    const touched: WatchGroup[] = [];
+    for (const event of events) {
+      this.#groups.find(event.keyValue.key, (group) => {
+        if (group.matched === undefined) {
+          group.matched = [];
+          touched.push(group);
+        }
+        group.matched.push(event);
+      });
+    }
+    const whole = new EventSelection(events);
+    return touched.map((group) => {
+      const matched = group.matched ?? [];
+      group.matched = undefined;
+      return { group, selection: matched.length === events.length ? whole : new EventSelection(matched) };
+    });
+  }
+}

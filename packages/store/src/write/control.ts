@@ -1,0 +1,180 @@
+/**
+ * The store's non-key state: cluster time, leases and alarms.
+ *
+ * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
+ * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
+ *
+ * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
+ * for it is applied after the deadline, or when it is abandoned. A slow or deposed leader therefore cannot expire a lease that has since
+ * been renewed.
+ *
+ * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s. During the first
+ * second it still has a full TTL left, so the server answers further renewals without proposing a command. Clients that renew in quick
+ * succession therefore do not fill the log.
+ */
+import type { Authors } from '../auth/authors.js';
+import type { Rights } from '../auth/rights.js';
+import { unreachable } from '../bytes/bytes.js';
+import type { ControlOperation } from '../codec/control.js';
+import type { FrozenGrants } from '../keyspace/grant-order.js';
+import { LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
+import { type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
+import {
+  type Alarm,
+  type AlarmKind,
+  type AlarmOperation,
+  type Command,
+  type LeaseGrantOperation,
+  type LeaseId,
+  type LeaseInfo,
+  NO_LEASE,
+  type Operation,
+  type StoreErrorCode,
+} from '../model/types.js';
+
+/** Maximum number of active alarms. Additional alarms are ignored. */
+export const ALARMS_MAX = 1024;
+
+/** A renewal extends a lease by slightly more than its TTL. This is the maximum extra time, in milliseconds. */
+export const RENEWAL_SLACK_MS_MAX = 1_000;
+/** First cluster version in which a renewal grants extra time on top of the TTL. */
+const RENEWAL_SLACK_VERSION = 3;
+/** First cluster version in which a lease records its user. */
+export const LEASE_USER_VERSION = 4;
+/** First cluster version in which an expiry ends an abandoned lease before its deadline. */
+const ABANDONED_LEASE_VERSION = 4;
+
+/** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
+export function renewalSlackMs(ttlSeconds: number): number {
+  return Math.min(RENEWAL_SLACK_MS_MAX, Math.floor(100 * ttlSeconds));
+}
+
+/** The control state that is saved in a snapshot. */
+export interface ControlState {
+  /** Highest command version allowed in the log (see Store.clusterVersion). */
+  readonly clusterVersion: number;
+  readonly timeMs: number;
+  /** Sorted by member, then by kind. */
+  readonly alarms: readonly Alarm[];
+  /** Leases in the order in which they were granted. */
+  readonly leases: FrozenGrants;
+  readonly auth: AuthState;
+  /** The record of which user wrote each revision (auth/authors.ts). */
+  readonly authors: ReturnType<Authors['blocks']>;
+}
+
+export class Control {
+  readonly leases: Leases;
+  clusterVersion: number;
+  /** Cluster time, in milliseconds. */
+  timeMs: number;
+  /** The active alarms. The array is replaced rather than modified, because read-only views of the store share it. */
+  alarms: readonly Alarm[];
+  readonly rights: Rights;
+
+  constructor(leases: Leases, clusterVersion: number, timeMs: number, alarms: readonly Alarm[], rights: Rights) {
+    this.leases = leases;
+    this.clusterVersion = clusterVersion;
+    this.timeMs = timeMs;
+    this.alarms = alarms;
+    this.rights = rights;
+  }
+
+  get state(): ControlState {
+    const { clusterVersion, timeMs, alarms, rights } = this;
+    const { state: auth, authors } = rights;
+    return { clusterVersion, timeMs, alarms, auth, authors: authors.blocks(), leases: this.leases.freeze() };
+  }
+
+  /** Advances cluster time. Call this before applying any command or operation that may carry a timestamp. */
+  advance(timed: ControlOperation | Command): void {
+    if ('timeMs' in timed && timed.timeMs !== undefined) this.timeMs = Math.max(this.timeMs, timed.timeMs);
+  }
+
+  /** Grants a lease, validating in the same order as etcd. The TTL is at least one second; the API enforces a higher minimum [E27]. */
+  grant(operation: LeaseGrantOperation, author: Author | undefined): LeaseInfo | StoreErrorCode {
+    const { lease } = operation;
+    if (lease === NO_LEASE) return 'lease-not-found';
+    if (operation.ttlSeconds > LEASE_TTL_SECONDS_MAX) return 'lease-ttl-too-large';
+    if (this.leases.has(lease)) return 'lease-exists';
+    if (this.leases.size >= LEASES_MAX) return 'no-space';
+    const ttlSeconds = Math.max(1, operation.ttlSeconds);
+    const info = { lease, ttlSeconds, deadlineMs: this.timeMs + 1000 * ttlSeconds };
+    const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= LEASE_USER_VERSION;
+    this.leases.grant(isNamed ? { ...info, user: author.user } : info);
+    return info;
+  }
+
+  renew(lease: LeaseId): LeaseInfo | StoreErrorCode {
+    const before = this.leases.get(lease);
+    if (before === undefined) return 'lease-not-found';
+    const slackMs = this.clusterVersion < RENEWAL_SLACK_VERSION ? 0 : renewalSlackMs(before.ttlSeconds);
+    const info = { ...before, deadlineMs: this.timeMs + (before.ttlMs ?? 1000 * before.ttlSeconds) + slackMs };
+    this.leases.renew(info);
+    return info;
+  }
+
+  /** Returns up to `max` leases of keys with a TTL whose keys a range deletion has removed. An expiry ends these leases at any time. */
+  abandoned(max: number): LeaseId[] {
+    return this.clusterVersion < ABANDONED_LEASE_VERSION ? [] : this.leases.abandoned(max);
+  }
+
+  /** Whether the lease exists, and either its deadline has passed or it is abandoned. */
+  hasExpired(lease: LeaseId): boolean {
+    const info = this.leases.get(lease);
+    if (info === undefined) return false;
+    if (info.deadlineMs <= this.timeMs) return true;
+    // keysOf() resolves lazy deletions, so all members agree however far each has come with them.
+    const mayBeAbandoned = info.ttlMs !== undefined && this.clusterVersion >= ABANDONED_LEASE_VERSION;
+    return mayBeAbandoned && this.leases.keysOf(lease).size === 0;
+  }
+
+  /**
+   * Raises or clears an alarm, and returns a list that contains just that alarm. The list is empty if there was nothing to clear, or if the
+   * maximum number of alarms is already active.
+   */
+  setAlarm({ action, alarm, member }: AlarmOperation): readonly Alarm[] {
+    const others = this.alarms.filter((raised) => raised.alarm !== alarm || raised.member !== member);
+    const wasRaised = others.length < this.alarms.length;
+    const subject: Alarm = { member, alarm };
+    switch (action) {
+      case 'activate':
+        if (!wasRaised && others.length >= ALARMS_MAX) return [];
+        this.alarms = [...others, subject].toSorted(compareAlarms);
+        return [subject];
+      case 'deactivate':
+        this.alarms = others;
+        return wasRaised ? [subject] : [];
+      default:
+        return unreachable(action);
+    }
+  }
+
+  hasAlarm(kind: AlarmKind): boolean {
+    return this.alarms.some(({ alarm }) => alarm === kind);
+  }
+}
+
+/** The order in which alarms are kept: by member, then by kind. */
+export function compareAlarms(left: Alarm, right: Alarm): number {
+  if (left.member !== right.member) return left.member - right.member;
+  return left.alarm === right.alarm ? 0 : left.alarm === 'no-space' ? -1 : 1;
+}
+
+/**
+ * Returns true if any branch of the operation contains a put. Such an operation is rejected during a no-space alarm. Puts in nested
+ * transactions count too, which differs from etcd.
+ */
+export function mayPut(operation: Operation): boolean {
+  switch (operation.kind) {
+    case 'put':
+      return true;
+    case 'txn':
+      return operation.success.some(mayPut) || operation.failure.some(mayPut);
+    case 'delete':
+    case 'range':
+      return false;
+    default:
+      return unreachable(operation);
+  }
+}

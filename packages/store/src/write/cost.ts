@@ -1,0 +1,139 @@
+/**
+ * The account of what a write costs: what it stores and does, not what was sent. A put of a few bytes may copy a whole value (`ignoreValue`,
+ * append) or parse it (merge).
+ *
+ * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (core/maintenance/reservations.ts).
+ *
+ * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn (core/applier.ts) and makes a
+ * snapshot due (core/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
+ *
+ * Work is measured in bytes, so that it can be added to the size of the log. One byte of work takes roughly as long as replaying one byte
+ * of small puts.
+ */
+
+import { commandIn } from '../codec/command.js';
+import { plainPutKeyBytes } from '../codec/plain-put.js';
+import { LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
+import { SYSTEM } from '../model/auth-types.js';
+import type { Platform } from '../model/platform.js';
+import { type Key, NO_LEASE, type Operation, type PutOperation } from '../model/types.js';
+
+/** Bytes charged to the quota for each put, on top of its key and value [E38]. */
+const PUT_OVERHEAD_BYTES = 256;
+/** Heap bytes for a new key and its place in a lease, on top of the key's text. */
+const PUT_HEAP_BYTES = 72;
+/** Length of the longest result of an increment. */
+const NUMBER_BYTES_MAX = 17;
+/**
+ * Longest value that is counted without its key. Such a value raises the cost of every computed put behind it, so a large value would make
+ * small merges of other keys wait.
+ */
+const SMALL_VALUE_BYTES_MAX = 4096;
+/** Work for each byte that a merge parses. */
+const MERGE_WORK_BYTES = 8;
+/** Work for each key that a deletion removes one by one. */
+export const DELETE_WORK_BYTES = 64;
+/** Work for each key that the comparison of a range visits. */
+export const COMPARE_WORK_BYTES = 4;
+/** Work for each key of a lease that is checked for a permission. */
+export const PERMISSION_WORK_BYTES = 16;
+
+/** Upper bounds on the cost of one command, or of several together. */
+export class Cost {
+  /** Bytes added to Store.bytes; 0 if the command adds no data. */
+  bytes = 0;
+  /** Bytes added to Store.heapBytes. */
+  heapBytes = 0;
+  /** Bytes of work beyond reading the command. */
+  workBytes = 0;
+  /** The user who asks for a lease in a single command. A sum of costs has none. */
+  leaseUser: string | undefined = undefined;
+  /** Length of the longest small value that is stored as it was sent. */
+  sentValueBytes = 0;
+  /** Bytes by which computed puts and large values may lengthen the value of each key; undefined without such puts. */
+  growth: Map<Key, number> | undefined = undefined;
+
+  /** Adds the cost of a write that runs as well. */
+  add(other: Cost): void {
+    this.bytes += other.bytes;
+    this.heapBytes += other.heapBytes;
+    this.workBytes += other.workBytes;
+    this.#addValues(other);
+  }
+
+  /** Covers the cost of a write that may run instead. */
+  cover(other: Cost): void {
+    this.bytes = Math.max(this.bytes, other.bytes);
+    this.heapBytes = Math.max(this.heapBytes, other.heapBytes);
+    this.workBytes = Math.max(this.workBytes, other.workBytes);
+    this.#addValues(other);
+  }
+
+  #addValues({ sentValueBytes, growth }: Cost): void {
+    this.sentValueBytes = Math.max(this.sentValueBytes, sentValueBytes);
+    if (growth === undefined) return;
+    this.growth ??= new Map();
+    for (const [key, bytes] of growth) this.growth.set(key, bytes + (this.growth.get(key) ?? 0));
+  }
+}
+
+/** Returns an upper bound on the length of a key's value at the time when the command is applied. */
+export type PresentBytes = (key: Key) => number;
+
+/** Returns the most that an encoded command can cost. */
+export function costOf(platform: Platform, data: Uint8Array, presentBytes: PresentBytes): Cost {
+  const cost = new Cost();
+  // The most common command is not decoded. Its length stands in for the lengths of its key and value.
+  const keyBytes = plainPutKeyBytes(data);
+  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX) {
+    cost.bytes = PUT_OVERHEAD_BYTES + data.length;
+    cost.heapBytes = PUT_HEAP_BYTES + keyBytes;
+    cost.sentValueBytes = data.length;
+    return cost;
+  }
+  const { operation, author } = commandIn(platform, data) ?? {};
+  if (operation?.kind === 'put' || operation?.kind === 'txn') addOperation(cost, operation, presentBytes);
+  if (operation?.kind !== 'lease-grant') return cost;
+  addLease(cost);
+  if (author !== undefined && author !== SYSTEM) cost.leaseUser = author.user;
+  return cost;
+}
+
+function addOperation(cost: Cost, operation: Operation, presentBytes: PresentBytes): void {
+  if (operation.kind === 'put') addPut(cost, operation, presentBytes);
+  if (operation.kind !== 'txn') return;
+  const [success, failure] = [new Cost(), new Cost()];
+  for (const nested of operation.success) addOperation(success, nested, presentBytes);
+  for (const nested of operation.failure) addOperation(failure, nested, presentBytes);
+  success.cover(failure);
+  cost.add(success);
+}
+
+function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes): void {
+  const { key, value, ignoreValue, update, lease } = operation;
+  const computation = update?.computation;
+  const keptBytes = ignoreValue || computation === 'append' || computation === 'merge' ? presentBytes(key) : 0;
+  const newBytes = computation === 'increment' ? NUMBER_BYTES_MAX : value.length;
+  cost.bytes += PUT_OVERHEAD_BYTES + key.length + keptBytes + newBytes;
+  cost.heapBytes += PUT_HEAP_BYTES + key.length;
+  cost.workBytes += workOfPut(operation, keptBytes);
+  if (update !== undefined && lease !== NO_LEASE) addLease(cost);
+  if (computation !== 'append' && computation !== 'merge' && newBytes <= SMALL_VALUE_BYTES_MAX) {
+    cost.sentValueBytes = Math.max(cost.sentValueBytes, newBytes);
+  } else {
+    // No branch puts a key twice, and a merge adds no more than its patch.
+    cost.growth ??= new Map();
+    cost.growth.set(key, newBytes);
+  }
+}
+
+function addLease(cost: Cost): void {
+  cost.bytes += LEASE_OVERHEAD_BYTES;
+  cost.heapBytes += LEASE_OVERHEAD_BYTES;
+}
+
+/** Returns the work that a put does on the key's present value, which has `presentBytes`. */
+export function workOfPut({ ignoreValue, update, value }: PutOperation, presentBytes: number): number {
+  if (update?.computation === 'merge') return MERGE_WORK_BYTES * (presentBytes + value.length);
+  return ignoreValue || update?.computation === 'append' ? presentBytes : 0;
+}

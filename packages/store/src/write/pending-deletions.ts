@@ -1,0 +1,44 @@
+/** Tracks unfinished lazy deletions. Such a deletion has marked its keys as deleted, but has not yet written all their tombstones. */
+import type { Keyspace } from '../keyspace/keyspace.js';
+import type { LazyDeletion } from './range-deletion.js';
+import { SCATTERED_DELETIONS_MAX, ScatteredDeletion } from './scattered-deletion.js';
+
+export class PendingDeletions {
+  readonly #keyspace: Keyspace;
+  /** Pending lazy deletions, oldest first. Range deletions and deletions of a lease's keys have separate queues. */
+  readonly #ranges: LazyDeletion[] = [];
+  readonly #scattered: LazyDeletion[] = [];
+
+  constructor(keyspace: Keyspace) {
+    this.#keyspace = keyspace;
+  }
+
+  get size(): number {
+    return this.#ranges.length + this.#scattered.length;
+  }
+
+  /** Queues new lazy deletions. If more than SCATTERED_DELETIONS_MAX lease deletions are pending, the oldest is completed immediately. */
+  add(deletions: readonly LazyDeletion[]): void {
+    const { leases, tree } = this.#keyspace;
+    const scattered = this.#scattered;
+    for (const deletion of deletions) {
+      if (deletion instanceof ScatteredDeletion) {
+        scattered.push(deletion);
+        if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
+      } else {
+        this.#ranges.push(deletion);
+        // The deleted keys may still be attached to leases. A tree lookup detaches a deleted key as a side effect, so give `leases` a
+        // callback for looking up its keys.
+        leases.expandAt = (key) => tree.find(key);
+      }
+    }
+  }
+
+  /** Writes tombstones for about `keysMax` more keys of the oldest deletion in each queue. */
+  expand(keysMax: number): void {
+    for (const queue of [this.#scattered, this.#ranges]) {
+      if (queue[0]?.expand(keysMax) === false) queue.shift();
+    }
+    if (this.#ranges.length === 0) this.#keyspace.leases.expandAt = undefined;
+  }
+}

@@ -1,0 +1,234 @@
+/**
+ * Validates a transaction and chooses its branch, following rules [E10] to [E12]. Both steps run before any write, so a rejected
+ * transaction has no effect.
+ *
+ * No branch may put a key twice, or both put and delete a key [E11]. The check has the same two gaps as etcd's, and these gaps let one
+ * revision change a key several times:
+ *
+ * - A nested transaction may put a key that a later nested transaction deletes. The check compares each put only with the writes that it
+ *   has already seen. Its order is: the branch's own deletes, each nested transaction in turn, and the branch's own puts.
+ * - The check ignores a delete whose `rangeEnd` is '\0'.
+ */
+import { compareBytes, unreachable } from '../bytes/bytes.js';
+import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { LEASE_TTL_SECONDS_MAX } from '../keyspace/leases.js';
+import type { RecordReader } from '../keyspace/record.js';
+import { newestVersion } from '../keyspace/tree.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { KeyRanges } from '../model/key-ranges.js';
+import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperation } from '../model/types.js';
+import { COMPARE_WORK_BYTES } from './cost.js';
+
+/**
+ * Maximum number of compares in a transaction, or of operations in a branch. Nested transactions count towards the outer transaction's
+ * limit.
+ *
+ * The limit bounds the cost of a log entry. It is a constant, because all members must refuse the same commands. The client API applies its
+ * own lower limits, which are configurable.
+ */
+export const TXN_OPERATIONS_MAX = 16_384;
+
+/**
+ * Runs the checks that need no state. For example, it refuses an empty key or a key that is written twice. The API also calls this
+ * function, to reject requests early.
+ */
+export function validateOperation(operation: Operation, txnOperationsMax: number): StoreErrorCode | undefined {
+  if (operation.kind !== 'txn') return validateShape(operation, txnOperationsMax);
+  return validateShape(operation, txnOperationsMax) ?? validateWrites(operation);
+}
+
+function validateShape(operation: Operation, operationsMax: number): StoreErrorCode | undefined {
+  if (operation.kind === 'txn') return validateTxnShape(operation, operationsMax);
+  if (operation.key === '') return 'key-empty';
+  if (operation.kind === 'put') {
+    if (operation.ignoreValue && operation.value.length > 0) return 'value-provided';
+    if (operation.ignoreLease && operation.lease !== 0n) return 'lease-provided';
+    if (operation.update !== undefined && operation.update.ttlMs > 1000 * LEASE_TTL_SECONDS_MAX) {
+      return 'lease-ttl-too-large';
+    }
+  }
+  return undefined;
+}
+
+/**
+ * Checks a transaction's size, which is the length of its longest list (`compares`, `success` or `failure`). The size must not exceed
+ * `operationsMax`. The limit for a nested transaction is `operationsMax` minus the size of the enclosing transaction [E10].
+ */
+function validateTxnShape(txn: TxnOperation, operationsMax: number): StoreErrorCode | undefined {
+  const operations = Math.max(txn.compares.length, txn.success.length, txn.failure.length);
+  if (operations > operationsMax) return 'too-many-operations';
+  if (txn.compares.some((compare) => compare.key === '')) return 'key-empty';
+  for (const branch of [txn.success, txn.failure]) {
+    for (const operation of branch) {
+      const refusal = validateShape(operation, operationsMax - operations);
+      if (refusal !== undefined) return refusal;
+    }
+  }
+  return undefined;
+}
+
+function validateWrites({ success, failure }: TxnOperation): StoreErrorCode | undefined {
+  return overlaps(success) || overlaps(failure) ? 'duplicate-key' : undefined;
+}
+
+function overlaps(branch: readonly Operation[]): boolean {
+  // Skip the conflict check in two common cases. A single operation cannot conflict with itself, unless it is a nested transaction. Puts
+  // in ascending order of keys, as in a bulk import, cannot repeat a key.
+  if (branch.length <= 1 && branch[0]?.kind !== 'txn') return false;
+  return !areAscendingPuts(branch) && writesOf(branch) === undefined;
+}
+
+function areAscendingPuts(branch: readonly Operation[]): boolean {
+  let last = '';
+  for (const operation of branch) {
+    if (operation.kind !== 'put' || operation.key <= last) return false;
+    last = operation.key;
+  }
+  return true;
+}
+
+/** All keys that a branch may write. This includes the writes in both branches of each nested transaction. */
+interface Writes {
+  readonly puts: Set<Key>;
+  readonly deletes: KeyRanges;
+}
+
+/**
+ * Collects a branch's writes, or returns undefined if they conflict (see the top of this file). The two branches of a transaction may
+ * write the same keys, since only one branch runs.
+ */
+function writesOf(branch: readonly Operation[]): Writes | undefined {
+  const puts = new Set<Key>();
+  const deletes = new KeyRanges();
+  for (const operation of branch) {
+    if (operation.kind === 'delete' && operation.rangeEnd !== EVERY_KEY_FROM) deletes.add(operation);
+  }
+  for (const operation of branch) {
+    if (operation.kind !== 'txn') continue;
+    const success = writesOf(operation.success);
+    const failure = writesOf(operation.failure);
+    if (success === undefined || failure === undefined) return undefined;
+    const nested = new Set([...success.puts, ...failure.puts]);
+    for (const key of nested) {
+      if (puts.has(key) || deletes.has(key)) return undefined;
+      puts.add(key);
+    }
+    deletes.addAll(success.deletes);
+    deletes.addAll(failure.deletes);
+  }
+  for (const operation of branch) {
+    if (operation.kind === 'put') {
+      if (puts.has(operation.key) || deletes.has(operation.key)) return undefined;
+      puts.add(operation.key);
+    }
+  }
+  return { puts, deletes };
+}
+
+/** Whether every branch of the transaction is read-only. Read-only transactions bypass the log [E14]. */
+export function isReadOnly(txn: TxnOperation): boolean {
+  const onlyReads = (operation: Operation): boolean =>
+    operation.kind === 'range' || (operation.kind === 'txn' && isReadOnly(operation));
+  return txn.success.every(onlyReads) && txn.failure.every(onlyReads);
+}
+
+/**
+ * Returns the branch taken by the transaction and by each nested transaction, in execution order. All compares see the state before the
+ * outer transaction [E12].
+ */
+export function choosePath(txn: TxnOperation, keyspace: Keyspace): boolean[] {
+  const path: boolean[] = [];
+  const visit = (nested: TxnOperation): void => {
+    const succeeded = nested.compares.every((compare) => isSatisfied(compare, keyspace));
+    path.push(succeeded);
+    for (const operation of succeeded ? nested.success : nested.failure) {
+      if (operation.kind === 'txn') visit(operation);
+    }
+  };
+  visit(txn);
+  return path;
+}
+
+/**
+ * Returns true if every key in the range satisfies the condition. For a range without keys, a condition on the value is false, and any
+ * other field is compared as if it were 0 [E12].
+ */
+function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
+  const { record } = keyspace;
+  const { root } = keyspace.tree;
+  if (compare.rangeEnd === undefined) {
+    const version = newestVersion(root, record.versions, compare.key);
+    if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByNothing(compare);
+    return satisfies(compare.result, compareVersion(compare, version, record));
+  }
+  let isEmpty = true;
+  const cursor = new Cursor(root, record.versions, compare, true);
+  for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
+    keyspace.workBytes += COMPARE_WORK_BYTES;
+    if (!isTombstone(version)) {
+      isEmpty = false;
+      if (!satisfies(compare.result, compareVersion(compare, version, record))) return false;
+    }
+  }
+  return !isEmpty || isSatisfiedByNothing(compare);
+}
+
+function isSatisfiedByNothing(compare: Compare): boolean {
+  return compare.target !== 'value' && satisfies(compare.result, compareZero(compare));
+}
+
+/** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
+function compareVersion(compare: Compare, version: Version, record: RecordReader): number {
+  // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times faster.
+  if (compare.target !== 'mod') record.read(version);
+  switch (compare.target) {
+    case 'version':
+      return record.version - compare.operand;
+    case 'create':
+      return record.createRevision - compare.operand;
+    case 'mod':
+      return record.versions.modRevision(version) - compare.operand;
+    case 'value':
+      return compareBytes(record.value(version), compare.operand);
+    case 'lease':
+      return compareIntegers(record.lease, compare.operand);
+    default:
+      return unreachable(compare);
+  }
+}
+
+function compareZero(compare: Compare): number {
+  switch (compare.target) {
+    case 'version':
+    case 'create':
+    case 'mod':
+      return -compare.operand;
+    case 'lease':
+      return compareIntegers(0n, compare.operand);
+    case 'value':
+      throw new Error('a value compare of nothing is false before it comes here');
+    default:
+      return unreachable(compare);
+  }
+}
+
+function compareIntegers(left: bigint, right: bigint): number {
+  if (left === right) return 0;
+  return left < right ? -1 : 1;
+}
+
+function satisfies(result: CompareResult, order: number): boolean {
+  switch (result) {
+    case 'equal':
+      return order === 0;
+    case 'not-equal':
+      return order !== 0;
+    case 'greater':
+      return order > 0;
+    case 'less':
+      return order < 0;
+    default:
+      return unreachable(result);
+  }
+}

@@ -1,0 +1,619 @@
+/**
+ * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes [E12].
+ *
+ * Nearly all errors are detected before the first write. Two can occur mid-transaction: `too-many-keys`, and `key-not-found` for a key that
+ * the transaction has deleted. The writer keeps an undo log whenever either error is possible.
+ */
+import { updatedValue } from '@quorate/proto/updates';
+import { unreachable } from '../bytes/bytes.js';
+import { Cursor } from '../keyspace/cursor.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import {
+  type DeleteOperation,
+  type DeleteResponse,
+  deletedKeyValue,
+  type ErrorResponse,
+  type Key,
+  type KeyRange,
+  type KeyValue,
+  type LeaseId,
+  type LeaseInfo,
+  NO_LEASE,
+  type Operation,
+  type PutOperation,
+  type PutResponse,
+  type PutUpdate,
+  type RangeOperation,
+  type RangeResponse,
+  type Response,
+  rangeOf,
+  type StoreErrorCode,
+  type StoreEvent,
+  type TxnOperation,
+  type WriteLimits,
+} from '../model/types.js';
+import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-answer.js';
+import { checkRevision, readRange } from '../read/range.js';
+import { countLatest, type ReadView } from '../read/read-view.js';
+import { workOfPut } from './cost.js';
+import { type LazyDeletion, RangeDeletion, stillLive } from './range-deletion.js';
+import { ScatteredDeletion } from './scattered-deletion.js';
+
+export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
+
+export function refusal(code: StoreErrorCode): ErrorResponse {
+  return { kind: 'error', code };
+}
+
+/**
+ * Maximum total size of the values that one command computes, for example by appending. The limit keeps the response, which contains these
+ * values, small enough for the client. It equals the size of the largest put request that a client may send.
+ */
+export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
+
+const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
+const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
+
+/** Undo record for a lease that the command granted or renewed. */
+interface LeaseUndo {
+  readonly lease: LeaseId;
+  readonly before: LeaseInfo | undefined;
+}
+
+/** A value precomputed during validation, and the key version that it was computed from. */
+interface Computed {
+  readonly head: Version;
+  readonly value: Uint8Array;
+}
+
+/** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax, Store.deferredKeysMin and Store.apply(). */
+export interface OutputDemand {
+  /** Returns the watched parts of a range. Undefined if the caller wants no events. */
+  readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
+  readonly eventsMax: number;
+  readonly deferredKeysMin: number;
+  readonly resultsMax: number;
+  /** Defined if large reads may be postponed (long-answer.ts). */
+  readonly walkNow: WalkNow | undefined;
+}
+
+export class Writer {
+  readonly #keyspace: Keyspace;
+  /** Returns the watched parts of a range (see Store.watchedWithin). This field is undefined if the store collects no events. */
+  readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
+  readonly #eventsMax: number;
+  readonly #deferredKeysMin: number;
+  /** See Applied.deferred. */
+  deferred: readonly KeyRange[] = NO_RANGES;
+  /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
+  #resultsLeft: number;
+  /** False on a member where nobody awaits the response. */
+  readonly #wantsResults: boolean;
+  readonly #walkNow: WalkNow | undefined;
+  #reads: CommandReads | undefined;
+  /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
+  hasTooManyEvents = false;
+  readonly #limits: WriteLimits | undefined;
+  /** The store's revision before the command. */
+  readonly #revision: number;
+  readonly #compactRevision: number;
+  /** Number of changes so far. */
+  #changes = 0;
+  /** Index of the current operation in execution order. */
+  #order = 0;
+  readonly #events: StoreEvent[] = [];
+  /** The versions that the command has created, in order. Undefined if the command cannot fail halfway. */
+  #undo: Version[] | undefined;
+  readonly #leaseUndo: LeaseUndo[] = [];
+  #computed: Map<PutOperation, Computed> | undefined;
+  #computedBytes = 0;
+  /** Maximum number of leases that the command can grant. */
+  #grantsMax = 0;
+  /**
+   * True if any put requires its key to exist. Such a put fails in the middle of a transaction if an earlier operation has deleted the key.
+   */
+  #needsKey = false;
+  /**
+   * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
+   * later.
+   */
+  readonly #markedKeysMin: number;
+  readonly #timeMs: number;
+  /** The deletions whose tombstones are written later. */
+  deletions: readonly LazyDeletion[] = NO_DELETIONS;
+
+  constructor(
+    keyspace: Keyspace,
+    revision: number,
+    compactRevision: number,
+    limits: WriteLimits | undefined,
+    demand: OutputDemand,
+    markedKeysMin: number,
+    timeMs: number,
+  ) {
+    this.#keyspace = keyspace;
+    this.#revision = revision;
+    this.#compactRevision = compactRevision;
+    this.#limits = limits;
+    this.#watchedWithin = demand.watchedWithin;
+    this.#eventsMax = demand.eventsMax;
+    this.#deferredKeysMin = demand.deferredKeysMin;
+    this.#resultsLeft = demand.resultsMax;
+    this.#wantsResults = demand.resultsMax > 0;
+    this.#walkNow = demand.walkNow;
+    this.#markedKeysMin = markedKeysMin;
+    this.#timeMs = timeMs;
+  }
+
+  /** The store's revision including this command's changes so far: the old revision, plus one if anything has changed. */
+  get revisionNow(): number {
+    return this.#changes === 0 ? this.#revision : this.#revision + 1;
+  }
+
+  /** True if the response would exceed the caller's limit on key-values (`resultsMax`). The response is then incomplete. */
+  get hasTooManyResults(): boolean {
+    return this.#resultsLeft < 0;
+  }
+
+  /** The walks of the command's postponed reads; undefined if there are none. */
+  get walks(): LongAnswer['walks'] | undefined {
+    const walks = this.#reads?.walks;
+    return walks?.size === 0 ? undefined : walks;
+  }
+
+  /** The events for the command's changes so far, in order. */
+  get changedEvents(): readonly StoreEvent[] {
+    return this.#events.length === 0 ? NO_EVENTS : this.#events;
+  }
+
+  /** Runs a transaction that has already been validated. `path` is the result of choosePath(). */
+  transaction(txn: TxnOperation, path: readonly boolean[]): Response {
+    const { bytes, historyBytes, chargedBytes, chargedHistoryBytes } = this.#keyspace;
+    this.#undo = this.#limits === undefined && !this.#needsKey ? undefined : [];
+    const response = this.#branch(txn, path.values(), 0);
+    if (response.kind === 'error') {
+      for (const version of this.#undo?.toReversed() ?? []) this.#keyspace.restore(version);
+      for (const { lease, before } of this.#leaseUndo.toReversed()) {
+        if (before === undefined) this.#keyspace.leases.end(lease);
+        else this.#keyspace.leases.renew(before);
+      }
+      this.#keyspace.leases.left.length = 0;
+      this.#keyspace.bytes = bytes + this.#keyspace.chargedBytes - chargedBytes;
+      this.#keyspace.historyBytes = historyBytes + this.#keyspace.chargedHistoryBytes - chargedHistoryBytes;
+      this.#changes = 0;
+      this.#events.length = 0;
+      this.hasTooManyEvents = false;
+      this.#resultsLeft = 0;
+      this.#reads = undefined;
+    }
+    return response;
+  }
+
+  /**
+   * Validates a whole transaction before any of its operations runs, so that no member can fail halfway through while the others succeed
+   * [B77]. As in etcd 3.4 to 3.6, all put requests are checked before any range request.
+   */
+  checkTransaction(txn: TxnOperation, path: readonly boolean[]): ErrorResponse | undefined {
+    return this.#checkBranch(txn, path.values(), 'put') ?? this.#checkBranch(txn, path.values(), 'range');
+  }
+
+  #checkBranch(txn: TxnOperation, path: IterableIterator<boolean>, kind: 'put' | 'range'): ErrorResponse | undefined {
+    for (const operation of taken(txn, path.next().value)) {
+      let refused: ErrorResponse | undefined;
+      if (operation.kind === 'txn') {
+        refused = this.#checkBranch(operation, path, kind);
+      } else if (operation.kind === kind) {
+        refused = operation.kind === 'put' ? this.#checkNestedPut(operation) : this.#checkRange(operation);
+      }
+      if (refused !== undefined) return refused;
+    }
+    return undefined;
+  }
+
+  #checkRange(operation: RangeOperation): ErrorResponse | undefined {
+    if (isBelowAll(operation.revision, this.#compactRevision)) return refusal('compacted');
+    // A range read may not ask for the revision that this transaction will create: that counts as a future revision [B81].
+    return checkRevision(operation.revision, this.#revision, this.#compactRevision);
+  }
+
+  /** Checks a put's size limits, then its preconditions [E9]. A missing lease is reported before a missing key. */
+  checkPut(operation: PutOperation): ErrorResponse | undefined {
+    return (
+      this.#checkBytes(operation) ??
+      this.#checkLease(operation) ??
+      this.#checkKey(operation) ??
+      this.#checkUpdate(operation)
+    );
+  }
+
+  /** Like checkPut(), but for a put in a transaction. As in etcd, a missing key is reported before a missing lease here. */
+  #checkNestedPut(operation: PutOperation): ErrorResponse | undefined {
+    return (
+      this.#checkBytes(operation) ??
+      this.#checkKey(operation) ??
+      this.#checkLease(operation) ??
+      this.#checkUpdate(operation)
+    );
+  }
+
+  #checkBytes(operation: PutOperation): ErrorResponse | undefined {
+    const limits = this.#limits;
+    if (limits === undefined) return undefined;
+    if (operation.key.length > limits.keyBytesMax) return refusal('key-too-long');
+    return operation.value.length > limits.valueBytesMax ? refusal('value-too-long') : undefined;
+  }
+
+  #checkLease(operation: PutOperation): ErrorResponse | undefined {
+    const { lease, update } = operation;
+    if (lease === NO_LEASE) return undefined;
+    const { leases } = this.#keyspace;
+    if (update === undefined) return leases.has(lease) ? undefined : refusal('lease-not-found');
+    this.#grantsMax++;
+    if (leases.has(lease)) return refusal('lease-exists');
+    return leases.size + this.#grantsMax > LEASES_MAX ? refusal('no-space') : undefined;
+  }
+
+  /**
+   * Validates a put that computes its value, such as an increment. Caches the computed value for when the put runs. The cached value stays
+   * correct unless the transaction deletes the key before the put.
+   */
+  #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
+    const computation = operation.update?.computation;
+    if (computation === undefined) return undefined;
+    const head = this.#keyspace.tree.find(operation.key);
+    const present = this.#valueOf(head);
+    this.#keyspace.workBytes += workOfPut(operation, present?.length ?? 0);
+    const value = updatedValue(computation, present, operation.value);
+    if (typeof value === 'string') return refusal(value);
+    this.#computedBytes += value.length;
+    const valueBytesMax = this.#limits?.valueBytesMax ?? COMPUTED_BYTES_MAX;
+    if (value.length > valueBytesMax || this.#computedBytes > COMPUTED_BYTES_MAX) return refusal('value-too-long');
+    this.#computed ??= new Map();
+    this.#computed.set(operation, { head, value });
+    return undefined;
+  }
+
+  #valueOf(head: Version): Uint8Array | undefined {
+    if (head === NO_VERSION || isTombstone(head)) return undefined;
+    const { record } = this.#keyspace;
+    record.read(head);
+    return record.value(head);
+  }
+
+  #checkKey(operation: PutOperation): ErrorResponse | undefined {
+    if (!operation.ignoreValue && !operation.ignoreLease) return undefined;
+    this.#needsKey = true;
+    const head = this.#keyspace.tree.find(operation.key);
+    return head === NO_VERSION || isTombstone(head) ? refusal('key-not-found') : undefined;
+  }
+
+  #branch(txn: TxnOperation, path: IterableIterator<boolean>, depth: number): Response {
+    const succeeded = path.next().value;
+    const responses: Response[] = [];
+    for (const operation of taken(txn, succeeded)) {
+      const response = operation.kind === 'txn' ? this.#branch(operation, path, depth + 1) : this.#run(operation);
+      if (response.kind === 'error') return response;
+      responses.push(response);
+    }
+    // As in etcd, a nested transaction's response has revision 0. The responses of the operations inside it have the real revision.
+    const revision = depth === 0 ? this.revisionNow : 0;
+    return { kind: 'txn', revision, succeeded: succeeded === true, responses };
+  }
+
+  #run(operation: PutOperation | DeleteOperation | RangeOperation): Response {
+    switch (operation.kind) {
+      case 'put': {
+        const response = this.put(operation);
+        this.#order++;
+        return response;
+      }
+      case 'delete': {
+        const response = this.delete(operation);
+        this.#order++;
+        return response;
+      }
+      case 'range':
+        return this.#range(operation);
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  #range(operation: RangeOperation): RangeResponse | ErrorResponse {
+    // Even a range with one result may visit a million keys to select that result.
+    if (!this.#wantsResults && operation.rangeEnd !== undefined) {
+      this.#takeResults(1);
+      return unreadRange(this.revisionNow);
+    }
+    const reads = this.#readsFor(operation);
+    const read = reads?.read(this.#view, operation) ?? readRange(this.#view, operation, this.#resultsLeft + 1);
+    if ('kind' in read) {
+      if (read.kind === 'range') this.#resultsLeft -= read.keyValues.length;
+      return read;
+    }
+    const response = unreadRange(this.revisionNow);
+    reads?.walks.set(response, read);
+    return response;
+  }
+
+  get #view(): ReadView {
+    const { tree, record } = this.#keyspace;
+    return { root: tree.root, record, revision: this.revisionNow, compactRevision: this.#compactRevision };
+  }
+
+  /** Returns undefined if reading the range cannot be postponed. */
+  #readsFor({ rangeEnd }: KeyRange): CommandReads | undefined {
+    if (rangeEnd === undefined || this.#walkNow === undefined) return undefined;
+    this.#reads ??= new CommandReads(this.#walkNow);
+    return this.#reads;
+  }
+
+  put(operation: PutOperation): PutResponse | ErrorResponse {
+    const keyspace = this.#keyspace;
+    const { key } = operation;
+    const head = keyspace.tree.locate(key);
+    let { value, lease } = operation;
+    let previous: KeyValue | undefined;
+    if (head === NO_VERSION || isTombstone(head)) {
+      if (operation.ignoreValue || operation.ignoreLease) {
+        // The key existed during validation, so an earlier operation of this transaction must have deleted it. (etcd panics in this case.)
+        return refusal('key-not-found');
+      }
+      if (this.#limits !== undefined && keyspace.tree.liveCount >= this.#limits.keysMax)
+        return refusal('too-many-keys');
+    } else if (operation.returnPrevious || operation.ignoreValue || operation.ignoreLease) {
+      const present = keyspace.keyValue(key, head);
+      previous = operation.returnPrevious ? present : undefined;
+      if (operation.ignoreValue) {
+        value = present.value;
+        keyspace.workBytes += workOfPut(operation, value.length);
+      }
+      lease = operation.ignoreLease ? present.lease : lease;
+    }
+    if (operation.update !== undefined) {
+      ({ value, lease } = this.#updated(operation, operation.update, head));
+      // Locate the key again: the lease lookups may have invalidated the tree's saved position.
+      keyspace.tree.locate(key);
+    }
+    this.#changes++;
+    const revision = this.#revision + 1;
+    const version = keyspace.put(key, head, value, lease, revision, this.#order);
+    this.#undo?.push(version);
+    if (this.#watchedWithin !== undefined) {
+      this.#events.push({ type: 'put', keyValue: keyspace.keyValue(key, version), previous: this.#before(key, head) });
+    }
+    if (operation.update?.computation !== undefined) return { kind: 'put', revision, previous, value };
+    return { kind: 'put', revision, previous };
+  }
+
+  /** Returns the value and lease that result from a PutUpdate. The update must already have been validated. */
+  #updated(
+    operation: PutOperation,
+    { computation, ttlMs }: PutUpdate,
+    head: Version,
+  ): { readonly value: Uint8Array; readonly lease: LeaseId } {
+    const isThere = head !== NO_VERSION && !isTombstone(head);
+    const present = isThere ? this.#keyspace.keyValue(operation.key, head).lease : NO_LEASE;
+    const hasLease = isThere && computation !== undefined;
+    const lease = hasLease || ttlMs === 0 ? present : this.#lasting(operation, present, ttlMs);
+    if (computation === undefined) return { value: operation.value, lease };
+    const known = this.#computed?.get(operation);
+    if (known?.head === head) return { value: known.value, lease };
+    const value = updatedValue(computation, this.#valueOf(head), operation.value);
+    if (typeof value === 'string') throw new Error(`a checked update is refused: ${value}`);
+    return { value, lease };
+  }
+
+  /**
+   * Renews or grants the lease that implements a key's TTL, and returns the lease's id. The key's current lease is renewed if it is a TTL
+   * lease with no other keys. Otherwise the key gets a lease with the id given in the operation.
+   */
+  #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
+    const { leases } = this.#keyspace;
+    const before = leases.get(present);
+    if (before?.ttlMs !== undefined && this.#isSole(key, present)) {
+      this.#leaseUndo.push({ lease: present, before });
+      leases.renew(lastingMs(present, ttlMs, this.#timeMs));
+      return present;
+    }
+    // An earlier put in this transaction may already have granted the lease.
+    if (leases.has(lease)) return lease;
+    this.#leaseUndo.push({ lease, before: undefined });
+    leases.grant(lastingMs(lease, ttlMs, this.#timeMs));
+    return lease;
+  }
+
+  /**
+   * Returns true if `key` is the lease's only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
+   * the tree. This method therefore looks up each other key before counting it as live.
+   */
+  #isSole(key: Key, lease: LeaseId): boolean {
+    const { leases, tree } = this.#keyspace;
+    const keys = leases.keysNow(lease);
+    for (const other of keys) {
+      if (other === key) continue;
+      tree.find(other);
+      if (keys.has(other)) return false;
+    }
+    return true;
+  }
+
+  delete(operation: DeleteOperation): DeleteResponse {
+    const reads = operation.returnPrevious ? this.#readsFor(operation) : undefined;
+    if (reads === undefined) return this.#delete(operation);
+    const read = reads.read(this.#view, rangeOf(operation.key, operation.rangeEnd));
+    const response = this.#delete({ ...operation, returnPrevious: false });
+    if ('kind' in read) return { ...response, previous: read.keyValues };
+    reads.walks.set(response, read);
+    return response;
+  }
+
+  #delete(operation: DeleteOperation): DeleteResponse {
+    const { tree, versions } = this.#keyspace;
+    const isUndoable = this.#undo !== undefined;
+    const previous: KeyValue[] = [];
+    if (operation.rangeEnd !== undefined && !isUndoable) {
+      const count = countLatest(tree.root, versions, operation);
+      if (count >= this.#markedKeysMin) {
+        if (operation.returnPrevious && this.#takeResults(count)) {
+          this.#visitLive(operation, (head) => previous.push(this.#keyspace.keyValue(versions.key(head), head)));
+        }
+        return { ...this.#deleteMany(operation, count), previous };
+      }
+    }
+    const { left } = this.#keyspace.leases;
+    const { length } = left;
+    let deleted = 0;
+    for (const key of this.#keysToDelete(operation)) {
+      const head = tree.locate(key);
+      if (head === NO_VERSION || isTombstone(head)) continue;
+      if (operation.returnPrevious && this.#takeResults(1)) previous.push(this.#keyspace.keyValue(key, head));
+      this.#deleteKey(key, head);
+      deleted++;
+    }
+    if (operation.rangeEnd !== undefined) left.length = length;
+    return { kind: 'delete', revision: this.revisionNow, deleted, previous };
+  }
+
+  /** Counts `count` more key-values towards the response's limit. Returns false if the limit is exceeded. */
+  #takeResults(count: number): boolean {
+    this.#resultsLeft -= count;
+    return this.#resultsLeft >= 0;
+  }
+
+  /** Visits the newest version of each live key in a range, in key order. */
+  #visitLive(range: KeyRange, visit: (head: Version) => void): void {
+    const cursor = new Cursor(this.#keyspace.tree.root, this.#keyspace.versions, range, true);
+    for (; cursor.version !== NO_VERSION; cursor.next()) {
+      if (!isTombstone(cursor.version)) visit(cursor.version);
+    }
+  }
+
+  /**
+   * Deletes a large range by marking whole subtrees as deleted; each key's tombstone is written later (range-deletion.ts). Only watched
+   * keys are visited one by one, because watchers need a delete event for each key.
+   */
+  #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
+    this.#changes++;
+    for (const watched of this.#partsWithEvents(range, deleted)) {
+      this.#visitLive(watched, (head) => this.#addDeleteEvent(head));
+    }
+    const deletion = new RangeDeletion(this.#keyspace, range, deleted, this.#revision + 1, this.#order);
+    deletion.run();
+    this.deletions = [...this.deletions, deletion];
+    return { kind: 'delete', revision: this.revisionNow, deleted, previous: [] };
+  }
+
+  /**
+   * Returns the parts of `range` for which a deletion of `deleted` keys must create events. Call this before the deletion. If too many of
+   * the keys may be watched, defers the range and returns no parts.
+   */
+  #partsWithEvents(range: KeyRange, deleted: number): readonly KeyRange[] {
+    const { tree, versions } = this.#keyspace;
+    const parts = this.#watchedWithin?.(range) ?? NO_RANGES;
+    let keysLeft = this.#deferredKeysMin - this.#events.length;
+    if (deleted < keysLeft) return parts;
+    for (const part of parts) {
+      keysLeft -= countLatest(tree.root, versions, part);
+      if (keysLeft > 0) continue;
+      this.deferred = [...this.deferred, range];
+      return NO_RANGES;
+    }
+    return parts;
+  }
+
+  /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
+  deleteLeased(lease: LeaseId): void {
+    const { leases, tree } = this.#keyspace;
+    const attached = leases.keysNow(lease);
+    const span = leases.span(lease);
+    if (span === undefined) return;
+    if (attached.size < this.#markedKeysMin) {
+      for (const key of leases.keysOf(lease).toArray()) this.#deleteLive(key);
+      return;
+    }
+    const all = attached.toArray();
+    const keys = leases.expandAt === undefined ? all : stillLive(tree.root, all, span);
+    leases.clear(lease);
+    if (keys.length > 0) this.#deleteLargeLease(keys, span);
+  }
+
+  /**
+   * Lazily deletes the keys of a lease that has many keys. Only the watched keys are visited, to create their delete events. `keys` must be
+   * live, sorted, and inside the key range `span`.
+   */
+  #deleteLargeLease(keys: readonly Key[], span: KeyRange): void {
+    if (countLatest(this.#keyspace.tree.root, this.#keyspace.versions, span) === keys.length) {
+      // All live keys in the key range `span` belong to the lease. Delete the whole range instead, which has the same effect and is
+      // cheaper.
+      this.#deleteMany(span, keys.length);
+      return;
+    }
+    this.#changes++;
+    const parts = this.#partsWithEvents(span, keys.length);
+    const deletion = new ScatteredDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
+    deletion.run();
+    this.deletions = [...this.deletions, deletion];
+    for (const watched of parts) {
+      for (const walk = deletion.walk(watched); walk.next(); ) this.#addDeleteEvent(walk.version);
+    }
+  }
+
+  #deleteLive(key: Key): void {
+    const head = this.#keyspace.tree.locate(key);
+    if (head === NO_VERSION || isTombstone(head)) throw new Error('a lease holds a key that is not there');
+    this.#deleteKey(key, head);
+  }
+
+  #deleteKey(key: Key, head: Version): void {
+    this.#changes++;
+    const tombstone = this.#keyspace.delete(key, head, this.#revision + 1, this.#order);
+    this.#undo?.push(tombstone);
+    if (this.#watchedWithin !== undefined) this.#addDeleteEvent(head);
+  }
+
+  /** Collects the versions up front, because deleting would invalidate the cursor. Strings for all keys at once might not fit the heap. */
+  *#keysToDelete(operation: DeleteOperation): Generator<Key, void> {
+    if (operation.rangeEnd === undefined) {
+      yield operation.key;
+      return;
+    }
+    const heads: Version[] = [];
+    this.#visitLive(operation, (head) => heads.push(head));
+    for (const head of heads) yield this.#keyspace.versions.key(head);
+  }
+
+  #addDeleteEvent(head: Version): void {
+    this.hasTooManyEvents ||= this.#events.length >= this.#eventsMax;
+    if (this.hasTooManyEvents) return;
+    const key = this.#keyspace.versions.key(head);
+    const keyValue = deletedKeyValue(key, this.#revision + 1);
+    this.#events.push({ type: 'delete', keyValue, previous: this.#before(key, head) });
+  }
+
+  /** Returns the key's state before this command, which events report as `previous` [E21]. */
+  #before(key: Key, head: Version): KeyValue | undefined {
+    const version = this.#keyspace.versions.at(head, this.#revision);
+    return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);
+  }
+}
+
+function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Operation[] {
+  if (succeeded === undefined) throw new Error('the path of a transaction is too short');
+  return succeeded ? txn.success : txn.failure;
+}
+
+/**
+ * Returns true if a range request inside a transaction must fail as `compacted` because its revision is negative.
+ *
+ * Outside a transaction, a negative revision means the latest revision. Inside a transaction, etcd instead refuses any revision below its
+ * compacted revision, which is -1 before the first compaction. As a result:
+ *
+ * - Revision -1 means the latest revision until the first compaction, and fails afterwards.
+ * - Every other negative revision always fails.
+ */
+function isBelowAll(revision: number, compactRevision: number): boolean {
+  return revision < 0 && (compactRevision > 0 || revision < -1);
+}

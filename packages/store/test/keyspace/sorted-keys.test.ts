@@ -1,0 +1,69 @@
+/** The sorted set of a lease's keys, compared with a Set. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import * as fc from 'fast-check';
+import { BLOCK_KEYS_MAX, SortedKeys } from '../../src/keyspace/sorted-keys.js';
+
+const KEYS = 5 * BLOCK_KEYS_MAX;
+
+function name(number: number): string {
+  return String(number % KEYS).padStart(4, '0');
+}
+
+/** Generates a batch of additions or deletions, which may be large enough to split or empty a block of keys. */
+const anyRun = fc.record({
+  isAdding: fc.boolean(),
+  from: fc.nat(KEYS),
+  count: fc.nat(KEYS),
+  stride: fc.constantFrom(1, 7, KEYS - 1),
+});
+
+test('sorted keys behave as a set whose keys are in order', () => {
+  fc.assert(
+    fc.property(fc.array(anyRun, { maxLength: 8 }), (runs) => {
+      const keys = new SortedKeys();
+      const model = new Set<string>();
+      for (const { isAdding, from, count, stride } of runs) {
+        for (let index = 0; index < count; index++) {
+          const key = name(from + index * stride);
+          assert.equal(keys.has(key), model.has(key));
+          if (!isAdding) {
+            assert.equal(keys.delete(key), model.delete(key));
+          } else if (!model.has(key)) {
+            keys.add(key);
+            model.add(key);
+          }
+        }
+        const sorted = [...model].toSorted();
+        assert.deepEqual(keys.toArray(), sorted);
+        assert.deepEqual([keys.size, keys.first, keys.last], [sorted.length, sorted[0], sorted.at(-1)]);
+      }
+    }),
+    { numRuns: 100, seed: 18 },
+  );
+});
+
+test('a loop that deletes the keys skips none', () => {
+  const keys = new SortedKeys();
+  for (let number = 0; number < KEYS; number++) keys.add(name(number));
+  for (const key of keys) keys.delete(key);
+  assert.deepEqual(keys.toArray(), []);
+});
+
+test('deleted keys give their memory back, even if each block keeps a key', () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const names = Array.from({ length: 200_000 }, (_, number) => String(1_000_000 + number));
+  const heapBytes = (): number => {
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
+  const before = heapBytes();
+  const keys = new SortedKeys();
+  for (const key of names) keys.add(key);
+  for (const [index, key] of names.entries()) if (index % (BLOCK_KEYS_MAX / 2) !== 0) keys.delete(key);
+  const bytesPerKey = (heapBytes() - before) / keys.size;
+  assert.ok(bytesPerKey < 300, `${bytesPerKey} bytes for each of the keys left from ${names.length}`);
+});

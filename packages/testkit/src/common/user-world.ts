@@ -1,0 +1,46 @@
+/** A test store whose processes act as a user, so that tests with a movable clock also meet the checks of permissions. */
+import assert from 'node:assert/strict';
+import { nodePlatform } from '@quorate/replica/adapters/system/platform';
+import { type TestWorld, testWorld } from '@quorate/replica/embedded/test-world';
+import { ownerDoor } from '@quorate/replica/member/owner-door';
+import { type LongWaiter, type ServedDoor, UserDoor } from '@quorate/replica/member/user-door';
+import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/store';
+
+const USER = 'anna';
+
+/** Takes the commands of a member's owner and executes them as USER. Compaction, which only root may ask for, stays with the owner. */
+class DemotingDoor extends UserDoor {
+  readonly #owner: ServedDoor;
+
+  constructor(door: ServedDoor) {
+    super(door, { user: USER, revision: undefined });
+    this.#owner = ownerDoor(door);
+  }
+
+  override put(command: Uint8Array, waiter: LongWaiter): void {
+    const { operation, limits } = decodeCommand(nodePlatform, command);
+    const door = operation.kind === 'compact' ? this.#owner : this;
+    door.execute({ operation, limits }, (result) => waiter.done(result), waiter.long);
+  }
+}
+
+/** Returns the world for a TestStore in which authentication is enabled, and every process may read and write only `ranges`. */
+export function userWorld(ranges: readonly KeyRange[]): TestWorld {
+  const world = testWorld();
+  const door = world.member.door as ServedDoor;
+  const changes: readonly AuthChange[] = [
+    { change: 'add-role', role: USER },
+    ...ranges.map((range) => ({ change: 'grant-permission', role: USER, type: 'readwrite', ...range }) as const),
+    ...[ROOT, USER].flatMap((user): readonly AuthChange[] => [
+      { change: 'add-user', user, passwordHash: '' },
+      { change: 'grant-role', user, role: user },
+    ]),
+    { change: 'enable', tokenKey: new Uint8Array(32) },
+  ];
+  for (const change of changes) {
+    door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, (result) =>
+      assert.equal(result.ok && result.value.kind, 'auth'),
+    );
+  }
+  return { ...world, member: { door: new DemotingDoor(door) } };
+}

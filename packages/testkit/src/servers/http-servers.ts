@@ -1,0 +1,42 @@
+/** Starts a test server on a free port, backed by an in-memory member. */
+import type { TestContext } from 'node:test';
+import { formatAddress } from '@quorate/server/config/address';
+import { HttpApi } from '@quorate/server/http-api/api';
+import { HttpServer, type HttpServerOptions } from '@quorate/server/listen/server';
+import { FakeMember } from './fake-member.js';
+
+const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };
+
+export interface Running {
+  readonly member: FakeMember;
+  readonly server: HttpServer;
+  readonly address: string;
+  readonly observed: string[];
+  /** The requests that node:http handled instead of the fast path. */
+  readonly ordinary: string[];
+}
+
+export async function run(t: TestContext, options: Partial<HttpServerOptions> = {}): Promise<Running> {
+  const member = new FakeMember();
+  const observed: string[] = [];
+  const ordinary: string[] = [];
+  const server = new HttpServer(new HttpApi(member, { limits: LIMITS, version: {} }), {
+    bodyBytesMax: 2048,
+    requestTimeoutMs: 30_000,
+    writeTimeoutMs: 30_000,
+    requestsMax: 100,
+    connectionsMax: 100,
+    observe: (method, path, status) => observed.push(`${method} ${path} ${status}`),
+    gateway: ({ method, url }) => {
+      ordinary.push(`${method} ${url}`);
+      return false;
+    },
+    ...options,
+  });
+  const address = formatAddress(await server.listen('localhost:0'));
+  t.after(async () => {
+    server.destroyConnections();
+    await server.drain().catch(() => {});
+  });
+  return { member, server, address, observed, ordinary };
+}
