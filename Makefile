@@ -38,7 +38,7 @@ test-all: ## `make test`, plus the slow tests of packaging, deployment, upgrades
 test-node24: export PATH := $(CURDIR)/node_modules/.tools/node-24/bin:$(PATH)
 test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test` installs with CI=true
 	@node --version | grep -q '^v24\.' || { echo 'test-node24: put Node.js 24 on the PATH' >&2; exit 1; }
-	@node tools/dist/run-tests.js tls certificate secure- test/cli snapshot-command installed idle-memory
+	@node tools/dist/run-tests.js tls certificate secure- cli/dist/test/program test/keys/ test/backup/ test/users/ serve/dev installed idle-memory
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@CLIENTS=1 node tools/dist/run-tests.js foreign/clients

@@ -20,15 +20,8 @@ const SPECIFIER = /(\bfrom\s+|\bimport\s+|\bimport\()(["'])([^"']+)\2/g;
 /** The declaration file that a specifier refers to; undefined for packages from elsewhere. */
 function declarationOf(specifier: string, importer: string): string | undefined {
   if (specifier.startsWith('.')) return path.join(path.dirname(importer), specifier.replace(/\.js$/, '.d.ts'));
-  const [, name, entrance = ''] = /^@quorate\/([a-z]+)(?:\/([a-z-]+))?$/.exec(specifier) ?? [];
-  if (name === undefined) return undefined;
-  const folder = path.join(PACKAGES, name);
-  const { exports } = JSON.parse(readFileSync(path.join(folder, 'package.json'), 'utf8')) as {
-    readonly exports: Readonly<Record<string, { readonly types: string }>>;
-  };
-  const types = exports[entrance === '' ? '.' : `./${entrance}`]?.types;
-  if (types === undefined) throw new Error(`${importer} imports ${specifier}, which no package exports`);
-  return path.join(folder, types);
+  if (!specifier.startsWith('@quorate/')) return undefined;
+  return fileURLToPath(import.meta.resolve(specifier)).replace(/\.js$/, '.d.ts');
 }
 
 /** Path of a declaration file in the assembled package. */

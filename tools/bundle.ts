@@ -20,11 +20,12 @@ import { LIBRARIES } from './libraries.js';
 
 const SELF = fileURLToPath(import.meta.url);
 const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
-const DIST = path.join(PACKAGES, 'server', 'dist');
-const PROGRAMS = path.join(DIST, 'programs');
+const CLI = path.join(PACKAGES, 'cli', 'dist', 'src');
+/** The folder of the bundles. Scripts that run a checkout, and benchmarks that compare two checkouts, rely on this path. */
+const PROGRAMS = path.join(PACKAGES, 'server', 'dist', 'programs');
 const PROGRAM_ENTRIES = {
-  quorate: path.join(DIST, 'src', 'bin.js'),
-  'quorate-etcd': path.join(DIST, 'src', 'etcd-bin.js'),
+  quorate: path.join(CLI, 'bin.js'),
+  'quorate-etcd': path.join(CLI, 'etcd-bin.js'),
 };
 const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)]));
 

@@ -1,8 +1,8 @@
 /** Checks what linters cannot: the layout of the packages, and that every cited rule and every linked page exists. */
 import { checkCitedIds } from './cited-ids.js';
 import { filesOf, ROOT, read, sources } from './files.js';
+import { layoutProblems } from './layout.js';
 import { checkLinks } from './links.js';
-import { layoutProblems } from './rooms.js';
 
 const programs = ['packages', 'tools', 'bench'].flatMap(sources);
 const manual = filesOf('docs', '.md');

@@ -7,7 +7,7 @@ export interface Library {
 }
 
 export const LIBRARIES: readonly Library[] = [
-  { name: 'index', module: 'server/dist/src/library.js' },
+  { name: 'index', module: 'cli/dist/src/library.js' },
   { name: 'testing', module: 'replica/dist/src/test-store.js' },
   // Browser bundlers use this entry point instead of the Node.js client.
   { name: 'browser', module: 'client/dist/src/browser/index.js' },

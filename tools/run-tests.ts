@@ -36,7 +36,7 @@ const LONG = [
   'every-call',
   'migrat',
   '/foreign/',
-  'recipes/',
+  'packages/api/',
   'client/',
   'server/dist/test/etcd/',
   'deploy/chart',
@@ -44,58 +44,58 @@ const LONG = [
   'replica/dist/test/member',
   'hung-disk',
   '/deploy/',
-  '/store/',
-  'test/replica/',
+  'packages/store/',
+  'test/core/',
 ];
 
 /**
  * Path fragments of slow tests that everyday changes rarely affect: packaging, deployment, upgrades, copying from etcd and heap limits.
  * Leaving them out keeps `make test` within five minutes on two cores. CI and `make test-all` run them.
  */
-const SLOW = ['installed', '/deploy/', 'processes/upgrades', 'test/migrat', 'little-memory'];
+const SLOW = ['installed', '/deploy/', 'processes/upgrades', 'test/migrate/', 'little-memory'];
 
 /**
- * Maps each folder whose test files share processes to its number of processes. Sharing saves time, because most test files take longer to
+ * Maps each folder whose test files share processes to its number of processes. A subfolder without an entry shares its parent's.
+ * Sharing saves time, because most test files take longer to
  * load the code than to test it. Folders whose tests wait a lot get several processes.
  */
 const SHARED: Readonly<Record<string, number>> = {
+  'packages/api/dist/test': 1,
+  'packages/cli/dist/test': 2,
+  'packages/cli/dist/test/processes': 2,
   'packages/client/dist/test': 1,
   'packages/grpc/dist/test': 1,
   'packages/proto/dist/test': 1,
   'packages/raft/dist/test': 1,
-  'packages/api/dist/test': 1,
-  'packages/replica/dist/test': 2,
+  'packages/replica/dist/test': 1,
   'packages/replica/dist/test/adapters': 1,
   'packages/replica/dist/test/core': 1,
-  'packages/store/dist/test': 1,
-  'packages/replica/dist/test/virtual': 1,
-  'packages/replica/dist/test/wal': 1,
-  'packages/store/dist/test/watch': 1,
-  'packages/replica/dist/test/wire': 1,
-  'packages/server/dist/test': 2,
+  'packages/replica/dist/test/member': 2,
+  'packages/server/dist/test': 1,
   'packages/server/dist/test/etcd': 1,
   'packages/server/dist/test/foreign': 2,
-  'packages/cli/dist/test/processes': 2,
   'packages/simulator/dist/test': 1,
+  'packages/store/dist/test': 2,
 };
 
-/** Test files that get a process of their own, even though the other files in their folder share processes. */
+/** Path fragments of test files that get a process of their own, even though the other files in their folder share processes. */
 const ALONE = [
   // These tests measure the sockets, warnings or memory of their whole process.
-  'packages/client/dist/test/connection',
-  'packages/grpc/dist/test/abuse',
-  'packages/replica/dist/test/arguments',
+  'client/dist/test/connection.',
+  'grpc/dist/test/abuse.',
+  'test/member/arguments.',
   // These files mock timers or Node.js functions, which would disturb members and clients that other test files have started.
-  'packages/client/dist/test/lease-terms',
-  'packages/client/dist/test/watch',
-  'packages/replica/dist/test/adapters/other-systems',
-  'packages/replica/dist/test/hung-disk',
-  'packages/replica/dist/test/process',
+  'client/dist/test/lease-terms.',
+  'client/dist/test/watch.',
+  '/other-systems.',
+  '/hung-disk.',
+  'test/member/process.',
   // These files run long enough to deserve their own process.
-  'packages/cli/dist/test/every-call',
-  'packages/server/dist/test/foreign/clients',
-  'packages/server/dist/test/installed',
-].map((name) => path.join(ROOT, `${name}.test.js`));
+  '/every-call.',
+  '/foreign/clients.',
+  '/installed.',
+  '/deploy/',
+];
 
 function testFiles(folder: string): string[] {
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
@@ -137,10 +137,10 @@ function groupsOf(files: readonly string[]): string[][] {
   const groups = new Map<string, string[]>();
   const dealt = new Map<string, number>();
   for (const file of files) {
-    const folder = path.relative(ROOT, path.dirname(file)).replaceAll(path.sep, '/');
+    const folder = Object.keys(SHARED).findLast((one) => matches(file, `${one}/`)) ?? '';
     const processes = SHARED[folder];
     let key = file;
-    if (processes !== undefined && !ALONE.includes(file)) {
+    if (processes !== undefined && !ALONE.some((part) => matches(file, part))) {
       const count = dealt.get(folder) ?? 0;
       dealt.set(folder, count + 1);
       key = `${folder} ${count % processes}`;

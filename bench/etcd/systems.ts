@@ -19,7 +19,7 @@ const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorat
 /**
  * Path of Quorate's unbundled server program. Profiling uses this program, because a bundle would hide which package each function is from.
  */
-const QUORATE_ETCD_MODULES = path.join('packages', 'server', 'dist', 'src', 'etcd-bin.js');
+const QUORATE_ETCD_MODULES = path.join('packages', 'cli', 'dist', 'src', 'etcd-bin.js');
 const PRELOAD_FLAG = '--import';
 const STATE_FLAG = '--initial-cluster-state=';
 const MEMBERS = 3;

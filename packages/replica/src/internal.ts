@@ -1,10 +1,5 @@
 /** Parts of a member for this repository's own packages, benchmarks and tests. They may change in every release. */
 
-export * from '@quorate/store';
-export { readVarint, varintBytes, writeVarint } from '@quorate/store/bytes/integers';
-export { comparable, type ModelEvent, showEvent, showModelEvent } from '@quorate/store/reference/model-format';
-export { StoreModel } from '@quorate/store/reference/store-model';
-export * from '@quorate/store/watch/index';
 export { FileDisk } from './adapters/disk/file-disk.js';
 export { holdByKernel, isHeldByKernel } from './adapters/system/kernel-lock.js';
 export { idsOf, restoredToken, type StaticIds } from './adapters/system/member-ids.js';

@@ -1,7 +1,5 @@
-/** The server and the command line as a library. */
+/** The server as a library. */
 
-export type { CliIo } from '@quorate/cli/common/io';
-export { runCli } from '@quorate/cli/program';
 export { QUORATE_VERSION } from './common/version.js';
 export type { ConfigEntry, ConfigResult, ConfigSources } from './config/parse.js';
 // For programs that run a server in their own process.

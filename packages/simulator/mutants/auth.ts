@@ -1,5 +1,5 @@
 /** Mutants that break authentication and permission checks. */
-import { inReplica, type Mutant } from './mutant.js';
+import { inReplica, inStore, type Mutant } from './mutant.js';
 
 const found = {
   kind: 'safety',

@@ -1,5 +1,5 @@
 /** Mutants that let readers or small requests fill the quota or the memory. */
-import { inReplica, type Mutant } from './mutant.js';
+import { inReplica, inStore, type Mutant } from './mutant.js';
 
 const found = {
   bug: 'own',

@@ -37,29 +37,26 @@ export interface Inexpressible {
   readonly reason: string;
 }
 
-/** Creates an edit to a file in packages/raft/src. Pass the path relative to that folder, without `.ts`. */
-export function inRaft(path: string, find: string, replace: string): Edit {
-  return { file: `packages/raft/dist/src/${path}.js`, find, replace };
+/** Creates an edit to a file of one package. The path is relative to the package's `src`, without `.ts`. */
+type Editor = (path: string, find: string, replace: string) => Edit;
+/** Returns the path of a compiled test of one package. The name is relative to the package's `test`, without `.test.ts`. */
+type TestPath = (name: string) => string;
+
+function editorOf(folder: string): Editor {
+  return (path, find, replace) => ({ file: `packages/${folder}/dist/src/${path}.js`, find, replace });
 }
 
-/** Creates an edit to a file in packages/replica/src. Pass the path relative to that folder, without `.ts`. */
-export function inReplica(path: string, find: string, replace: string): Edit {
-  return { file: `packages/replica/dist/src/${path}.js`, find, replace };
+function testsOf(folder: string): TestPath {
+  return (name) => `packages/${folder}/dist/test/${name}.test.js`;
 }
 
-/** Creates an edit to a file in packages/server/src. Pass the path relative to that folder, without `.ts`. */
-export function inServer(path: string, find: string, replace: string): Edit {
-  return { file: `packages/server/dist/src/${path}.js`, find, replace };
-}
+export const inRaft: Editor = editorOf('raft');
+export const inStore: Editor = editorOf('store');
+export const inReplica: Editor = editorOf('replica');
+export const inServer: Editor = editorOf('server');
 
-export function serverTest(name: string): string {
-  return `packages/server/dist/test/${name}.test.js`;
-}
-
-export function raftTest(name: string): string {
-  return `packages/raft/dist/test/${name}.test.js`;
-}
-
-export function replicaTest(name: string): string {
-  return `packages/replica/dist/test/${name}.test.js`;
-}
+export const raftTest: TestPath = testsOf('raft');
+export const storeTest: TestPath = testsOf('store');
+export const replicaTest: TestPath = testsOf('replica');
+export const serverTest: TestPath = testsOf('server');
+export const cliTest: TestPath = testsOf('cli');

@@ -1,5 +1,5 @@
 /** Mutants that are exposed only when an operator starts, moves, wipes or copies members in unexpected ways. */
-import { inReplica, type Mutant, replicaTest, serverTest } from './mutant.js';
+import { cliTest, inReplica, type Mutant, replicaTest } from './mutant.js';
 
 const foundInDeployments = {
   bug: 'own',

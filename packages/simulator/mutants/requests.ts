@@ -1,5 +1,5 @@
 /** Mutants that break client responses or the state machine. */
-import { inReplica, type Mutant, replicaTest } from './mutant.js';
+import { inReplica, inStore, type Mutant, replicaTest, storeTest } from './mutant.js';
 
 export const requests: readonly Mutant[] = [
   {

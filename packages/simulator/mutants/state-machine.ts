@@ -1,5 +1,5 @@
 /** Mutants that break leases, watches and locks. */
-import { inReplica, inServer, type Mutant, replicaTest, serverTest } from './mutant.js';
+import { inReplica, inServer, inStore, type Mutant, replicaTest, serverTest, storeTest } from './mutant.js';
 
 export const stateMachine: readonly Mutant[] = [
   {

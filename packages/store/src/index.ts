@@ -1,4 +1,4 @@
-/** The key-value state machine's public interface, for other modules and the simulator. */
+/** @quorate/store: the key-value state machine and its watches. Commands go in; responses and events come out. */
 
 export { isSameRange } from './auth/changes.js';
 export type { Demand, OtherDemand } from './auth/judge.js';
@@ -19,6 +19,7 @@ export { EVERY_KEY_FROM, isInRange } from './keyspace/cursor.js';
 export { LEASE_OVERHEAD_BYTES, LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './keyspace/leases.js';
 export * from './model/auth-types.js';
 export type { StoreOptions } from './model/options.js';
+export type { Platform } from './model/platform.js';
 export * from './model/types.js';
 export { isUnread, type LongAnswer, unreadRange } from './read/long-answer.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './read/range.js';
@@ -28,6 +29,18 @@ export type { FrozenStore, HashInSlices, SnapshotChunks, StateHeader, StoreHash 
 export { StateCopy, StateSummary } from './snapshot/state-copy.js';
 export { StateReader, type StateSink } from './snapshot/state-reader.js';
 export { REVISION_MAX, Store } from './store.js';
+export { ConvertedEvents } from './watch/converted-events.js';
+export { WatchHub } from './watch/hub.js';
+export {
+  WATCH_LIMITS,
+  type WatchEvent,
+  type Watcher,
+  type WatchHubOwner,
+  type WatchLimits,
+  type WatchOptions,
+  type WatchSink,
+  type WatchStats,
+} from './watch/types.js';
 export type { Applied } from './write/applied.js';
 export { mayPut, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from './write/control.js';
 export { Cost, costOf } from './write/cost.js';

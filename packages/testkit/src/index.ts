@@ -1,22 +1,5 @@
-/** Test tools for members: simulated disks and networks, and contract tests that real and simulated implementations must pass. */
+/** @quorate/testkit: clusters of processes, contract suites and ways to wait. Tests import servers/ by module, since it loads the server. */
 
-export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from '@quorate/replica/virtual/memory-disk';
-export {
-  type ChannelFaults,
-  MemoryEndpoint,
-  type MemoryEndpointOptions,
-  MemoryNetwork,
-  type MemoryNetworkOptions,
-  type MemoryNetworkStats,
-} from '@quorate/replica/virtual/memory-network';
-export {
-  comparable,
-  type ModelEvent,
-  type ModelValue,
-  showEvent,
-  showModelEvent,
-} from '@quorate/store/reference/model-format';
-export { StoreModel } from '@quorate/store/reference/store-model';
 export { isOwnFailure, OWN_FAILURE, spoil, spoilt } from './common/any-value.js';
 export { compiled } from './common/compiled.js';
 export { installerEnvironment } from './common/installer.js';

@@ -1,7 +1,7 @@
 /** Reads and writes the files in the folder of `quorate certificates`. */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { certificatesIn, privateKeyIn } from '@quorate/api/tls-files';
+import { certificatesIn, privateKeyIn } from '@quorate/api/common/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
 import { FOLDER_FILES, USERS_CA } from '@quorate/server/tls/plan';
 

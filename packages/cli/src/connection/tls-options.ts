@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
-import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
+import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
 import type { TlsOptions } from '@quorate/client';
 import { readRevocations, revocationIdOf } from '@quorate/replica/adapters/tls/revocations';
 import { meaningOf } from '@quorate/server/config/readings';

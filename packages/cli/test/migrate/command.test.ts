@@ -164,7 +164,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
   test('the command copies, compares and says so', async () => {
     await withBoth(async ({ source, target, endpoints }) => {
       await source.kv.put('a', '1');
-      const { runCli } = await import('@quorate/server');
+      const { runCli } = await import('../../src/program.js');
       let out = '';
       let err = '';
       const io = {

@@ -208,7 +208,7 @@ function errorsOfFormerCompiler(file: string, words: readonly string[]): string 
 test('programs with every recipe compile, and those with a mistake do not', async () => {
   const at = path.join(folder, 'user');
   const file = path.join(at, 'programs.ts');
-  cpSync(path.join(ROOT, 'packages', 'recipes', 'test', 'typed', 'programs.ts'), file);
+  cpSync(path.join(ROOT, 'packages', 'api', 'test', 'typed', 'programs.ts'), file);
   const types = ['--typeRoots', path.join(ROOT, 'node_modules', '@types'), '--types', 'node', '--skipDefaultLibCheck'];
   // Dependencies need esModuleInterop. Users are assumed to have this option, because `tsc --init` sets it.
   const options = ['--noEmit', '--strict', '--target', 'es2022', '--esModuleInterop', ...types];

@@ -24,7 +24,11 @@ export class Programs {
   readonly #releases: Readonly<Record<Release, string>>;
 
   constructor() {
-    this.#releases = { first: this.#unpack('0.1.0'), previous: this.#unpack('0.3.0'), present: PACKAGE };
+    this.#releases = {
+      first: this.#unpack('0.1.0'),
+      previous: this.#unpack('0.3.0'),
+      present: path.join(PACKAGE, '..', 'server'),
+    };
   }
 
   #unpack(version: string): string {

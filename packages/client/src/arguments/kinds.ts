@@ -5,10 +5,10 @@
  * from @quorate/api; only the error class differs.
  */
 import { StoreError } from '@quorate/api';
-import * as checks from '@quorate/api/arguments';
+import * as checks from '@quorate/api/arguments/index';
 import { ClientError, invalidRequest } from '../common/errors.js';
 
-export { type Bytes, type Check, hint, isBytes, shown } from '@quorate/api/arguments';
+export { type Bytes, type Check, hint, isBytes, shown } from '@quorate/api/arguments/index';
 
 /** Wraps a function so that its validation errors are thrown as ClientErrors. */
 export function asClient<Arguments extends readonly unknown[], Result>(

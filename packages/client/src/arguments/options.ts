@@ -1,10 +1,10 @@
 /** Validates options objects against a table of validators, one per option. Unknown options are rejected. */
-import * as checks from '@quorate/api/arguments';
+import * as checks from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
 import { originOf } from './endpoints.js';
 import { asClient, type Check, text, wrong } from './kinds.js';
 
-export type { Table } from '@quorate/api/arguments';
+export type { Table } from '@quorate/api/arguments/index';
 
 export interface CallOptions {
   /**

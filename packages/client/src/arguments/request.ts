@@ -3,7 +3,7 @@
  * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
 
-import { unknownName } from '@quorate/api/arguments';
+import { unknownName } from '@quorate/api/arguments/index';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
 import { bytes, type Check, flag, hint, text, wrong } from './kinds.js';

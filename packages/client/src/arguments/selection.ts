@@ -1,5 +1,5 @@
 /** Key selections from @quorate/api, wrapped to throw ClientErrors. */
-import * as checks from '@quorate/api/arguments';
+import * as checks from '@quorate/api/arguments/index';
 import { asClient } from './kinds.js';
 
 export {
@@ -9,7 +9,7 @@ export {
   type Selecting,
   type SelectingKeys,
   type SelectionOptions,
-} from '@quorate/api/arguments';
+} from '@quorate/api/arguments/index';
 
 export const rangeOf: typeof checks.rangeOf = asClient(checks.rangeOf);
 export const rangeOfKeys: typeof checks.rangeOfKeys = asClient(checks.rangeOfKeys);

@@ -1,7 +1,7 @@
 /** TLS connection options. */
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
+import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
 import { invalidRequest } from '../common/errors.js';
 import { flag, shown, text, wrong } from './kinds.js';
 import type { Table } from './options.js';

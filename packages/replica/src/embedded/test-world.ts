@@ -23,9 +23,9 @@ export interface TestWorld {
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testWorld({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestWorld {
-  // Scheduled jobs load '@quorate/api/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
+  // Scheduled jobs load '@quorate/api/recipes/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
   // the import has finished.
-  const loaded = import('@quorate/api/times');
+  const loaded = import('@quorate/api/recipes/times');
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
     nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,
     expire: () => member.expire(),

@@ -2,7 +2,7 @@
  * Interfaces to everything that a member needs from its machine, such as the clock, disk and network. These interfaces are called seams.
  */
 
-export * from '@quorate/store/model/platform';
+export type { Platform } from '@quorate/store';
 export * from './clock.js';
 export * from './disk.js';
 export * from './event-loop.js';

@@ -16,7 +16,7 @@ const KEY_BYTES = 20_000;
 /** Number of keys to write. They do not all fit into the heap. */
 const KEYS = 2_500;
 
-const urlOf = (file: string): string => JSON.stringify(new URL(`../src/${file}.js`, import.meta.url).href);
+const urlOf = (file: string): string => JSON.stringify(new URL(`../../src/${file}.js`, import.meta.url).href);
 
 /** A script that writes long keys until a write fails. It prints the key counts before and after, the error code and the alarm state. */
 const FILLER = `

@@ -1,5 +1,5 @@
 /** Finds the known name that is nearest to a mistyped one. */
-import { editDistance } from '@quorate/api/nearest';
+import { editDistance } from '@quorate/api/common/nearest';
 
 /** Returns the closest known name, or undefined if more than a third of the typed characters would have to change. */
 export function nearest(name: string, known: readonly string[]): string | undefined {

@@ -1,7 +1,7 @@
 /** Tests the configuration: source precedence, every value type, every error, and both output formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { editDistance } from '@quorate/api/nearest';
+import { editDistance } from '@quorate/api/common/nearest';
 import * as fc from 'fast-check';
 import { formatDurationMs, parseDurationMs } from '../../src/config/duration.js';
 import { parseEnvFile } from '../../src/config/env-file.js';

@@ -92,7 +92,7 @@ export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunRes
 
 export async function runCrew(makeCrew: (setting: Setting) => Crew, options: RunOptions): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
-  await import('@quorate/api/times');
+  await import('@quorate/api/recipes/times');
   const steps = runInSteps(options, recipeScenarioOf(options.seed), (world) => new Processes(world, makeCrew));
   for (;;) {
     const step = steps.next();

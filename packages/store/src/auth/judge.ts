@@ -8,7 +8,7 @@
  */
 import { unreachable } from '../bytes/bytes.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
-import type { Command, Key, KeyRange, LeaseId, Operation, RangeOperation } from '../model/types.js';
+import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
 import { PermittedRanges } from './permitted-ranges.js';
 import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
@@ -25,14 +25,6 @@ export type OtherDemand =
   | { readonly kind: 'show-role'; readonly role: string };
 
 export type Demand = Command['operation'] | RangeOperation | OtherDemand;
-
-/** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
-export interface LeaseKeys {
-  keysOf(lease: LeaseId): Iterable<Key>;
-  /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
-  span(lease: LeaseId): KeyRange | undefined;
-  ids(): Iterable<LeaseId>;
-}
 
 interface Ranges {
   readonly read: PermittedRanges;

@@ -2,9 +2,10 @@
 
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
+import type { LeaseKeys } from '../model/types.js';
 import { Authors } from './authors.js';
 import { changed } from './changes.js';
-import { type Demand, Judge, type LeaseKeys } from './judge.js';
+import { type Demand, Judge } from './judge.js';
 
 export interface LoadedRights {
   readonly state: AuthState;

@@ -3,10 +3,10 @@
  * for validation and for assigning revisions.
  */
 
-import type { LeaseKeys } from '../auth/judge.js';
+import { DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
 import type { Platform } from '../model/platform.js';
+import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
-import { DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../write/cost.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { Leases } from './leases.js';
 import { Pins } from './pins.js';

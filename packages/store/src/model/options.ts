@@ -1,4 +1,4 @@
-/** The settings of a store. */
+/** The settings of a store, and the prices of its work, in bytes of log (see write/cost.ts). */
 
 export interface StoreOptions {
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
@@ -18,3 +18,10 @@ export interface StoreOptions {
    */
   readonly markedKeysMin?: number;
 }
+
+/** Work for each key that a deletion removes one by one. */
+export const DELETE_WORK_BYTES = 64;
+/** Work for each key that the comparison of a range visits. */
+export const COMPARE_WORK_BYTES = 4;
+/** Work for each key of a lease that is checked for a permission. */
+export const PERMISSION_WORK_BYTES = 16;

@@ -381,3 +381,11 @@ export interface StoreEvent {
   readonly keyValue: KeyValue;
   readonly previous: KeyValue | undefined;
 }
+
+/** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
+export interface LeaseKeys {
+  keysOf(lease: LeaseId): Iterable<Key>;
+  /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
+  span(lease: LeaseId): KeyRange | undefined;
+  ids(): Iterable<LeaseId>;
+}

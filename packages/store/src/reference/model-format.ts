@@ -19,7 +19,11 @@ export interface ModelEvent {
 }
 
 export function text(value: Uint8Array): string {
-  return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('latin1');
+  let result = '';
+  // A call takes a limited number of arguments, so convert in pieces.
+  for (let at = 0; at < value.length; at += 8192)
+    result += Reflect.apply(String.fromCharCode, undefined, value.subarray(at, at + 8192));
+  return result;
 }
 
 export function shown(key: string, { value, create, mod, version, lease }: ModelValue): string {

@@ -480,7 +480,11 @@ class Run {
     if (update?.computation === undefined) {
       return text(value);
     }
-    const computed = updatedValue(update.computation, before && Buffer.from(before.value, 'latin1'), value);
+    const computed = updatedValue(
+      update.computation,
+      before && Uint8Array.from(before.value, (char) => char.charCodeAt(0)),
+      value,
+    );
     if (typeof computed === 'string') {
       throw new Refusal(computed);
     }

@@ -31,12 +31,6 @@ const NUMBER_BYTES_MAX = 17;
 const SMALL_VALUE_BYTES_MAX = 4096;
 /** Work for each byte that a merge parses. */
 const MERGE_WORK_BYTES = 8;
-/** Work for each key that a deletion removes one by one. */
-export const DELETE_WORK_BYTES = 64;
-/** Work for each key that the comparison of a range visits. */
-export const COMPARE_WORK_BYTES = 4;
-/** Work for each key of a lease that is checked for a permission. */
-export const PERMISSION_WORK_BYTES = 16;
 
 /** Upper bounds on the cost of one command, or of several together. */
 export class Cost {

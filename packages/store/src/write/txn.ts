@@ -17,8 +17,8 @@ import type { RecordReader } from '../keyspace/record.js';
 import { newestVersion } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { KeyRanges } from '../model/key-ranges.js';
+import { COMPARE_WORK_BYTES } from '../model/options.js';
 import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperation } from '../model/types.js';
-import { COMPARE_WORK_BYTES } from './cost.js';
 
 /**
  * Maximum number of compares in a transaction, or of operations in a branch. Nested transactions count towards the outer transaction's

@@ -2,7 +2,14 @@
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { anchorOf, certificatesIn, checkPair, type Purpose, type TlsFile, unfitness } from '@quorate/api/tls-files';
+import {
+  anchorOf,
+  certificatesIn,
+  checkPair,
+  type Purpose,
+  type TlsFile,
+  unfitness,
+} from '@quorate/api/common/tls-files';
 import { chainTo } from './chain.js';
 import { opensslCiphers } from './ciphers.js';
 import type { TlsOptions } from './options.js';

@@ -1,5 +1,5 @@
 /** Finds the known name that is nearest to a mistyped one, for "did you mean". */
-import { editDistance } from '@quorate/api/nearest';
+import { editDistance } from '@quorate/api/common/nearest';
 
 /** Returns the known name closest to `name`, ignoring case. Returns undefined if more than a third of the name would have to change. */
 export function nearest(name: string, known: readonly string[]): string | undefined {

@@ -1,0 +1,153 @@
+/**
+ * Checks the layout of the sources:
+ * - A package's folders have a fixed order. A folder may import only from earlier folders.
+ * - A package imports only the packages that its package.json names, and pure folders import no side effects.
+ * - There are no import cycles, not even through type-only imports.
+ * - No folder or package is so large that it hides the design.
+ */
+import { readdirSync } from 'node:fs';
+import path from 'node:path';
+import { ROOT, read, sources } from './files.js';
+
+const FOLDER_FILES_MAX = 20;
+/** The largest share of all source lines that one package may hold. */
+const PACKAGE_SHARE_MAX = 0.3;
+
+/** Each package's source folders, in dependency order. `.` stands for `src/` itself. A subfolder that is not listed is part of its parent. */
+const ORDER: Readonly<Record<string, string>> = {
+  raft: 'common config log tracking . testing',
+  proto: 'common wire json codec messages .',
+  grpc: 'common hpack grpc http2 .',
+  store: 'model bytes keyspace auth codec read write snapshot history store.ts watch reference .',
+  api: 'common arguments store recipes .',
+  replica: `seams wal wire
+    core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/boot core
+    adapters/system adapters/disk adapters/tcp adapters/tls
+    member/interface member/arguments member/start member embedded virtual .`,
+  client: 'common arguments transport calls . browser',
+  server: `runtime common config listen tls auth http-api
+    etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
+    metrics run .`,
+  simulator: 'checks world swarm/clients swarm/faults swarm machine recipes cli .',
+  cli: 'common connection cluster backup keys users certificates migrate serve etcd-command .',
+  testkit: 'common contracts processes . servers',
+};
+
+/** Maps each folder that must be free of side effects to the packages that it may import. Node.js modules are never allowed. */
+const PURE: Readonly<Record<string, readonly string[]>> = {
+  'packages/raft/src': [],
+  'packages/proto/src': [],
+  'packages/store/src': ['@quorate/proto'],
+  'packages/replica/src/seams': ['@quorate/store'],
+  'packages/replica/src/wal': ['@quorate/raft', '@quorate/store'],
+  'packages/replica/src/wire': ['@quorate/raft', '@quorate/store'],
+  'packages/replica/src/core': ['@quorate/raft', '@quorate/store'],
+};
+
+/** Folders that store or send Raft's data but need none of Raft's code, so they may import only its types. */
+const RAFT_TYPES_ONLY: readonly string[] = ['packages/replica/src/wal', 'packages/replica/src/wire'];
+
+const PACKAGES = readdirSync(path.join(ROOT, 'packages'));
+
+interface Import {
+  readonly file: string;
+  readonly specifier: string;
+  /** Path of the imported file, or name of the imported package. */
+  readonly target: string;
+  readonly isType: boolean;
+}
+
+const IMPORT = /^(?:import|export)\s[^;]*?from\s+'([^']+)'|^import\s+'([^']+)'/gm;
+
+function importsOf(file: string): readonly Import[] {
+  return [...read(file).matchAll(IMPORT)].map(([statement, from, bare]) => {
+    const specifier = from ?? bare ?? '';
+    const target = specifier.startsWith('.')
+      ? path.posix.join(path.posix.dirname(file), specifier).replace(/\.js$/, '.ts')
+      : specifier.replace(/^(@[^/]+\/[^/]+|[^/@][^/]*).*$/, '$1');
+    return { file, specifier, target, isType: /^(?:import|export)\s+type\s/.test(statement) };
+  });
+}
+
+function* pureProblems(): Generator<string> {
+  for (const [folder, allowed] of Object.entries(PURE)) {
+    for (const { file, specifier, target, isType } of sources(folder).flatMap(importsOf)) {
+      if (!specifier.startsWith('.') && !allowed.includes(target))
+        yield `${file}: ${folder} may not import ${specifier}`;
+      if (RAFT_TYPES_ONLY.includes(folder) && target === '@quorate/raft' && !isType) {
+        yield `${file}: ${folder} may import only types from ${specifier}`;
+      }
+    }
+  }
+}
+
+function* orderProblems(name: string): Generator<string> {
+  const root = `packages/${name}/src`;
+  const order = (ORDER[name] ?? '').split(/\s+/);
+  const placeOf = (file: string): string => {
+    const own = path.posix.relative(root, file);
+    const folder = path.posix.dirname(own);
+    const parent = path.posix.dirname(folder);
+    return [own, folder, ...(parent === '.' ? [] : [parent])].find((one) => order.includes(one)) ?? folder;
+  };
+  for (const file of sources(root)) {
+    const own = placeOf(file);
+    if (!order.includes(own)) yield `${file}: tools/layout.ts does not list the folder ${own}`;
+    for (const { specifier, target } of importsOf(file)) {
+      if (specifier.startsWith('.') && order.indexOf(placeOf(target)) > order.indexOf(own)) {
+        yield `${file}: ${own} may not import ${specifier}, because ${placeOf(target)} comes later`;
+      }
+    }
+  }
+}
+
+function* manifestProblems(name: string): Generator<string> {
+  const manifest = `packages/${name}/package.json`;
+  const { dependencies = {} } = JSON.parse(read(manifest)) as { dependencies?: Record<string, string> };
+  for (const { file, specifier, target } of sources(`packages/${name}/src`).flatMap(importsOf)) {
+    const isOwn = specifier.startsWith('.') || specifier.startsWith('node:');
+    if (!isOwn && !(target in dependencies)) yield `${file}: ${manifest} does not name ${target}`;
+  }
+}
+
+/** Finds import cycles by following each file's imports. */
+function* cycles(files: readonly string[]): Generator<string> {
+  const unvisited = new Set(files);
+  const trail: string[] = [];
+  function* follow(file: string): Generator<string> {
+    const start = trail.indexOf(file);
+    if (start !== -1) yield `import cycle: ${[...trail.slice(start), file].join(' -> ')}`;
+    if (!unvisited.delete(file)) return;
+    trail.push(file);
+    for (const { target } of importsOf(file)) yield* follow(target);
+    trail.pop();
+  }
+  for (const file of files) yield* follow(file);
+}
+
+function* sizeProblems(): Generator<string> {
+  const shipped = PACKAGES.map((name) => sources(`packages/${name}/src`));
+  const programs = [...shipped.flat(), ...['tools', 'bench', 'packages/simulator/mutants'].flatMap(sources)];
+  for (const folder of new Set(programs.map((file) => path.posix.dirname(file)))) {
+    const count = readdirSync(path.join(ROOT, folder), { withFileTypes: true }).filter((one) => one.isFile()).length;
+    if (count > FOLDER_FILES_MAX) yield `${folder}: ${count} files; split a folder with more than ${FOLDER_FILES_MAX}`;
+  }
+  const lines = shipped.map((files) => files.reduce((sum, file) => sum + read(file).split('\n').length, 0));
+  const all = lines.reduce((sum, count) => sum + count, 0);
+  for (const [at, count] of lines.entries()) {
+    if (count > all * PACKAGE_SHARE_MAX) {
+      yield `packages/${PACKAGES[at]}: ${count} of ${all} source lines; the limit is ${PACKAGE_SHARE_MAX * 100} %`;
+    }
+  }
+}
+
+/** Returns a description of each broken rule. */
+export function* layoutProblems(): Generator<string> {
+  yield* pureProblems();
+  for (const name of PACKAGES) {
+    yield* orderProblems(name);
+    yield* manifestProblems(name);
+  }
+  yield* cycles(['packages', 'tools'].flatMap(sources));
+  yield* sizeProblems();
+}
