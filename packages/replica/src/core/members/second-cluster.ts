@@ -51,8 +51,14 @@ export function secondCluster(
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
 }
 
-function forked(own: ClusterReport, { name, leaderId }: ClusterReport): SecondCluster | undefined {
-  if (own.leaderId === 0 || leaderId === 0) return undefined;
+/** Only a voter's report proves that a leader exists. A learner starts no election, so it names its last leader for as long as it is cut off. */
+function hasLeader({ id, leaderId, members }: ClusterReport): boolean {
+  return leaderId !== 0 && members.some((member) => member.id === id && member.voter);
+}
+
+function forked(own: ClusterReport, other: ClusterReport): SecondCluster | undefined {
+  const { name, leaderId } = other;
+  if (own.leaderId === 0 || !hasLeader(other)) return undefined;
   // A member that is catching up may follow a leader that it does not list yet.
   if (leaderId === own.leaderId || own.members.some(({ id }) => id === leaderId)) return undefined;
   const reason = `cluster ${own.clusterId} has two leaders: ${name} follows member ${leaderId}, which ${own.name} no longer lists`;
@@ -65,7 +71,7 @@ function foreign(own: ClusterReport, other: ClusterReport): SecondCluster {
     ({ name, peerAddress }) => name === own.name || peerAddress === self?.peerAddress,
   );
   const relation = isListed ? 'lists it as a member of' : 'at a join address belongs to';
-  const isOutnumbered = other.leaderId !== 0 && votersOf(other) >= votersOf(own);
+  const isOutnumbered = hasLeader(other) && votersOf(other) >= votersOf(own);
   return {
     reason: `${describe(own)}, and ${other.name} ${relation} cluster ${other.clusterId}`,
     mustYield: isOutnumbered || (isListed && own.members.length === 1),

@@ -9,6 +9,10 @@ function report(clusterId: number, ids: readonly number[], leaderId: number = id
   return { clusterId, id: ids[0] ?? 0, name: `n${ids[0]}`, leaderId, members };
 }
 
+function asLearner(own: ClusterReport): ClusterReport {
+  return { ...own, members: own.members.map((member) => ({ ...member, voter: member.id !== own.id })) };
+}
+
 type Outcome = 'yields' | 'stays' | 'sees none';
 const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials', Outcome])[] = [
   ['a member of its cluster', report(7, [1, 2, 3]), report(7, [2, 1, 3]), 'sees none'],
@@ -18,6 +22,13 @@ const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials',
   ['the member that was forced', report(7, [2, 1, 3]), report(7, [1]), 'sees none'],
   ['a newer leader while it has none', report(7, [1, 2], 0), report(7, [2, 1, 3], 3), 'sees none'],
   ['its own leader, which joined while it was away', report(7, [1, 2], 3), report(7, [2, 1, 3], 3), 'sees none'],
+  [
+    'a learner that follows a replaced leader',
+    report(7, [1, 2, 5]),
+    asLearner(report(7, [4, 1, 2, 3], 3)),
+    'sees none',
+  ],
+  ['a learner that is left of a lost cluster', report(7, [1, 2, 3]), asLearner(report(8, [4, 5, 6, 7], 5)), 'stays'],
   ['another member that is alone', report(7, [1]), report(8, [2]), 'yields'],
   ['its former cluster without a leader', report(7, [1]), report(8, [2, 1, 3], 0), 'yields'],
   ['a stranger without a leader', report(7, [1]), report(8, [2, 3], 0), 'stays'],
