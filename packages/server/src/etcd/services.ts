@@ -22,12 +22,14 @@ export interface ServicesOptions {
   readonly audit?: Audit | undefined;
   /** The rate limits, or undefined if there are none. */
   readonly requestLimits?: RequestLimits | undefined;
+  /** Receives the exception of a handler that had to wait, which the transport can no longer catch. */
+  readonly onFault: (error: unknown) => void;
 }
 
 export function etcdServices(
   owner: EtcdOwner,
   callers: Callers,
-  { audit, requestLimits }: ServicesOptions = {},
+  { audit, requestLimits, onFault }: ServicesOptions,
 ): readonly Served[] {
   const make = (one: EtcdOwner): readonly Served[] => [
     ...new KvService(one).methods(),
@@ -39,7 +41,7 @@ export function etcdServices(
     ...new LockService(one).methods(),
     ...new ElectionService(one).methods(),
   ];
-  const served = guarded(owner, new ServicesByCaller(owner, callers, make).methods());
-  const recorded = audit === undefined ? served : audited(served, callers, audit);
+  const served = guarded(owner, new ServicesByCaller(owner, callers, make, onFault).methods());
+  const recorded = audit === undefined ? served : audited(served, callers, audit, onFault);
   return requestLimits === undefined ? recorded : limited(recorded, requestLimits);
 }

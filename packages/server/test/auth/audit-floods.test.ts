@@ -6,11 +6,14 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
-import { guard } from '@quorate/testkit/servers/guarded-server';
-import { bytes, call, runEtcd, Watching } from '@quorate/testkit/servers/server';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { bytes, call, doorWith, runEtcd, Watching } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 
 const { Put, Txn } = SERVICES['etcdserverpb.KV'];
+
+/** This description alone exceeds the room for reservations. */
+const LONG = { key: 'x'.repeat(5 * 1024 * 1024) };
 
 type Line = Partial<AuditEntry> & { readonly omittedRefusals?: number };
 
@@ -72,12 +75,80 @@ test('concurrent writes with long lines are all applied and all recorded', async
   }
 });
 
+test('a write that finds no room in 30 seconds is refused, and leaves the queue', async (t) => {
+  const { auditLog } = openLog(t);
+  let nowMs = 0;
+  const clock = t.mock.method(performance, 'now', () => nowMs);
+  const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
+  const first = auditLog.reserve(LONG, 1);
+  nowMs = 1;
+  const second = auditLog.reserve(LONG, 1);
+  nowMs = 30_000;
+  assert.equal(await first, undefined);
+  release();
+  ((await second) ?? assert.fail('the second write had a millisecond left'))();
+  assert.equal(typeof auditLog.reserve(LONG, 1), 'function');
+  clock.mock.restore();
+});
+
+test('a write whose client leaves while it waits for room is not applied, and gives its room to the next', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
+  const reserve = t.mock.method(auditLog, 'reserve');
+  const encoded = Buffer.from(Txn.request.encode(longTxn('left')));
+  const left = server.client.makeUnaryRequest(Txn.path, Buffer.from, Buffer.from, encoded, () => {});
+  await waitUntil(() => reserve.mock.callCount() === 1, 'the write waits');
+  left.cancel();
+  // This put uses the same connection, so its response shows that the cancellation has arrived.
+  await call(server, Put, { key: bytes('short') });
+  release();
+  assert.equal((await call(server, Txn, longTxn('next'))).header?.revision, 3);
+  assert.deepEqual(
+    (await lines()).map(({ revision }) => revision),
+    [2, undefined, 3],
+  );
+});
+
+test('an exception in a write that has waited for room or for a password is reported, and fails only that write', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const fault = new Error('a bug');
+  let isBroken = false;
+  const server = await runEtcd(t, {
+    auditLog,
+    door: (door) =>
+      doorWith(door, {
+        put: (command, waiter) => {
+          if (isBroken) throw fault;
+          door.put(command, waiter);
+        },
+      }),
+  });
+  const { root } = await guard(server);
+  isBroken = true;
+  const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
+  const reserve = t.mock.method(auditLog, 'reserve');
+  const waiting = call(server, Txn, longTxn('a'), { token: root });
+  await waitUntil(() => reserve.mock.callCount() === 1, 'the write waits');
+  release();
+  await assert.rejects(waiting, /INTERNAL: internal error/u);
+  assert.deepEqual(server.faults.splice(0), [fault]);
+  const authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;
+  await assert.rejects(call(server, Put, { key: bytes('a') }, { authorization }), /INTERNAL: internal error/u);
+  assert.deepEqual(server.faults.splice(0), [fault]);
+  isBroken = false;
+  await call(server, Txn, longTxn('b'), { token: root });
+  assert.deepEqual(
+    (await lines()).slice(-3).map(({ outcome }) => outcome),
+    ['internal error', 'internal error', 'ok'],
+  );
+});
+
 test('a write with a long line waits for room, is refused if too many wait, and holds up no short write', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
-  const long = { key: 'x'.repeat(5 * 1024 * 1024) };
-  const release = (await auditLog.reserve(long, 0)) ?? assert.fail();
-  const waiting = auditLog.reserve(long, 65 * 1024 * 1024);
+  const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
+  const waiting = auditLog.reserve(LONG, 65 * 1024 * 1024);
   await assert.rejects(call(server, Txn, longTxn('a')), /too many requests/u);
   assert.equal((await call(server, Put, { key: bytes('short') })).header?.revision, 2);
   release();

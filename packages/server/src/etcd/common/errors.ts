@@ -13,6 +13,9 @@ export function etcdFailure(name: EtcdErrorName): RpcFailure {
   return FAILURES[name];
 }
 
+/** The error for a call whose handler has thrown. It hides the cause, which belongs in the member's log. */
+export const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, message: 'internal error' };
+
 const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, EtcdErrorName>> = {
   'key-not-found': 'KeyNotFound',
   'key-empty': 'EmptyKey',
@@ -127,7 +130,7 @@ export function errorFailure(error: unknown): RpcFailure {
  */
 export function encodingFailed(error: unknown, call: Pick<Reply<never>, 'fail'>): void {
   if (!(error instanceof MessageTooLargeError)) {
-    call.fail({ code: GRPC_CODES.INTERNAL, message: 'internal error' });
+    call.fail(INTERNAL);
     throw error;
   }
   call.fail(messageTooLarge(error.length, error.lengthMax));

@@ -10,6 +10,7 @@ import {
 import { type Audit, type AuditEntry, type Release, whoOf } from '../../auth/audit.js';
 import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
 import type { Callers } from '../../auth/callers.js';
+import { INTERNAL } from '../common/errors.js';
 import { THROTTLED } from '../common/login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from '../common/service.js';
 import { txnMessage } from '../common/translate.js';
@@ -64,8 +65,6 @@ const REFUSED: ReadonlySet<number> = new Set([
   GRPC_CODES.OUT_OF_RANGE,
 ]);
 
-const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, message: 'internal error' };
-
 type Details = Pick<AuditEntry, 'about' | 'revision' | 'succeeded' | 'nestedSucceeded'>;
 type Recorder = (outcome: string, details?: Details, isRefusal?: boolean) => void;
 
@@ -97,7 +96,12 @@ function begin(
   };
 }
 
-export function audited(served: readonly Served[], callers: Callers, audit: Audit): readonly Served[] {
+export function audited(
+  served: readonly Served[],
+  callers: Callers,
+  audit: Audit,
+  onFault: (error: unknown) => void,
+): readonly Served[] {
   return served.map((one) => {
     const { name } = one.method;
     if (one.kind === 'stream') {
@@ -159,7 +163,10 @@ export function audited(served: readonly Served[], callers: Callers, audit: Audi
             record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
             reply.fail(TOO_MANY);
           }
-        })?.catch(() => recording.fail(INTERNAL));
+        })?.catch((error: unknown) => {
+          onFault(error);
+          recording.fail(INTERNAL);
+        });
       },
     };
   });

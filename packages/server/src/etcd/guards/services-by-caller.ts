@@ -14,7 +14,7 @@ import type { Demand } from '@quorate/store';
 import { ByCaller } from '../../auth/by-caller.js';
 import type { Callers } from '../../auth/callers.js';
 import { isLocalCaller } from '../../auth/local-caller.js';
-import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
+import { etcdFailure, INTERNAL, memberFailure, storeFailure } from '../common/errors.js';
 import { loginFailure, passwordFailure } from '../common/login-failures.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { CallContext, DirectCall, Duplex, Reply, RpcFailure, Served } from '../common/service.js';
@@ -51,11 +51,18 @@ export class ServicesByCaller {
   readonly #callers: Callers;
   readonly #gate: ClientGate;
   readonly #byCaller: ByCaller<Services>;
+  readonly #onFault: (error: unknown) => void;
 
   /** `make` creates one instance of every service from the given dependencies. */
-  constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[]) {
+  constructor(
+    owner: EtcdOwner,
+    callers: Callers,
+    make: (owner: EtcdOwner) => readonly Served[],
+    onFault: (error: unknown) => void,
+  ) {
     this.#owner = owner;
     this.#callers = callers;
+    this.#onFault = onFault;
     this.#gate = callers.gateOf(owner.door);
     const sortedLists = new SortedLists();
     this.#byCaller = new ByCaller(owner.door, (door) => {
@@ -181,7 +188,11 @@ export class ServicesByCaller {
           else waiting.fail(loginFailure(verdict));
         },
         (error: unknown) => waiting.fail(passwordFailure(error)),
-      );
+      )
+      .catch((error: unknown) => {
+        this.#onFault(error);
+        waiting.fail(INTERNAL);
+      });
   }
 
   /** Checks the caller's permission for the request. Returns the caller's service instances, or the error to send. */
