@@ -81,7 +81,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const entries: ConfigEntry[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = findValue(key, setting, sources, file, errors);
+    const found = findValue(key, setting, sources, file, { errors, warnings });
     const used = found && usedReading(key, found, values, sources);
     const isForPeople = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isForPeople ? 'text' : setting.default;
@@ -162,30 +162,42 @@ function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 'secret'>
   return secret ? [name, `${name}_FILE`] : [name];
 }
 
-/** Finds a setting's value, and reads a secret from its file. If that fails, adds to `errors` and returns undefined. */
+interface Problems {
+  readonly errors: string[];
+  readonly warnings: string[];
+}
+
+/** Whether a variable is taken as written. Quotes and # belong to a secret that is valid with them, and a secret is never a comment. */
+function isVerbatim({ secret, kind }: Setting<unknown>, text: string): boolean {
+  return secret && (kind.parse(text) !== undefined || isHashWord(text.trimStart()));
+}
+
+/** Reports a secret that is written but has no value, because the member would then lack the protection that its operator expects. */
+function reportEmpty(
+  setting: Setting<unknown>,
+  sources: ConfigSources,
+  file: ReturnType<typeof readEnvFile>,
+  { errors, warnings }: Problems,
+): void {
+  const empty = variablesOf(setting).find((name) => sources.env[name] !== undefined || file.values.has(name));
+  if (empty === undefined) return;
+  if (setting.mayBeEmpty && !file.values.get(empty)?.isCommentedOut) {
+    warnings.push(`${empty} is empty, and counts as not set`);
+  } else errors.push(`${empty} is empty: remove it, or put quotes around a value that begins with #`);
+}
+
+/** Finds a setting's value, and reads a secret from its file. If that fails, adds an error and returns undefined. */
 function findValue(
   key: SettingKey,
   setting: Setting<unknown>,
   sources: ConfigSources,
   file: ReturnType<typeof readEnvFile>,
-  errors: string[],
+  problems: Problems,
 ): Found | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
-  const isPassword = key === 'rootPassword';
-  // Quotes and # in a variable belong to a password, and a secret is never taken for a comment.
-  const isVerbatim = isPassword || (setting.secret && isHashWord(sources.env[name] ?? ''));
-  const given = find(name, sources.flags[key], sources, file, isVerbatim);
+  const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(setting, text));
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
-  if (isPassword && given === undefined && named === undefined) {
-    // An empty password must not count as not set, because the member would serve everybody.
-    const empty = variablesOf(setting).find((one) => sources.env[one] !== undefined || file.values.has(one));
-    const advice = 'remove it to run without a root, or put quotes around a value that begins with #';
-    if (empty !== undefined) errors.push(`${empty} is empty: ${advice}`);
-  } else if (setting.secret && given === undefined && named === undefined && file.values.get(name)?.isCommentedOut) {
-    errors.push(
-      `${name} (${file.path}) begins with #: put quotes around the value, or a space after the # of a comment`,
-    );
-  }
+  if (setting.secret && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {
@@ -194,7 +206,7 @@ function findValue(
     if (content === undefined) throw new Error('there is no such file');
     return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}` };
   } catch (error) {
-    errors.push(`${fileVariable} ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    problems.errors.push(`${fileVariable} ${path}: ${error instanceof Error ? error.message : String(error)}`);
     return undefined;
   }
 }
@@ -205,11 +217,12 @@ function find(
   flag: string | undefined,
   sources: ConfigSources,
   file: ReturnType<typeof readEnvFile>,
-  isVerbatim: boolean = false,
+  isAsWritten: (text: string) => boolean = () => false,
 ): Found | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${flagName(name)}` };
   const text = sources.env[name] ?? '';
-  const variable = isVerbatim ? [withoutFileMarks(text)] : readingsOfVariable(text);
+  const line = withoutFileMarks(text);
+  const variable = isAsWritten(line) ? [line] : readingsOfVariable(text);
   if (variable.at(-1) !== '') return { readings: variable, origin: 'environment' };
   const value = file.values.get(name);
   return value === undefined || value.readings.at(-1) === ''

@@ -18,6 +18,8 @@ export interface Setting<T> {
   readonly doc: string;
   /** Whether the value is a secret, which must never be printed. The variable NAME_FILE can name a file that holds the secret. */
   readonly secret: boolean;
+  /** Whether an empty secret counts as not set, with a warning. Otherwise it is an error. */
+  readonly mayBeEmpty?: boolean | undefined;
   /** The OpenOptions field that receives this setting's value unchanged. */
   readonly option?: keyof OpenOptions | undefined;
 }
@@ -31,10 +33,11 @@ interface Extras<T> {
   readonly default?: T;
   readonly required?: 'always' | 'raft' | 'founder';
   readonly secret?: boolean;
+  readonly mayBeEmpty?: boolean;
   readonly option?: OptionOf<T>;
 }
 
 export function setting<T>(name: string, kind: Kind<T>, doc: string, extras: Extras<T> = {}): Setting<T> {
-  const { required = 'no', secret = false, option } = extras;
-  return { name, kind, default: extras.default, required, doc, secret, option };
+  const { required = 'no', secret = false, mayBeEmpty, option } = extras;
+  return { name, kind, default: extras.default, required, doc, secret, mayBeEmpty, option };
 }

@@ -108,7 +108,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
     'QUORATE_JOIN_TOKEN',
     text('16 to 256 printable characters without spaces', TOKEN),
     'secret of all members: joining and connecting to the peer port need it, or the certificate of a member',
-    { secret: true },
+    { secret: true, mayBeEmpty: true },
   ),
   joinTokenProof: setting(
     'QUORATE_JOIN_TOKEN_PROOF',

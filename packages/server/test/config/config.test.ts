@@ -68,14 +68,23 @@ test('a password of root that looks like a comment, or is empty, never leaves th
 test('a join token that begins with # never counts as not set', () => {
   const token = '#sixteen-characters';
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
+  assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: `\ufeff${token}\r\n` } }).joinToken, token);
+  assert.match(refused({ env: { QUORATE_JOIN_TOKEN: ` ${token}` } }).join(), /16 to 256/);
   assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN="${token}"` }).joinToken, token);
   assert.match(refused({ env: { QUORATE_JOIN_TOKEN: '#short' } }).join(), /16 to 256/);
   const unquoted = refused({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${token}` }).join();
-  assert.match(unquoted, /^QUORATE_JOIN_TOKEN .*put quotes around/);
+  assert.match(unquoted, /^QUORATE_JOIN_TOKEN is empty: .*put quotes around/);
   assert.ok(!unquoted.includes(token));
   for (const unset of ['', ' # none yet']) {
     assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: unset } }).joinToken, undefined);
     assert.equal(accepted({ file: `${SEED_FILE}QUORATE_JOIN_TOKEN=${unset}` }).joinToken, undefined);
+  }
+});
+
+test('an empty join token counts as not set, with a warning', () => {
+  for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
+    const { ok, warnings } = parseWith({ [name]: '' });
+    assert.deepEqual([ok, warnings], [true, [`${name} is empty, and counts as not set`]]);
   }
 });
 
