@@ -147,10 +147,16 @@ function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setti
   return value;
 }
 
-/** Other QUORATE_* variables are ignored. Ignoring these would serve everybody, while the operator believes that a user is needed. */
+/** Other QUORATE_* variables are ignored in silence. These are not, because the operator would believe that a port is protected. */
 function refuseSecureStart(reader: Reader, env: Environment): void {
-  const { rootPassword, rootCertificate } = settings;
-  const given = [rootPassword.name, `${rootPassword.name}_FILE`].filter((name) => env[name] !== undefined);
+  const { rootPassword, rootCertificate, joinToken } = settings;
+  const givenOf = (secret: string): string[] => [secret, `${secret}_FILE`].filter((name) => env[name] !== undefined);
+  for (const name of givenOf(joinToken.name)) {
+    reader.warnings.push(
+      `${name} is ignored: it needs \`quorate serve\`; here, only certificates protect the peer port`,
+    );
+  }
+  const given = givenOf(rootPassword.name);
   if (readVariable(reader, env, rootCertificate) === true) given.push(rootCertificate.name);
   for (const name of given) {
     reader.errors.push(

@@ -339,6 +339,12 @@ describe('the settings for a secure start', () => {
     }
     assert.ok(plan('', { QUORATE_ROOT_CERTIFICATE: 'false' }).ok);
   });
+
+  it('get a warning if they would protect only the peer port', () => {
+    for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
+      assert.match(planned('', { [name]: 'sixteen-characters' }).warnings.join(), new RegExp(`${name} is ignored: `));
+    }
+  });
 });
 
 describe('QUORATE_AWAIT_DISK', () => {
