@@ -27,7 +27,7 @@ export interface BackupSource {
   readonly address: string;
   /** A client of this member alone. The caller closes it. */
   readonly client: Client;
-  /** The same member, for the HTTP API. */
+  /** Requests to the HTTP API use these endpoints, so that they reach the same member as `client`. */
   readonly http: Endpoints;
   /** Revision that a current backup has at least, or 0 if unknown. */
   readonly revision: number;

@@ -50,7 +50,8 @@ export const FOLDER_FILES = {
 
 /**
  * Common name of the CA that `quorate certificates` creates for clients. The name declares that the CA's certificates stand for users.
- * Those of other CAs may not: release 0.3.0 made a client.crt named root that programs could share, because each also needed a password.
+ * Certificates of other CAs may stand for nobody: release 0.3.0 made a client.crt named root that programs could share, because each
+ * program also needed a password.
  */
 export const USERS_CA = 'Quorate users CA';
 

@@ -35,8 +35,8 @@ export interface GatedDoor {
 }
 
 /**
- * What a call is for. All but `data` help to recover from a lost majority. A login counts as `backup`. A `local-backup` is one that a
- * caller on the member's own machine asks for.
+ * A call's purpose decides whether the call passes a closed gate: every purpose but `data` helps to recover from a lost majority. A login
+ * counts as `backup`. A `local-backup` is a backup for a caller on the member's own machine.
  */
 export type Purpose = 'data' | 'status' | 'backup' | 'local-backup';
 
