@@ -126,17 +126,21 @@ describe('the table of permissions', () => {
 
   const join: NonNullable<OpenOptions['join']> = (request) => first.member.cluster.join(request);
 
-  /** Runs the denied calls while the third member gets no entries. Lets it catch up once the calls that need no leader are answered. */
+  /**
+   * Runs the denied calls while the third member gets no entries. Lets it catch up once the calls that need no leader are answered. On a
+   * busy machine, the member may have lost its leader by then.
+   */
   async function admittedWhileShut(
     t: TestContext,
     callers: Parameters<typeof admittedInError>[0],
-  ): Promise<readonly string[]> {
+  ): Promise<{ readonly admitted: readonly string[]; readonly hadLeader: boolean }> {
     const admitted = admittedInError(callers);
     const probe = new Doors(t, { address: third.address });
     // Each round trip of the probe lets the calls, which were sent earlier, advance by a step.
     for (let step = 0; step < 10; step += 1) await probe.keyApi(['GET', '/version']);
+    const hadLeader = third.member.door.hasLeader();
     valve.isShut = false;
-    return await admitted;
+    return { admitted: await admitted, hadLeader };
   }
 
   before(async () => {
@@ -160,7 +164,8 @@ describe('the table of permissions', () => {
     valve.isShut = true;
     third = await serve('third', { peer: thirdPeer, join });
     assert.equal(third.member.door.rights().auth.isEnabled, false);
-    assert.deepEqual(await admittedWhileShut(t, doorsOf(t, third.address, tokens)), []);
+    const { admitted } = await admittedWhileShut(t, doorsOf(t, third.address, tokens));
+    assert.deepEqual(admitted, []);
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
 
@@ -174,9 +179,12 @@ describe('the table of permissions', () => {
     const { token } = await clientOf(t, third).call(AUTH.Authenticate, { name: 'former', password: PASSWORD });
     valve.isShut = true;
     await auth.deleteUser('former');
-    const admitted = await admittedWhileShut(t, new Map([['former', new Doors(t, { address: third.address, token })]]));
+    const former = new Doors(t, { address: third.address, token });
+    const { admitted, hadLeader } = await admittedWhileShut(t, new Map([['former', former]]));
+    // A member without a leader gives a backup on its old permissions, because it may be the survivor of a lost majority.
+    const isRecovery = (name: string): boolean => name === 'Snapshot' && !hadLeader;
     assert.deepEqual(
-      admitted.filter((name) => !FROM_OLD_STATE.has(name)),
+      admitted.filter((name) => !FROM_OLD_STATE.has(name) && !isRecovery(name)),
       [],
     );
   });

@@ -1,4 +1,5 @@
 /** Compares a server's responses with servers/permission-table.ts. */
+import { ETCD_ERRORS, GRPC_CODES } from '@quorate/proto';
 import type { DoorsByCaller } from '@quorate/testkit/servers/guarded-server';
 import { ROWS, refusalOf } from '@quorate/testkit/servers/permission-table';
 
@@ -41,20 +42,31 @@ export async function wrongAnswers(callers: DoorsByCaller): Promise<readonly str
   return wrong;
 }
 
-/** Responses of a member that cannot serve at present. */
-const UNAVAILABLE = /^UNAVAILABLE |rpc not supported for learner$|^50[34]$/u;
+/** Whether the member could not serve at the time. Elections send such an error with the code UNKNOWN, so its text counts too. */
+function isUnavailable(response: string): boolean {
+  const texts = Object.values(ETCD_ERRORS).flatMap(({ grpcCode, text }) =>
+    grpcCode === GRPC_CODES.UNAVAILABLE ? [`UNKNOWN ${text}`] : [],
+  );
+  return /^UNAVAILABLE |^50[34]$/u.test(response) || texts.includes(response);
+}
+
+const LEARNER = /rpc not supported for learner$/u;
 /** A deleted user's token fails with one of several errors, depending on the step at which the member learns of the deletion. */
 const DENIED = /user name not found$|^40[13]$/u;
 
 /**
  * Sends every request that the table denies, all at once, which is possible because none of them may change anything. Returns the names of
- * those that were neither refused nor turned away for now.
+ * those that were admitted. Throws at a response that shows neither an admission nor a refusal, such as a missed deadline.
  */
 export async function admittedInError(callers: DoorsByCaller): Promise<readonly string[]> {
   const admitted = new Set<string>();
   const check = async (name: string, asked: Promise<string | number>): Promise<void> => {
-    const answer = String(await asked);
-    if (![REFUSAL, DENIED, UNAVAILABLE].some((pattern) => pattern.test(answer))) admitted.add(name);
+    const response = await asked;
+    const text = String(response);
+    if ([REFUSAL, DENIED, LEARNER].some((pattern) => pattern.test(text))) return;
+    const verdict = typeof response === 'number' ? httpVerdictOf(response) : verdictOf(response);
+    if (verdict === 'may') admitted.add(name);
+    else if (!isUnavailable(text)) throw new Error(`${name} was neither admitted nor refused: ${text}`);
   };
   const checks = [...callers].flatMap(([caller, doors]) =>
     ROWS.filter(({ may }) => !may.includes(caller)).flatMap((row) => {
