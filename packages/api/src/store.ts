@@ -48,6 +48,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /** Ends all calls, watches and renewals of this process. Safe to call twice. */
   abstract close(): Promise<void>;
 
+  /** Closes the store at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

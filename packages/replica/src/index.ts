@@ -41,9 +41,7 @@ export {
   type AlarmKind,
   type Command,
   type Compare,
-  decodeCommand,
   type ErrorResponse as StoreErrorResponse,
-  encodeCommand,
   type Key,
   type KeyRange,
   type KeyValue as StoreKeyValue,
@@ -52,12 +50,9 @@ export {
   type LeaseInfo,
   NO_LEASE,
   type Operation,
-  putOf,
-  type RangeInSlices,
   type RangeOperation,
   type RangeResponse,
   type Response as StoreResponse,
-  rangeOf,
   type StoreErrorCode,
   type StoreEvent,
   type StoreHash,
@@ -65,6 +60,7 @@ export {
   type TxnResponse,
   type WriteLimits,
 } from '@quorate/store';
+export * from './accidental.js';
 export type { StaticIds } from './adapters/system/member-ids.js';
 export type { TlsOptions } from './adapters/tls/options.js';
 export type { Failure, FailureCode, Result } from './core/common/failure.js';
@@ -98,29 +94,21 @@ export {
   type MemberDoor,
   type MemberInfo,
   type MemberMetrics,
-  type MemberPlace,
   type MemberStatus,
   type Outcome,
   type PeerMetrics,
   type PutResult,
-  type PutWaiter,
   QuorateError,
   type RangeOptions,
   type RangeResult,
   type ReadOptions,
   type RemoveOptions,
   type Role,
-  type Selecting,
   type StateSnapshot,
   type StoreReader,
-  // Former name of StoreReader, kept for compatibility.
-  type StoreReader as Store,
-  type StoreRights,
   type WorkMetrics,
   type WriteOptions,
 } from './member/interface/api.js';
-export { kvThrough } from './member/kv-through.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';
-export { type Caller, type ServedDoor, type ServedStore, UserDoor } from './member/user-door.js';
 export type { Trace } from './seams/index.js';

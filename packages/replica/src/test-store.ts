@@ -36,6 +36,7 @@ export class TestStore extends Store {
     this.#process.pause();
   }
 
+  /** Ends a pause(). */
   resume(): void {
     this.#process.resume();
   }
@@ -58,6 +59,7 @@ export class TestStore extends Store {
  */
 const LEAVING_MS = 100;
 
+/** Returns a new, empty store in memory. */
 export function testStore(options?: TestStoreOptions): TestStore {
   const shared = testWorld(options);
   return new TestStore(shared, shared.network);

@@ -43,7 +43,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     this.#codec = codec;
   }
 
-  /** Resolves when the initial read has filled the cache. */
+  /** Resolves when the initial read has filled the cache. @internal */
   static async open<Value>(
     store: BasicStore,
     options: CacheOptions,

@@ -67,6 +67,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     this.#initial = initial === undefined ? undefined : (optionsOf('value', initial, INITIAL) as Initial<Output>);
   }
 
+  /** Reads the value. For a missing key, returns the initial value or undefined. */
   async get(options?: GetOptions): Promise<Output | Absent> {
     return (await this.#read(await this.#store.kv.get(this.#key, options))) as Output | Absent;
   }
@@ -76,6 +77,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     return await this.#store.kv.put(this.#key, await this.#codec.encode(value), options);
   }
 
+  /** Deletes the key. */
   async delete(options?: DeleteOptions): Promise<DeleteResult> {
     return await this.#store.kv.delete(this.#key, options);
   }
@@ -208,6 +210,7 @@ export class BytesValue extends Value<Bytes, Buffer> {
     this.#key = key;
   }
 
+  /** Treats the value as UTF-8 text. */
   text(): Value<string>;
   text(options: Initial<string>): Value<string, string, never>;
   text(options?: Initial<string>): Value<string, string, never> {

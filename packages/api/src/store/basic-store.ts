@@ -14,7 +14,9 @@ import { Writes } from './writes.js';
 const LEAVING_MS = 2_000;
 
 export class BasicStore {
+  /** Reads and writes keys. */
   readonly kv: Kv;
+  /** Grants and revokes leases. A key that is attached to a lease is deleted when the lease ends. */
   readonly leases: Leases;
   /** The clock that recipes use. In a `testStore`, the test advances it. */
   readonly clock: Clock;
@@ -40,17 +42,17 @@ export class BasicStore {
     onAbort(backend.closed, () => this.#closing.abort(backend.closed.reason));
   }
 
-  /** Gives recipes the store's guarded writes, which are no part of a store's own interface. */
+  /** Gives recipes the store's guarded writes, which are no part of a store's own interface. @internal */
   static writesOf(store: BasicStore): Writes {
     return store.#writes;
   }
 
-  /** Aborted when close() is called or the store stops on its own. Background tasks must then end. */
+  /** Aborted when close() is called or the store stops on its own. Background tasks must then end. @internal */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
 
-  /** A signal that is aborted once the store accepts no more calls. */
+  /** A signal that is aborted once the store accepts no more calls. @internal */
   get closed(): AbortSignal {
     return this.#backend.closed;
   }
@@ -58,6 +60,7 @@ export class BasicStore {
   /**
    * Registers `work` as a background task that close() waits for, and returns `work`. The task must stop once the `closing` signal is
    * aborted.
+   * @internal
    */
   task<Result>(work: Promise<Result>): Promise<Result> {
     const settled = work.then(
@@ -69,7 +72,7 @@ export class BasicStore {
     return work;
   }
 
-  /** Registers a cleanup callback for close() to run. Returns a function that unregisters it. */
+  /** Registers a cleanup callback for close() to run. Returns a function that unregisters it. @internal */
   hold(release: () => Promise<void>): () => void {
     this.#held.add(release);
     return () => void this.#held.delete(release);

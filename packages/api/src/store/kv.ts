@@ -64,6 +64,7 @@ export class Kv {
     this.#counters = new Counters(writes);
   }
 
+  /** Reads one key. Resolves with undefined if the key does not exist. */
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
     const taken = optionsOf('get', options, GET);
     const { keyValues } = await this.#backend.range({ key: keyOf('key', key), ...readOf(taken) }, callOf(taken));

@@ -28,6 +28,7 @@ export interface Lease extends AsyncDisposable {
    * signal to any work that depends on the lease.
    */
   readonly signal: AbortSignal;
+  /** Returns the lease's remaining time. */
   timeToLive(options?: TimeToLiveOptions): Promise<TimeToLive>;
   /** Ends the lease, which deletes its keys. If the call fails, the lease ends after its time to live. */
   revoke(options?: CallOptions): Promise<void>;
@@ -76,6 +77,7 @@ export class Leases {
    *
    * Call this method only before your operation's first write. After a write, `rejected` would wrongly tell the application that nothing
    * changed.
+   * @internal
    */
   async unused(options: GrantOptions & { readonly ttlMs: number }): Promise<Lease> {
     try {
@@ -88,10 +90,12 @@ export class Leases {
     }
   }
 
+  /** Ends a lease, which deletes its keys. */
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
     await this.#backend.revoke(leaseId('id', id), optionsOf('revoke', options, CALL));
   }
 
+  /** Returns a lease's remaining time. */
   async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
     const { keys = false, ...call } = optionsOf('timeToLive', options, TIME_TO_LIVE);
     return await this.#backend.timeToLive(leaseId('id', id), { ...call, keys });

@@ -43,12 +43,19 @@ function condition(keys: unknown, comparison: unknown, target: Target): Conditio
 type When<Value> = <Keys extends SelectingKeys<Keys>>(keys: Keys, comparison: Comparison, value: Value) => Condition;
 
 export interface Conditions {
+  /** Compares a key's value, byte by byte: `when.value('colour', '=', 'blue')`. False for a missing key. */
   readonly value: When<Bytes>;
+  /** Compares the number of writes to a key since it was created. */
   readonly version: When<number>;
+  /** Compares the revision at which a key was created. */
   readonly createRevision: When<number>;
+  /** Compares the revision of a key's last change: `when.modRevision('colour', '=', found.modRevision)`. */
   readonly modRevision: When<number>;
+  /** Compares the ID of a key's lease. */
   readonly lease: When<bigint>;
+  /** True if the key exists. */
   readonly exists: (key: Bytes) => Condition;
+  /** True if the key does not exist. */
   readonly absent: (key: Bytes) => Condition;
 }
 
@@ -120,9 +127,11 @@ export interface DeleteSettings {
 const DELETE: Table<DeleteSettings> = { previous: flag };
 
 export interface Operations {
+  /** Reads one key. */
   readonly get: (key: Bytes) => Operation;
   /** Reads a range. If none of `key`, `prefix`, `from` and `to` is set, reads every key. */
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
+  /** Writes a value. */
   readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
   /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. */
   readonly increment: (key: Bytes, by?: number, settings?: UpdateSettings) => Operation;
@@ -130,7 +139,9 @@ export interface Operations {
   readonly append: (key: Bytes, value: Bytes, settings?: UpdateSettings) => Operation;
   /** Applies a JSON Merge Patch (RFC 7396) to the value. A missing key counts as {}. */
   readonly merge: (key: Bytes, patch: JsonPatch, settings?: UpdateSettings) => Operation;
+  /** Deletes one key, or a selection such as `{ prefix: 'jobs/' }`. */
   readonly delete: <Keys extends SelectingKeys<Keys>>(keys: Keys, settings?: DeleteSettings) => Operation;
+  /** Nests a transaction: runs `success` if every condition is true, else `failure`. */
   readonly txn: (
     conditions: readonly Condition[],
     success: readonly Operation[],

@@ -65,6 +65,7 @@ export class StoreWatch implements Watch, AsyncDisposable {
     return this.#watch.nextRevision;
   }
 
+  /** Yields the events in batches of whole revisions, instead of one by one. Use either this method or the iteration of single events. */
   batches(): Batches {
     return this.#iterate((batch) => [batch]);
   }

@@ -2,6 +2,7 @@
 import { invalidArgument } from '../member/arguments/kinds.js';
 import type { OpenOptions } from '../member/arguments/options.js';
 
+/** The options of open(). */
 export interface ClusterOptions extends Omit<OpenOptions, 'cluster'> {
   /**
    * Creates a cluster from the peer addresses (host:port) of all members. Open every member with the same list. Each member's

@@ -19,9 +19,11 @@ const LEAVING_MS = 2_000;
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
   declare readonly kv: MemberKv;
+  /** The cluster's status and membership. */
   readonly cluster: Cluster;
   /** Users and roles. */
   readonly auth: MemberAuth;
+  /** The low-level interface, for backups and for servers that translate a protocol. */
   readonly door: MemberDoor;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;

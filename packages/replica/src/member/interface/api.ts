@@ -357,7 +357,7 @@ export interface MemberDoor {
    * command's timestamp field, if there is one.
    */
   execute(command: Command, done: (result: Result<StoreResponse>) => void): void;
-  /** Like execute(), but takes a put command that is already encoded with encodeCommand(). */
+  /** Like execute(), but takes a put command that is already encoded with encodeCommand(). @internal */
   put(command: Uint8Array, waiter: PutWaiter): void;
   /**
    * Waits until store() satisfies the requested consistency, then calls `done`. Read the store inside the callback, because the store may
@@ -372,6 +372,7 @@ export interface MemberDoor {
    *
    * Commands sent through directDoor() are the exception. While authentication is enabled, each of them must name a permitted user as its
    * `author`.
+   * @internal
    */
   rights(): StoreRights;
   /**
@@ -393,7 +394,7 @@ export interface MemberDoor {
    * be unaware of a newly elected leader.
    */
   isCurrentLeader(): boolean;
-  /** Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log entry. */
+  /** Increments `MemberMetrics.leasesRenewed`. Call this for a lease renewal that was served without a log entry. @internal */
   countRenewal(): void;
   /** True if this member has no vote. */
   isLearner(): boolean;

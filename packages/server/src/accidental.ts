@@ -1,0 +1,12 @@
+/** Names that became public by accident. They keep working, but the API reference leaves them out. Add nothing here. */
+
+/** @internal */
+export { flagName } from './config/settings.js';
+/** @internal */
+export { HttpApi, type HttpApiOptions } from './http-api/api.js';
+/** @internal */
+export { HttpServer, type HttpServerOptions } from './listen/server.js';
+/** @internal */
+export type { HttpRequest, HttpResponse } from './listen/types.js';
+/** @internal */
+export { Metrics } from './metrics/metrics.js';
