@@ -50,13 +50,8 @@ export async function runCli(
   const exit = (code: number): void => {
     exitCode = code;
   };
-  const program = buildProgram(io, loadServe);
-  addStoreCommands(program, io, exit);
-  addSimulate(program, io, exit);
-  addHelp(program);
-  pointToHelp(program, program.name());
   try {
-    await program.parseAsync([...argv], { from: 'user' });
+    await programOf(io, loadServe, exit).parseAsync([...argv], { from: 'user' });
     return exitCode;
   } catch (error) {
     // Print nothing: the argument parser (Commander) has already printed its error. Commander also throws after printing the help or the
@@ -68,7 +63,8 @@ export async function runCli(
   }
 }
 
-function buildProgram(io: CliIo, loadServe: () => Promise<ServeModules>): Command {
+/** Defines all commands. docs/reference/command-line.md is generated from the result. A command calls `exit` to set the exit code. */
+export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exit: (code: number) => void): Command {
   const program = new Command('quorate')
     .description('A strongly consistent, Raft-replicated key-value store: server and command line.')
     .version(QUORATE_VERSION, '--version', 'print the version')
@@ -93,6 +89,10 @@ function buildProgram(io: CliIo, loadServe: () => Promise<ServeModules>): Comman
   addBackups(program, io);
   addCertificates(program, io);
   addUsers(program, io);
+  addStoreCommands(program, io, exit);
+  addSimulate(program, io, exit);
+  addHelp(program);
+  pointToHelp(program, program.name());
   return program;
 }
 

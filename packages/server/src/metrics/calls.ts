@@ -36,6 +36,8 @@ const REQUEST_TYPES: ReadonlyMap<string, string> = new Map([
   ['Alarm', 'Alarm'],
 ]);
 
+const CALL_LABELS = ['grpc_type', 'grpc_service', 'grpc_method'];
+
 const byMethod =
   (read: (count: CallCount) => Sample['value']) =>
   ({ counts }: CallStats): readonly Sample[] =>
@@ -48,24 +50,33 @@ const succeeded =
     (find(counts, service, method)?.succeeded ?? new CallTimes()).within(bounds);
 
 export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
-  ['grpc_server_started_total', 'counter', 'Started calls, over gRPC and as JSON.', byMethod((count) => count.started)],
+  [
+    'grpc_server_started_total',
+    'counter',
+    'Started calls, over gRPC and as JSON.',
+    byMethod((count) => count.started),
+    CALL_LABELS,
+  ],
   [
     'grpc_server_handled_total',
     'counter',
     'Ended calls, over gRPC and as JSON, by code.',
     ({ counts }) => counts.all().flatMap(handled),
+    [...CALL_LABELS, 'grpc_code'],
   ],
   [
     'grpc_server_msg_received_total',
     'counter',
     'Messages from clients, over gRPC and as JSON.',
     byMethod((count) => count.messagesReceived),
+    CALL_LABELS,
   ],
   [
     'grpc_server_msg_sent_total',
     'counter',
     'Messages to clients, over gRPC and as JSON.',
     byMethod((count) => count.messagesSent),
+    CALL_LABELS,
   ],
   [
     'etcd_server_client_requests_total',
@@ -76,6 +87,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
         { value: unary, labels: { type: 'unary', client_api_version: version } },
         { value: streams, labels: { type: 'stream', client_api_version: version } },
       ]),
+    ['type', 'client_api_version'],
   ],
   [
     'etcd_debugging_mvcc_watch_stream_total',
@@ -109,6 +121,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
     byMethod((count) =>
       together(count.succeeded.within(CALL_BOUNDS.handling), count.failed.within(CALL_BOUNDS.handling)),
     ),
+    CALL_LABELS,
   ],
   [
     'etcd_server_request_duration_seconds',
@@ -119,6 +132,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
         const type = REQUEST_TYPES.get(count.name);
         return type === undefined ? [] : bySuccess(count, CALL_BOUNDS.request, { type });
       }),
+    ['type', 'success'],
   ],
   [
     'etcd_server_range_duration_seconds',
@@ -128,6 +142,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
       const count = find(counts, 'etcdserverpb.KV', 'Range');
       return count === undefined ? [] : bySuccess(count, CALL_BOUNDS.range, {});
     },
+    ['success'],
   ],
   [
     'etcd_debugging_server_watch_send_loop_control_stream_duration_seconds',

@@ -28,17 +28,20 @@ export const CERTIFICATE_ROWS: readonly MetricRow<Certificates>[] = [
     'gauge',
     'Seconds until the certificate expires; negative afterwards.',
     (ports) => ofEach(ports, ({ expiry }) => secondsUntil(expiry.atMs)),
+    ['port'],
   ],
   [
     'quorate_tls_revocation_list_expiry_seconds',
     'gauge',
     'Seconds until a newer revocation list is due; negative afterwards.',
     (ports) => ofEach(ports, ({ revocationsUntilMs }) => secondsUntil(revocationsUntilMs)),
+    ['port'],
   ],
   [
     'quorate_tls_reload_failures_total',
     'counter',
     'Changed certificates that could not be used; the old ones stay in use.',
     (ports) => ofEach(ports, ({ reloadFailures }) => reloadFailures),
+    ['port'],
   ],
 ];

@@ -13,6 +13,7 @@ export const CLUSTER_ROWS: readonly MetricRow<ClusterIdentity>[] = [
     'gauge',
     "Id of the member's cluster, as a label.",
     ({ clusterId }) => [{ value: 1, labels: { cluster_id: memberIdText(clusterId) } }],
+    ['cluster_id'],
   ],
   [
     'quorate_second_cluster',

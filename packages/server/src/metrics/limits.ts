@@ -14,5 +14,6 @@ export const LIMIT_ROWS: readonly MetricRow<Pick<RequestLimits, 'refused'>>[] = 
       { value: refused.user, labels: USER },
       { value: refused.address, labels: ADDRESS },
     ],
+    ['limit'],
   ],
 ];

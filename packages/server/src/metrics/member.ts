@@ -135,12 +135,14 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
     'counter',
     'Bytes sent, by receiving member.',
     ({ metrics: m }) => perMember('To', m.peerBytesSent),
+    ['To'],
   ],
   [
     'etcd_network_peer_received_bytes_total',
     'counter',
     'Bytes received, by sending member.',
     ({ metrics: m }) => perMember('From', m.peerBytesReceived),
+    ['From'],
   ],
   [
     'etcd_network_known_peers',
@@ -150,6 +152,7 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
       members
         .filter((one) => one.id !== id)
         .map((one) => ({ value: 1, labels: { Local: hexId(id), Remote: hexId(one.id) } })),
+    ['Local', 'Remote'],
   ],
   [
     'etcd_debugging_server_alarms',
@@ -160,18 +163,21 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
         value: 1,
         labels: { server_id: hexId(member), alarm_type: alarm === 'no-space' ? 'NOSPACE' : 'CORRUPT' },
       })),
+    ['server_id', 'alarm_type'],
   ],
   [
     'etcd_server_id',
     'gauge',
     'Id of this member, in hexadecimal, as a label.',
     ({ status }) => [{ value: 1, labels: { server_id: hexId(status.id) } }],
+    ['server_id'],
   ],
   [
     'quorate_raft_match_index',
     'gauge',
     'At the leader: last index known to be durable at each member.',
     ({ status }) => perMember('member', status.matchIndex),
+    ['member'],
   ],
 ];
 
@@ -194,6 +200,7 @@ export const HEALTH_ROWS: readonly MetricRow<Health>[] = [
       checks
         .filter(({ successes, failures }) => successes + failures > 0)
         .map(({ type, name, hasSucceeded }) => ({ value: Number(hasSucceeded), labels: { type, name } })),
+    ['type', 'name'],
   ],
   [
     'etcd_server_healthchecks_total',
@@ -204,5 +211,6 @@ export const HEALTH_ROWS: readonly MetricRow<Health>[] = [
         { value: successes, labels: { type, name, status: 'success' } },
         { value: failures, labels: { type, name, status: 'error' } },
       ]),
+    ['type', 'name', 'status'],
   ],
 ];

@@ -1,4 +1,4 @@
-/** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this folder. */
+/** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this folder, then `make reference`. */
 
 import type { Member } from '@quorate/replica';
 import { collectDefaultMetrics, Registry } from 'prom-client';
@@ -35,18 +35,21 @@ const SCRAPE_ROWS: readonly MetricRow<Scrapes>[] = [
     'gauge',
     'Version of etcd whose API is served, as a label.',
     () => [{ value: 1, labels: { server_version: ETCD_VERSION } }],
+    ['server_version'],
   ],
   [
     'etcd_cluster_version',
     'gauge',
     "Major and minor version of the cluster's API, as a label.",
     () => [{ value: 1, labels: { cluster_version: ETCD_CLUSTER_VERSION.split('.', 2).join('.') } }],
+    ['cluster_version'],
   ],
   [
     'quorate_info',
     'gauge',
     "Quorate's version, as a label.",
     () => [{ value: 1, labels: { version: QUORATE_VERSION } }],
+    ['version'],
   ],
   ['promhttp_metric_handler_requests_in_flight', 'gauge', 'Scrapes under way.', ({ underWay }) => underWay],
   [
@@ -58,8 +61,22 @@ const SCRAPE_ROWS: readonly MetricRow<Scrapes>[] = [
       { value: failures, labels: { code: 500 } },
       { value: 0, labels: { code: 503 } },
     ],
+    ['code'],
   ],
 ];
+
+/** Every table of metrics, by the title of its section in docs/reference/metrics.md. */
+export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>> = {
+  Member: [...MEMBER_ROWS, ...CLUSTER_ROWS],
+  'Storage and background work': WORK_ROWS,
+  Peers: PEER_ROWS,
+  "Requests to etcd's API": CALL_ROWS,
+  'HTTP requests': REQUEST_ROWS,
+  'Health checks': HEALTH_ROWS,
+  Security: [...CERTIFICATE_ROWS, ...AUDIT_ROWS, ...LIMIT_ROWS],
+  'Versions and scrapes': SCRAPE_ROWS,
+  Process: RUNTIME_ROWS,
+};
 
 /** Optional metric sources. A disabled feature is undefined and exports no metrics. */
 export interface UserSources {

@@ -77,12 +77,14 @@ export const REQUEST_ROWS: readonly MetricRow<RequestMetrics>[] = [
         .flatMap(({ route, method, counts }) =>
           [...counts].map(([code, value]) => ({ value, labels: { route, method, code } })),
         ),
+    ['route', 'method', 'code'],
   ],
   [
     'quorate_http_request_duration_seconds',
     'histogram',
     'Time from the head of an HTTP request to its answer.',
     (requests) => requests.used().map((cell) => ({ value: cell.durations(), labels: cell.labels })),
+    ['route', 'method'],
   ],
 ];
 

@@ -64,12 +64,19 @@ const ROWS: readonly MetricRow<ProcessReader>[] = [
     'Bytes sent in the network namespace of the process.',
     () => octets('OutOctets'),
   ],
-  ['go_info', 'gauge', 'Version of Node.js, as a label.', () => [{ value: 1, labels: { version: process.version } }]],
+  [
+    'go_info',
+    'gauge',
+    'Version of Node.js, as a label.',
+    () => [{ value: 1, labels: { version: process.version } }],
+    ['version'],
+  ],
   [
     'etcd_server_go_version',
     'gauge',
     'Version of Node.js, as a label.',
     () => [{ value: 1, labels: { server_go_version: process.version } }],
+    ['server_go_version'],
   ],
   [
     'go_gc_duration_seconds',

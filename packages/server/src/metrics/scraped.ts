@@ -22,6 +22,8 @@ export type MetricRow<Source> = readonly [
   type: MetricType,
   help: string,
   read: (source: Source) => Sample['value'] | readonly Sample[],
+  /** Names of the samples' labels, for docs/reference/metrics.md. A histogram's `le` and a summary's `quantile` are left out. */
+  labels?: readonly string[],
 ];
 
 /** A metric in Prometheus' text format. */

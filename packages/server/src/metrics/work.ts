@@ -122,6 +122,7 @@ export const WORK_ROWS: readonly MetricRow<WorkMetrics>[] = [
         const op = OPERATIONS[kind];
         return op === undefined ? [] : [{ value: seconds, labels: { version: 'v3', op, success: String(isDone) } }];
       }),
+    ['version', 'op', 'success'],
   ],
 ];
 
@@ -141,42 +142,49 @@ export const PEER_ROWS: readonly MetricRow<MemberReading>[] = [
     'histogram',
     'Round trip times to other members.',
     perPeer((peer) => peer.roundTripSeconds),
+    ['To'],
   ],
   [
     'etcd_network_peer_sent_failures_total',
     'counter',
     'Messages that could not be sent and connections that failed, by member.',
     perPeer((peer) => peer.sendFailures),
+    ['To'],
   ],
   [
     'etcd_network_snapshot_send_success',
     'counter',
     'Snapshots sent, by member.',
     perPeer((peer) => peer.snapshotsSent),
+    ['To'],
   ],
   [
     'etcd_network_snapshot_send_failures',
     'counter',
     'Snapshots that could not be sent, by member.',
     perPeer((peer) => peer.snapshotSendFailures),
+    ['To'],
   ],
   [
     'etcd_network_snapshot_receive_success',
     'counter',
     'Snapshots received, by sending member.',
     perPeer((peer) => peer.snapshotsReceived, 'From'),
+    ['From'],
   ],
   [
     'etcd_network_active_peers',
     'gauge',
     'Whether another member is connected.',
     perConnection((peer) => Number(peer.isConnected)),
+    ['Local', 'Remote'],
   ],
   [
     'etcd_network_disconnected_peers_total',
     'counter',
     'Lost connections to other members.',
     perConnection((peer) => peer.disconnects),
+    ['Local', 'Remote'],
   ],
 ];
 
