@@ -6,8 +6,8 @@
  * 2. The second starts three member processes. Clients `POST` to one member and `GET` from another. The load has three stages:
  *    one client that pauses for a second after each write, one client without pauses, and 64 clients.
  *
- * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This program installs
- * etcd-server if necessary, and skips etcd if the installation fails.
+ * The single-client test without pauses also runs against a three-member etcd cluster, through its JSON gateway. This program builds
+ * etcd if necessary, and skips etcd if the build fails.
  *
  * The API comes from a demo program written in Go, and the first load stage imitates the demo's load script. The demo's published figures
  * are printed too. They are not a fair comparison, because they come from another machine (Intel i7-6820HQ, 2.7 GHz) and another load tool.
@@ -20,8 +20,8 @@ import { openStandalone } from '@quorate/replica';
 import { HttpApi } from '@quorate/server';
 import { ProcessCluster } from '@quorate/testkit';
 import { leaderMember, requireTools, versionOf } from './etcd/cluster.js';
-import { System as EtcdSystem } from './etcd/systems.js';
-import { RawClient } from './raw-client.js';
+import { ETCD, System as EtcdSystem } from './etcd/systems.js';
+import { RawClient } from './load/raw-client.js';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
@@ -197,7 +197,7 @@ async function startQuorate(): Promise<System> {
 /** Starts etcd. Returns undefined if etcd cannot be installed. */
 async function startEtcd(): Promise<System | undefined> {
   try {
-    await requireTools();
+    requireTools();
   } catch (error) {
     console.error(`etcd is left out: ${(error as Error).message.trim()}`);
     return undefined;
@@ -283,7 +283,7 @@ function printRatios(rows: readonly Row[]): void {
     return theirs === undefined || ours === undefined ? undefined : `${what} ${(ours / theirs).toFixed(2)}`;
   });
   if (ratios.includes(undefined)) return;
-  console.log(`\nmedians of one client by those of ${versionOf('etcd')}'s gateway: ${ratios.join(', ')}`);
+  console.log(`\nmedians of one client by those of ${versionOf(ETCD)}'s gateway: ${ratios.join(', ')}`);
 }
 
 function print(seconds: number, allocatedMB: number, rows: readonly Row[]): void {

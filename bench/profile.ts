@@ -2,9 +2,9 @@
  * Profiles Quorate under the workloads in bench/etcd. Shows how much CPU time each part of the code uses per call, on the leader and on a
  * follower.
  *
- *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--with tls,users] [--out bench/results/profile]
+ *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--out bench/results/profile]
  *
- * `--rows` selects benchmarks by name and phase, such as "put, 64 in flight, fresh". To compare two versions of the code, use a separate
+ * `--rows` selects benchmarks by name, as in etcd/main.ts. Each is profiled when it is warm. To compare two versions of the code, use a separate
  * `--out` folder for each version. CPU time is grouped by code area, such as a package or folder. The output files are:
  *
  *     <row>.txt                   the CPU time of each code area, and the call tree
@@ -20,19 +20,16 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { machine, requireTools } from './etcd/cluster.js';
-import { guardsOf } from './etcd/guards.js';
-import { matchingGroups, runRound } from './etcd/round.js';
-import { type Row, SPREAD_KEYS } from './etcd/rows.js';
 import type { System, SystemMember } from './etcd/systems.js';
+import { DURATIONS, type Row, type Run, rowsOf, withRow } from './etcd/throughput.js';
 import { type CallTree, callTree, ROOMS, type Room, roomShares } from './profile/call-tree.js';
 import { flameChart, textChart } from './profile/flame-chart.js';
 import { SAMPLER, type Sampled, Sampling } from './profile/sampling.js';
 
 const { values } = parseArgs({
   options: {
-    rows: { type: 'string', default: '' },
+    rows: { type: 'string' },
     seconds: { type: 'string', default: '3' },
-    with: { type: 'string', default: '' },
     out: {
       type: 'string',
       default: path.join(path.dirname(fileURLToPath(import.meta.url)), '..', 'results', 'profile'),
@@ -40,7 +37,6 @@ const { values } = parseArgs({
   },
 });
 const seconds = Number(values.seconds);
-const WARM_UP_CALLS = 40_000;
 
 /** Profile of one member in one benchmark. Times are CPU microseconds per call. */
 interface Profiled {
@@ -57,22 +53,14 @@ interface Profiled {
 
 const all: Profiled[] = [];
 
-async function profileRow(row: Row, system: System, leader: SystemMember): Promise<void> {
+async function profileRow({ name }: Row, run: Run, system: System, leader: SystemMember): Promise<void> {
   const follower = system.members.find((member) => member !== leader) as SystemMember;
-  let sampled: readonly [Sampled, Sampled] | undefined;
-  const result = await row.run(leader.origin, {
-    seconds,
-    measured: async (load) => {
-      const samplings = await Promise.all([Sampling.begin(leader), Sampling.begin(follower)]);
-      const loaded = await load();
-      sampled = await Promise.all([samplings[0].end(), samplings[1].end()]);
-      return loaded;
-    },
-  });
-  if (sampled === undefined) throw new Error(`${row.name} measured nothing`);
-  const name = `${row.name}, ${row.phase}`;
+  await run(DURATIONS.cold + DURATIONS.warmUp);
+  const samplings = await Promise.all([Sampling.begin(leader), Sampling.begin(follower)]);
+  const result = await run(seconds);
+  const sampled = await Promise.all(samplings.map((sampling) => sampling.end()));
   const texts = (['leader', 'follower'] as const).map((role, i) => {
-    const one = sampled?.[i] as Sampled;
+    const one = sampled[i] as Sampled;
     const tree = callTree(one.profile);
     const profiled = summarised({ row: name, role, perSecond: result.perSecond }, one, tree, result.calls);
     all.push(profiled);
@@ -138,15 +126,11 @@ function table(): string {
   return [`| ${head.join(' | ')} |`, `|${'---|'.repeat(head.length)}`, ...lines].join('\n');
 }
 
-await requireTools();
+requireTools();
 mkdirSync(values.out, { recursive: true });
-const groups = matchingGroups(new RegExp(values.rows));
-await runRound(
-  'quorate',
-  { groups, warmUpCalls: WARM_UP_CALLS, burst: SPREAD_KEYS, preload: SAMPLER, guards: guardsOf(values.with) },
-  profileRow,
-);
+for (const row of rowsOf(values.rows))
+  await withRow('quorate', row, { preload: SAMPLER }, (run, system, leader) => profileRow(row, run, system, leader));
 const about = { date: new Date().toISOString(), machine: machine(), node: process.version, seconds };
 writeFileSync(path.join(values.out, 'rooms.json'), `${JSON.stringify({ about, rows: all }, undefined, 1)}\n`);
 writeFileSync(path.join(values.out, 'rooms.md'), `${table()}\n`);
-console.log(`µs of a processor for one call\n\n${table()}`);
+console.log(`CPU µs per request\n\n${table()}`);

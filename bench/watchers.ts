@@ -14,9 +14,9 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { PutRequest, WatchRequest } from '@quorate/proto';
 import { leaderMember, requireTools } from './etcd/cluster.js';
-import { framed } from './etcd/h2load.js';
-import { headerBlock, LoadConnection } from './etcd/load-connection.js';
 import { System, type SystemMember, type SystemName } from './etcd/systems.js';
+import { framed } from './load/h2load.js';
+import { headerBlock, LoadConnection } from './load/load-connection.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', 'results');
 const WATCH = '/etcdserverpb.Watch/Watch';
@@ -123,7 +123,7 @@ async function measure(name: SystemName): Promise<readonly number[]> {
   }
 }
 
-await requireTools();
+requireTools();
 const results: Partial<Record<SystemName, readonly number[]>> = {};
 console.log(`${os.cpus().length} x ${os.cpus()[0]?.model}, Node.js ${process.version}`);
 console.log(`${watchers} watchers on one member in ${streams} streams, ${writes} writes\n`);

@@ -1,5 +1,5 @@
 /**
- * The least that a replicated store in Node.js must do, for lone-calls.ts. It has no HTTP, no Raft and no store.
+ * The least that a replicated store in Node.js must do, for lone-requests.ts. It has no HTTP, no Raft and no store.
  *
  *     node bare-member.js FOLDER [FOLLOWER_PORT ...]
  *

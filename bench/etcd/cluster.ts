@@ -1,22 +1,12 @@
 /** Helpers that query a running cluster through etcd's API and check the machine for required tools. */
-import { execFile, execFileSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { RangeRequest, RangeResponse, StatusRequest, StatusResponse } from '@quorate/proto';
-import { framed } from './h2load.js';
-import { headerBlock, LoadConnection } from './load-connection.js';
-import type { System, SystemMember } from './systems.js';
+import { framed } from '../load/h2load.js';
+import { headerBlock, LoadConnection } from '../load/load-connection.js';
+import { ETCD, ROOT, System, type SystemMember, type SystemName, type SystemOptions } from './systems.js';
 
-const INSTALL = path.join(
-  path.dirname(fileURLToPath(import.meta.url)),
-  '..',
-  '..',
-  '..',
-  'tools',
-  'install-test-tools.sh',
-);
 const STATUS = '/etcdserverpb.Maintenance/Status';
 /**
  * Interval between polls of a member. Each poll opens a connection, so frequent polls disturb the measurement: a 5 ms interval slows a
@@ -99,9 +89,45 @@ export async function leaderMember(system: System): Promise<SystemMember> {
   );
 }
 
-/** Installs Debian's etcd-server and nghttp2-client if they are missing. */
-export async function requireTools(): Promise<void> {
-  await promisify(execFile)('bash', [INSTALL]);
+/**
+ * Starts a new cluster, runs `work` once the cluster has a leader, and removes the cluster. After `timeoutMs` the members are killed and
+ * the promise is rejected, so that a stuck measurement cannot hold up the others.
+ */
+export async function withCluster<T>(
+  name: SystemName,
+  options: SystemOptions & { readonly timeoutMs?: number | undefined },
+  work: (system: System, leader: SystemMember) => Promise<T>,
+): Promise<T> {
+  const { timeoutMs } = options;
+  const system = await System.create(name, options);
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    system.start();
+    return await new Promise<T>((resolve, reject) => {
+      if (timeoutMs !== undefined)
+        timer = setTimeout(() => reject(new Error(`${name} took more than ${timeoutMs} ms`)), timeoutMs);
+      leaderMember(system)
+        .then((leader) => work(system, leader))
+        .then(resolve, reject);
+    });
+  } finally {
+    clearTimeout(timer);
+    await system.destroy();
+  }
+}
+
+/** Installs h2load and an optimized etcd into the checkout, unless the variable ETCD is set. Throws if either program does not run. */
+export function requireTools(): void {
+  const installer = path.join(ROOT, 'tools', 'install-test-tools.sh');
+  if (!process.env['ETCD']) execFileSync('sh', [installer, 'benchmarks'], { cwd: ROOT, stdio: ['ignore', 2, 2] });
+  process.env['PATH'] = `${path.join(ROOT, '.tools', 'bin')}${path.delimiter}${process.env['PATH']}`;
+  for (const program of ['h2load', ETCD]) {
+    try {
+      versionOf(program);
+    } catch (cause) {
+      throw new Error(`cannot run ${program}: the benchmarks need h2load on the PATH, and Go or ETCD=<path of etcd>`, { cause });
+    }
+  }
 }
 
 export function machine(): string {

@@ -9,12 +9,12 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { PutRequest } from '@quorate/proto';
+import { fillStore, spreadKey } from '../load/fill.js';
+import { framed } from '../load/h2load.js';
+import { headerBlock } from '../load/load-connection.js';
+import { spreadLoad } from '../load/spread-load.js';
 import { leaderMember, machine, requireTools, statusOf, versionOf } from './cluster.js';
-import { framed } from './h2load.js';
-import { headerBlock } from './load-connection.js';
-import { fillStore, spreadKey } from './rows.js';
-import { spreadLoad } from './spread-load.js';
-import { System } from './systems.js';
+import { ETCD, System } from './systems.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
 const { values } = parseArgs({
@@ -88,7 +88,7 @@ ${line('#2a7', ({ p50Ms }) => p50Ms)}
 `;
 }
 
-await requireTools();
+requireTools();
 const system = await System.create(values.system);
 try {
   system.start();
@@ -115,7 +115,7 @@ try {
   const about = {
     date: new Date().toISOString(),
     machine: machine(),
-    versions: { node: process.version, etcd: versionOf('etcd') },
+    versions: { node: process.version, etcd: versionOf(ETCD) },
     command: `node bench/dist/etcd/endurance.js ${process.argv.slice(2).join(' ')}`.trim(),
     system: values.system,
     keys,

@@ -11,9 +11,8 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { MemberAddRequest, MemberRemoveRequest, RangeRequest } from '@quorate/proto';
-import { bulkFill } from './bulk-fill.js';
+import { bulkFill, KEY_BYTES, spreadKey, VALUE } from '../load/fill.js';
 import { leaderMember, machine, POLL_MS, serves, statusOf, untilDone } from './cluster.js';
-import { KEY_BYTES, spreadKey, VALUE } from './rows.js';
 import { System, type SystemMember } from './systems.js';
 
 const QUORATE = fileURLToPath(new URL('../../../packages/server/dist/programs/quorate.js', import.meta.url));

@@ -1,10 +1,9 @@
 /**
- * Measures how Quorate and etcd start, fail over and restart. Prints a table, and writes bench/results/etcd-lifecycle.json.
+ * Measures how Quorate and etcd start, restart and catch up. Prints a table, and writes bench/results/etcd-lifecycle.json.
  *
- *     node bench/dist/etcd/lifecycle.js [--keys 100000] [--trials 3] [--failovers 10] [--systems etcd,quorate]
+ *     node bench/dist/etcd/lifecycle.js [--keys 100000] [--trials 3] [--systems etcd,quorate]
  *
  * start      three new members start together: time until all of them know a leader
- * failover   kill -9 of the leader: time until a put succeeds at another member
  * memory     resident memory of each member after the load, and after a restart of all members
  * disk       size of a member's folder after the load
  * restart    time from a member's start until it serves the last key from its own state. Measured for each member after SIGTERM (the
@@ -13,13 +12,14 @@
  * catch-up   a follower is stopped while up to 100,000 keys are put again: time from its start until it serves the last of them
  * wiped      a follower is wiped and rejoins as a new member: time from its start until it serves the last key
  *
- * `--keys 1000000 --trials 1 --failovers 0` takes three to four minutes, mostly to fill etcd.
+ * `--keys 1000000 --trials 1` takes three to four minutes, mostly to fill etcd.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { MemberAddRequest, MemberRemoveRequest, PutRequest } from '@quorate/proto';
+import { fillStore, spreadKey } from '../load/fill.js';
 import {
   callOnce,
   leaderMember,
@@ -31,9 +31,8 @@ import {
   untilDone,
   versionOf,
 } from './cluster.js';
-import { median } from './report.js';
-import { fillStore, spreadKey } from './rows.js';
-import { SYSTEMS, System, type SystemMember, type SystemName } from './systems.js';
+import { medianAndRange } from './statistics.js';
+import { ETCD, SYSTEMS, System, type SystemMember, type SystemName } from './systems.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
 /**
@@ -46,17 +45,14 @@ const { values } = parseArgs({
   options: {
     keys: { type: 'string', default: '100000' },
     trials: { type: 'string', default: '3' },
-    failovers: { type: 'string', default: '10' },
     systems: { type: 'string', default: SYSTEMS.join(',') },
   },
 });
 const keys = Number(values.keys);
 const trials = Number(values.trials);
-const failovers = Number(values.failovers);
 
 interface Figures {
   readonly startMs: number[];
-  readonly failoverMs: number[];
   readonly restartMs: number[];
   readonly restartAfterKillMs: number[];
   readonly restartTogetherMs: number[];
@@ -77,18 +73,6 @@ async function poll(condition: () => Promise<boolean>): Promise<number> {
 async function put(member: SystemMember): Promise<boolean> {
   const message = PutRequest.encode({ key: new TextEncoder().encode('probe'), value: new Uint8Array(8) });
   return (await callOnce(member.origin, '/etcdserverpb.KV/Put', message)) !== undefined;
-}
-
-async function failover(system: System): Promise<number> {
-  const leader = await leaderMember(system);
-  const others = system.members.filter((member) => member !== leader);
-  await leader.stop('SIGKILL');
-  const tookMs = await poll(async () => {
-    const answers = await Promise.all(others.map((member) => put(member)));
-    return answers.includes(true);
-  });
-  leader.start();
-  return tookMs;
 }
 
 async function follower(system: System): Promise<SystemMember> {
@@ -157,7 +141,6 @@ async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
 async function run(name: SystemName): Promise<Figures> {
   const figures: Figures = {
     startMs: [],
-    failoverMs: [],
     restartMs: [],
     restartAfterKillMs: [],
     restartTogetherMs: [],
@@ -178,7 +161,6 @@ async function run(name: SystemName): Promise<Figures> {
   const system = await System.create(name);
   try {
     system.start();
-    for (let i = 0; i < failovers; i++) figures.failoverMs.push(await failover(system));
     await fillStore((await leaderMember(system)).origin, keys);
     const last = spreadKey(keys - 1);
     await Promise.all(system.members.map((member) => poll(() => serves(member, last))));
@@ -198,11 +180,11 @@ async function run(name: SystemName): Promise<Figures> {
   return figures;
 }
 
-await requireTools();
+requireTools();
 const results = {
   date: new Date().toISOString(),
   machine: machine(),
-  versions: { node: process.version, etcd: versionOf('etcd') },
+  versions: { node: process.version, etcd: versionOf(ETCD) },
   keys,
   trials,
   systems: {} as Record<SystemName, Figures>,
@@ -212,17 +194,14 @@ for (const name of systems) results.systems[name] = await run(name);
 mkdirSync(RESULTS, { recursive: true });
 writeFileSync(path.join(RESULTS, `etcd-lifecycle-${keys}.json`), `${JSON.stringify(results, undefined, 1)}\n`);
 const whole = (figure: number): string => figure.toFixed(0);
-const shown = (list: readonly number[]): string =>
-  list.length === 0 ? '' : `${whole(median(list))} (${whole(Math.min(...list))}-${whole(Math.max(...list))})`;
 const lines = (
   [
-    ['start to first leader, ms', ({ startMs }) => shown(startMs)],
-    ['kill -9 of the leader to the next put, ms', ({ failoverMs }) => shown(failoverMs)],
-    [`restart with ${keys} keys after SIGTERM, ms`, ({ restartMs }) => shown(restartMs)],
-    [`restart with ${keys} keys after kill -9, ms`, ({ restartAfterKillMs }) => shown(restartAfterKillMs)],
-    ['kill -9 of all members to the next put, ms', ({ restartTogetherMs }) => shown(restartTogetherMs)],
-    [`catch-up with ${Math.min(keys, MISSED_MAX)} puts, ms`, ({ catchUpMs }) => shown(catchUpMs)],
-    [`wiped member with ${keys} keys, ms`, ({ wipedMs }) => shown(wipedMs)],
+    ['start to first leader, ms', ({ startMs }) => medianAndRange(startMs)],
+    [`restart with ${keys} keys after SIGTERM, ms`, ({ restartMs }) => medianAndRange(restartMs)],
+    [`restart with ${keys} keys after kill -9, ms`, ({ restartAfterKillMs }) => medianAndRange(restartAfterKillMs)],
+    ['kill -9 of all members to the next put, ms', ({ restartTogetherMs }) => medianAndRange(restartTogetherMs)],
+    [`catch-up with ${Math.min(keys, MISSED_MAX)} puts, ms`, ({ catchUpMs }) => medianAndRange(catchUpMs)],
+    [`wiped member with ${keys} keys, ms`, ({ wipedMs }) => medianAndRange(wipedMs)],
     ['resident memory after the load, leader / followers, MB', ({ loadedMB }) => loadedMB.map(whole).join(' / ')],
     ['the same when all have been restarted, MB', ({ restartedMB }) => restartedMB.map(whole).join(' / ')],
     ["a member's folder after the load, MB", ({ diskMB }) => whole(diskMB)],

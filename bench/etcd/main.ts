@@ -1,109 +1,153 @@
 /**
- * Compares Quorate with etcd by running the same workloads on this machine, alternating between the two systems.
+ * Measures Quorate beside etcd: the figures of the README and of docs/reference/benchmarks.md, which explains the method.
  *
- *     make bench-etcd                     the short form, some minutes
- *     make bench-etcd FORM=long           the table in docs/reference/benchmarks.md
- *     node bench/dist/etcd/main.js [--form short|long] [--rounds 3] [--seconds 4] [--rows put] [--with tls,users] [--write FILE]
+ *     node bench/dist/etcd/main.js [--write] [--rounds 3] [--scale 1] [--minutes 12.5]
+ *     node bench/dist/etcd/main.js --rows 'serializable read, 64'
  *
- * `--with tls` encrypts client and peer traffic, and `--with users` makes all calls as an authenticated user. All load goes to the leader.
+ * --write     puts the tables into both pages, besides printing them
+ * --rows      measures only throughput, for the rows whose names match this regular expression (throughput.ts)
+ * --scale     multiplies the durations, the number of failovers and the number of listed keys
+ * --minutes   the time limit. Measurements that no longer fit are skipped, and the last rounds of the throughput go first
  *
- * Each round starts three clusters per system, with empty data folders. The first cluster is measured in its first seconds, and the second
- * in its first minute. The third runs all other benchmarks: first on a fresh store, and then after a burst of writes has filled the store.
- *
- * Prints a table, and writes bench/results/etcd.json and etcd.svg. `--write` also inserts the table, the machine and the versions between
- * the two `measured` comments in a Markdown page.
+ * A measurement that fails is left out, and the exit code is then 1. bench/results/etcd.json and the pages are updated after every
+ * measurement, so an interruption loses little.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { chart } from './chart.js';
 import { machine, requireTools, versionOf } from './cluster.js';
-import { guardsOf } from './guards.js';
-import { type Measured, summarise, table } from './report.js';
-import { formOf, matchingGroups, measureRow, runRound } from './round.js';
-import type { Row } from './rows.js';
-import { SYSTEMS, type System, type SystemMember } from './systems.js';
+import { ELECTION_TIMEOUTS_MS, measureFailover } from './failover.js';
+import { LIST, measureRound } from './heavy.js';
+import { measureLoneRequests } from './lone-requests.js';
+import { positive } from './options.js';
+import { type Pair, type Results, sections, throughputTables, withSections } from './report.js';
+import { ETCD, ROOT, SYSTEMS, type SystemName } from './systems.js';
+import { measureThroughput, rowsOf } from './throughput.js';
 
-const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'results');
+const RESULTS = path.join(ROOT, 'bench', 'results', 'etcd.json');
+const PAGES = ['docs/reference/benchmarks.md', 'README.md'];
+const FAILOVERS = 5;
+const LONE_SECONDS = 30;
+const LISTED_KEYS = 1_000_000;
+const LISTS = 3;
+/** Time limits for one system's part of a measurement, in seconds. They are several times the usual durations. */
+const TIMEOUTS = { throughput: 25, failover: 45, lone: 60, list: 150 } as const;
 
 const { values } = parseArgs({
   options: {
-    form: { type: 'string', default: 'short' },
-    rounds: { type: 'string' },
-    seconds: { type: 'string' },
-    rows: { type: 'string', default: '' },
-    write: { type: 'string' },
-    with: { type: 'string', default: '' },
-    systems: { type: 'string', default: SYSTEMS.join(',') },
+    write: { type: 'boolean', default: false },
+    rows: { type: 'string' },
+    rounds: { type: 'string', default: '3' },
+    scale: { type: 'string', default: '1' },
+    minutes: { type: 'string', default: '12.5' },
   },
 });
-const form = formOf(values.form);
-const rounds = Number(values.rounds ?? form.rounds);
-const seconds = Number(values.seconds ?? form.seconds);
-const groups = matchingGroups(new RegExp(values.rows));
-const guards = guardsOf(values.with);
-const systems = SYSTEMS.filter((name) => values.systems.split(',').includes(name));
+const rows = rowsOf(values.rows);
+const rounds = Math.ceil(positive('rounds', values.rounds));
+const scale = positive('scale', values.scale);
+const deadlineMs = positive('minutes', values.minutes) * 60_000;
+if (values.write && values.rows !== undefined) throw new Error('--write needs all published rows: leave out --rows');
 
-/** Markers that enclose the results table in a Markdown page. */
-const BEGIN = '<!-- measured -->\n';
-const END = '\n<!-- /measured -->';
-const PLACE = new RegExp(`${BEGIN}[^]*${END}`);
-const { write: page } = values;
-if (page !== undefined && !PLACE.test(readFileSync(page, 'utf8')))
-  throw new Error(`${page} has no place for the table`);
-
-const measured: Measured[] = [];
-
-async function measure(row: Row, system: System, leader: SystemMember, round: number): Promise<void> {
-  const result = await measureRow(row, system, leader, seconds);
-  measured.push({
-    system: system.name,
-    row: row.name,
-    phase: row.phase,
-    goal: row.goal,
-    round,
-    ...result,
-    residentMB: system.usage().residentBytes / 1e6,
-  });
-  const figures = `${Math.round(result.perSecond)}/s, p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms`;
-  console.error(`round ${round}, ${system.name}, ${row.phase}: ${row.name}: ${figures}`);
+/** Refuses an etcd that Go compiled without optimization, such as the one that the tests build, because it would flatter Quorate. */
+function requireOptimizedEtcd(): void {
+  if (/\nbuild\t-gcflags=.*-N\b/.test(readFileSync(ETCD, 'latin1')))
+    throw new Error(`${ETCD} was built without optimization: set ETCD to the path of a release`);
 }
 
-await requireTools();
-for (let round = 1; round <= rounds; round++) {
-  // Reverse the order of Quorate and etcd in every other round, because the first system's load may slow down the second.
-  for (const name of round % 2 === 1 ? systems : systems.toReversed()) {
-    const { burst, warmUpCalls } = form;
-    await runRound(name, { groups, burst, warmUpCalls, guards }, (row, system, leader) =>
-      measure(row, system, leader, round),
-    );
+function setup(): string {
+  const etcd = versionOf(ETCD).replace(' Version:', '');
+  const day = new Date().toLocaleDateString('en-GB', { day: 'numeric', month: 'long', year: 'numeric' });
+  const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { version: string };
+  const versions = `Quorate ${version} on Node.js ${process.versions.node}, ${etcd}, ${versionOf('h2load')}`;
+  return `${machine()}. ${versions}, ${day}.${scale === 1 ? '' : ` Measured with \`--scale ${scale}\`.`}`;
+}
+
+requireTools();
+requireOptimizedEtcd();
+const results: Results = { setup: setup(), throughput: {}, failover: {}, listedKeys: Math.ceil(LISTED_KEYS * scale) };
+const problems: string[] = [];
+
+/** Returns the path and the new text of each page to write. */
+function pages(): (readonly [string, string])[] {
+  return (values.write ? PAGES : []).map((page) => {
+    const file = path.join(ROOT, page);
+    try {
+      return [file, withSections(readFileSync(file, 'utf8'), sections(results, rows))];
+    } catch (error) {
+      throw new Error(`cannot write ${page}: ${(error as Error).message}`, { cause: error });
+    }
+  });
+}
+
+/** Runs one measurement and saves the results. A failure is only noted, so that the other measurements still run. */
+async function attempt(name: string, measure: () => Promise<void>): Promise<void> {
+  if (performance.now() >= deadlineMs) {
+    problems.push(`${name}: skipped, because the time was up`);
+    return;
+  }
+  console.error(`${Math.round(performance.now() / 1000)} s: ${name}`);
+  try {
+    await measure();
+  } catch (error) {
+    console.error(error);
+    problems.push(`${name}: ${(error as Error).message.split('\n')[0]}`);
+    return;
+  }
+  mkdirSync(path.dirname(RESULTS), { recursive: true });
+  writeFileSync(RESULTS, `${JSON.stringify(results, undefined, 1)}\n`);
+  for (const [file, text] of pages()) writeFileSync(file, text);
+}
+
+function timeoutMs(kind: keyof typeof TIMEOUTS): number {
+  return Math.ceil(Math.max(1, Math.min(TIMEOUTS[kind] * 1000 * Math.max(1, scale), deadlineMs - performance.now())));
+}
+
+/** Measures both systems. The order changes with each round, because the first system's load may slow down the second. */
+async function inTurns<T>(round: number, measure: (name: SystemName) => Promise<T>): Promise<Pair<T>> {
+  const pair: Partial<Record<SystemName, T>> = {};
+  for (const name of round % 2 === 1 ? SYSTEMS : SYSTEMS.toReversed()) pair[name] = await measure(name);
+  return pair as Pair<T>;
+}
+
+async function throughputRound(round: number): Promise<void> {
+  for (const row of rows) {
+    await attempt(`${row.name}, round ${round}`, async () => {
+      const pair = await inTurns(round, (name) => measureThroughput(name, row, scale, timeoutMs('throughput')));
+      results.throughput[row.name] = [...(results.throughput[row.name] ?? []), pair];
+    });
   }
 }
 
-const about = {
-  date: new Date().toISOString(),
-  machine: machine(),
-  versions: { node: process.version, etcd: versionOf('etcd'), h2load: versionOf('h2load') },
-  command: `node bench/dist/etcd/main.js ${process.argv.slice(2).join(' ')}`.trim(),
-  rounds,
-  seconds,
-};
-const { node, etcd, h2load } = about.versions;
-const day = new Date().toLocaleDateString('en-GB', { day: 'numeric', month: 'long', year: 'numeric' });
-const circumstances = `${machine()}. Node.js ${node.slice(1)}, ${etcd}, ${h2load}, ${day}. \`${about.command}\``;
+async function waits(): Promise<void> {
+  for (const electionMs of ELECTION_TIMEOUTS_MS) {
+    await attempt(`failover, election timeout ${electionMs} ms`, async () => {
+      const trials = Math.ceil(FAILOVERS * scale);
+      results.failover[electionMs] = await inTurns(1, (name) =>
+        measureFailover(name, electionMs, trials, timeoutMs('failover')),
+      );
+    });
+  }
+  await attempt('lone requests', async () => {
+    results.lone = await measureLoneRequests(LONE_SECONDS * scale, timeoutMs('lone'));
+  });
+  await attempt('small requests beside a list', async () => {
+    const lists = Array.from({ length: LISTS }, () => LIST);
+    results.list = await inTurns(1, (name) => measureRound(name, lists, results.listedKeys, timeoutMs('list')));
+  });
+}
 
-const summary = summarise(
-  groups.flatMap(({ rows }) => rows),
-  measured,
+// A page without markers must fail now, not after the first measurement.
+pages();
+await throughputRound(1);
+if (values.rows === undefined) await waits();
+for (let round = 2; round <= rounds; round++) await throughputRound(round);
+
+const { summary: _, ...details } = sections(results, rows);
+console.log(
+  values.rows === undefined
+    ? Object.values(details).join('\n\n')
+    : `${results.setup}\n\n${throughputTables(results, rows)}`,
 );
-mkdirSync(RESULTS, { recursive: true });
-writeFileSync(path.join(RESULTS, 'etcd.json'), `${JSON.stringify({ about, summary, measured }, undefined, 1)}\n`);
-writeFileSync(path.join(RESULTS, 'etcd.svg'), chart(summary));
-const result = `${circumstances}\n\n${table(summary)}`;
-console.log(result);
-if (page !== undefined)
-  writeFileSync(
-    page,
-    readFileSync(page, 'utf8').replace(PLACE, () => `${BEGIN}\n${result}\n${END}`),
-  );
+for (const problem of problems) console.error(`left out: ${problem}`);
+// A measurement that timed out may still be polling its dead cluster.
+process.exit(problems.length === 0 ? 0 : 1);

@@ -1,104 +1,146 @@
-/** Summarises each benchmark across all rounds: the medians of both systems and the per-round ratios. */
-import type { Row } from './rows.js';
-import type { SystemName } from './systems.js';
+/** Formats the results of main.ts as Markdown, and inserts them between the markers of a page. */
+import { ELECTION_TIMEOUTS_MS } from './failover.js';
+import { cell, type Measured } from './heavy.js';
+import type { LoneFigures } from './lone-requests.js';
+import { median, medianAndRange, shown } from './statistics.js';
+import { SYSTEMS, type SystemName } from './systems.js';
+import { type Figures, type Row, SUMMARY_ROWS, type Throughput } from './throughput.js';
 
-export interface Measured {
-  readonly system: SystemName;
-  readonly row: string;
-  readonly phase: Row['phase'];
-  readonly goal: number | undefined;
-  readonly round: number;
-  readonly perSecond: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly cpuMicrosPerCall: number;
-  readonly residentMB: number;
+export type Pair<T> = Readonly<Record<SystemName, T>>;
+
+/** Everything measured so far. A measurement that failed or was skipped is absent. */
+export interface Results {
+  /** The machine, the versions and the date. */
+  readonly setup: string;
+  /** The rounds of each row, by the row's name. */
+  readonly throughput: Record<string, Pair<Throughput>[]>;
+  /** Milliseconds of each failover, by election timeout. */
+  readonly failover: Record<number, Pair<readonly number[]>>;
+  readonly listedKeys: number;
+  list?: Pair<readonly Measured[]>;
+  lone?: readonly LoneFigures[];
 }
 
-type Figures = Pick<Measured, 'perSecond' | 'p50Ms' | 'p99Ms' | 'cpuMicrosPerCall' | 'residentMB'>;
-const FIGURES = ['perSecond', 'p50Ms', 'p99Ms', 'cpuMicrosPerCall', 'residentMB'] as const;
+const MISSING = 'not measured';
+const STAGES = ['cold', 'warm'] as const;
 
-export interface SummaryRow {
-  readonly name: string;
-  readonly phase: Row['phase'];
-  readonly goal: number | undefined;
-  readonly etcd: Figures;
-  readonly quorate: Figures;
-  /** Quorate's throughput divided by etcd's, for each round. */
-  readonly ratios: readonly number[];
-  readonly ratio: number;
-  /** Quorate's p99 latency divided by etcd's. Each system's p99 latency is the median over all rounds. */
-  readonly p99Ratio: number;
+/** Formats a table. A row with too few cells is filled up with MISSING. */
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]): string => `| ${head.map((_, at) => cells[at] ?? MISSING).join(' | ')} |`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
 }
 
-export function median(values: readonly number[]): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  const middle = Math.floor(sorted.length / 2);
-  const upper = sorted[middle] ?? Number.NaN;
-  return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? Number.NaN) + upper) / 2;
+/** Returns one cell for etcd and one for Quorate, or none if the pair was not measured. */
+function both<T>(pair: Pair<T> | undefined, format: (value: T) => string): string[] {
+  return pair === undefined ? [] : SYSTEMS.map((name) => format(pair[name]));
 }
 
-export function summarise(rows: readonly Row[], measured: readonly Measured[]): readonly SummaryRow[] {
-  return rows.map(({ name, phase, goal }) => {
-    const of = (system: SystemName): readonly Measured[] =>
-      measured.filter((one) => one.system === system && one.row === name && one.phase === phase);
-    const [etcds, quorates] = [of('etcd'), of('quorate')];
-    const [etcd, quorate] = [medians(etcds), medians(quorates)];
-    const ratios = quorates.flatMap((ours) => {
-      const theirs = etcds.find(({ round }) => round === ours.round);
-      return theirs === undefined ? [] : [ours.perSecond / theirs.perSecond];
-    });
-    return { name, phase, goal, etcd, quorate, ratios, ratio: median(ratios), p99Ratio: quorate.p99Ms / etcd.p99Ms };
+/** Returns a table row for each row, with the cells that `cells` makes from its rounds. */
+function lines(
+  results: Results,
+  rows: readonly Row[],
+  cells: (rounds: readonly Pair<Throughput>[]) => string[],
+): string[][] {
+  return rows.map(({ name }) => {
+    const rounds = results.throughput[name];
+    return rounds === undefined ? [name] : [name, ...cells(rounds)];
   });
 }
 
-function medians(rounds: readonly Measured[]): Figures {
-  return Object.fromEntries(
-    FIGURES.map((figure) => [figure, median(rounds.map((one) => one[figure]))]),
-  ) as unknown as Figures;
+/** Returns the medians of a figure, for etcd and for Quorate. */
+function medians(
+  rounds: readonly Pair<Throughput>[],
+  stage: keyof Throughput,
+  figure: keyof Figures,
+  digits = 0,
+): string[] {
+  return SYSTEMS.map((name) => shown(median(rounds.map((round) => round[name][stage][figure])), digits));
 }
 
-/** Formats the median and p99 latencies. Returns '' for a benchmark that makes no calls, whose `p99Ms` is 0. */
-function latencies({ p50Ms, p99Ms }: Figures): string {
-  return p99Ms === 0 ? '' : `${p50Ms.toFixed(2)} / ${p99Ms.toFixed(2)}`;
+function ratio(rounds: readonly Pair<Throughput>[], stage: keyof Throughput): string {
+  return medianAndRange(
+    rounds.map(({ etcd, quorate }) => quorate[stage].perSecond / etcd[stage].perSecond),
+    1,
+  );
 }
 
-/** Formats the results as the Markdown table shown in docs/reference/benchmarks.md. */
-export function table(summary: readonly SummaryRow[]): string {
-  const head = [
-    'load',
-    'etcd /s',
-    'Quorate /s',
-    'ratio',
-    'etcd p50 / p99 ms',
-    'Quorate p50 / p99 ms',
-    'processor µs per call, etcd / Quorate',
-  ];
-  let phase: Row['phase'] | undefined;
-  const lines = summary.flatMap((row) => {
-    const { name, etcd, quorate, ratios, ratio } = row;
-    const spread = ratios.length === 0 ? '' : ` (${Math.min(...ratios).toFixed(1)}-${Math.max(...ratios).toFixed(1)})`;
-    const cells = [
-      name,
-      perSecond(etcd),
-      perSecond(quorate),
-      `${ratio.toFixed(1)}${spread}`,
-      latencies(etcd),
-      latencies(quorate),
-      `${wholeNumber(etcd.cpuMicrosPerCall)} / ${wholeNumber(quorate.cpuMicrosPerCall)}`,
-    ];
-    const line = `| ${cells.join(' | ')} |`;
-    if (row.phase === phase) return [line];
-    phase = row.phase;
-    return [`| *${phase}* ${'| '.repeat(head.length - 1)}|`, line];
+export function throughputTables(results: Results, rows: readonly Row[]): string {
+  const rates = table(
+    ['requests per second', ...STAGES.flatMap((stage) => [`${stage}: etcd`, 'Quorate', 'ratio']), 'rounds'],
+    lines(results, rows, (rounds) => [
+      ...STAGES.flatMap((stage) => [...medians(rounds, stage, 'perSecond'), ratio(rounds, stage)]),
+      String(rounds.length),
+    ]),
+  );
+  const costs = table(
+    ['warm', 'median ms: etcd', 'Quorate', 'p99 ms: etcd', 'Quorate', 'CPU µs per request: etcd', 'Quorate'],
+    lines(results, rows, (rounds) => [
+      ...medians(rounds, 'warm', 'p50Ms', 2),
+      ...medians(rounds, 'warm', 'p99Ms', 2),
+      ...medians(rounds, 'warm', 'cpuMicros'),
+    ]),
+  );
+  return `${rates}\n\n${costs}`;
+}
+
+function summary(results: Results): string {
+  const { setup, failover, list, listedKeys } = results;
+  const rates = table(
+    ['requests per second', ...STAGES.flatMap((stage) => [`${stage}: etcd`, 'Quorate'])],
+    lines(results, SUMMARY_ROWS, (rounds) => STAGES.flatMap((stage) => medians(rounds, stage, 'perSecond'))),
+  );
+  const waits = table(
+    ['milliseconds', 'etcd', 'Quorate'],
+    [
+      ...ELECTION_TIMEOUTS_MS.map((timeoutMs) => [
+        `\`kill -9\` of the leader to the next write, with an election timeout of ${shown(timeoutMs)} ms`,
+        ...both(failover[timeoutMs], (tookMs) => shown(median(tookMs))),
+      ]),
+      [
+        `longest wait of a small request while another client lists ${shown(listedKeys)} keys`,
+        ...both(list, (trials) => shown(median(trials.map(({ longestMs }) => longestMs)))),
+      ],
+    ],
+  );
+  return `Three members and the client on one machine: ${setup}\n\n${rates}\n\n${waits}`;
+}
+
+/** Returns the text for each marker of the pages. */
+export function sections(results: Results, rows: readonly Row[]): Readonly<Record<string, string>> {
+  const { setup, failover, list, listedKeys, lone } = results;
+  return {
+    summary: summary(results),
+    setup,
+    throughput: throughputTables(results, rows),
+    failover: table(
+      ['election timeout, ms', 'etcd, ms', 'Quorate, ms'],
+      ELECTION_TIMEOUTS_MS.map((timeoutMs) => [
+        shown(timeoutMs),
+        ...both(failover[timeoutMs], (tookMs) => medianAndRange(tookMs)),
+      ]),
+    ),
+    lone: table(
+      ['', 'put, ms', 'read, ms', 'memory of a member, MB'],
+      lone?.map(({ name, putMs, readMs, residentMB }) => [
+        name,
+        shown(putMs, 2),
+        shown(readMs, 2),
+        shown(residentMB),
+      ]) ?? [[MISSING]],
+    ),
+    list: table(['the other client', 'etcd', 'Quorate'], [[`list all ${shown(listedKeys)} keys`, ...both(list, cell)]]),
+  };
+}
+
+const MARKED = /(<!-- measured: (\w+) -->)[^]*?(<!-- \/measured -->)/g;
+
+/** Replaces the text between each `<!-- measured: NAME -->` and `<!-- /measured -->` with the section of that name. */
+export function withSections(page: string, texts: Readonly<Record<string, string>>): string {
+  if (page.search(MARKED) < 0)
+    throw new Error('the page has no markers <!-- measured: NAME --> and <!-- /measured -->');
+  return page.replace(MARKED, (_, begin: string, name: string, end: string) => {
+    const text = texts[name];
+    if (text === undefined) throw new Error(`there is no section '${name}', only ${Object.keys(texts).join(', ')}`);
+    return `${begin}\n\n${text}\n\n${end}`;
   });
-  return [`| ${head.join(' | ')} |`, `|${'---|'.repeat(head.length)}`, ...lines].join('\n');
-}
-
-function perSecond({ perSecond: rate }: Figures): string {
-  return wholeNumber(rate);
-}
-
-function wholeNumber(value: number): string {
-  return Math.round(value).toLocaleString('en');
 }

@@ -1,88 +1,72 @@
 /**
- * Measures the cost of a code change or a setting. Runs the benchmarks of main.ts on several builds or configurations ("sides"), and prints
- * each side's throughput relative to the first side.
+ * Measures the cost of a code change. Runs the throughput rows of main.ts on several builds ("sides"), and prints each side's throughput
+ * and CPU time relative to the first side.
  *
- *     node bench/dist/etcd/side-by-side.js ../before .                     compares this checkout with another built checkout
- *     node bench/dist/etcd/side-by-side.js etcd . etcd+tls .+tls           `+tls`, `+users` or `+tls,users` enables these features
- *     node bench/dist/etcd/side-by-side.js --pairs etcd . etcd+tls .+tls   compares side 2 with side 1, side 4 with side 3, and so on
- *     options: [--form short|long] [--rounds 3] [--repeats 3] [--seconds 0.3] [--rows put]
+ *     node bench/dist/etcd/side-by-side.js ../before . [--rows '^put, 64 in flight$'] [--rounds 3] [--repeats 5] [--seconds 0.3] [--cold]
+ *
+ * A side is the directory of a built checkout, or `etcd`. Each round starts new clusters and warms them up. `--cold` skips the warm-up
+ * and measures each cluster once, so it needs more rounds.
  *
  * A shared machine's speed can drift within a minute, and this drift is larger than the effect of most code changes. To cancel the drift,
  * all clusters stay up and are measured in rotation: one runs while the others are paused. Each measurement is divided by the first side's
  * measurement in the same rotation. The table shows the geometric mean of these ratios, with its 95% confidence interval.
- *
- * To compare newly started clusters, as main.ts does, use many rounds with `--repeats 1`. To compare warm clusters, use many short repeats
- * (`--repeats 40 --seconds 0.1`).
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { leaderMember, machine, requireTools } from './cluster.js';
-import { guardsOf } from './guards.js';
-import { median } from './report.js';
-import { type Figures, formOf, matchingGroups, measureRow, runRound } from './round.js';
-import type { Row } from './rows.js';
+import { machine, requireTools } from './cluster.js';
+import { positive } from './options.js';
+import { median, shown } from './statistics.js';
+import { DURATIONS, type Figures, type Row, rowsOf, withRow } from './throughput.js';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    form: { type: 'string', default: 'short' },
-    rounds: { type: 'string' },
-    repeats: { type: 'string', default: '3' },
-    seconds: { type: 'string' },
-    rows: { type: 'string', default: '' },
-    pairs: { type: 'boolean', default: false },
+    rounds: { type: 'string', default: '3' },
+    repeats: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '0.3' },
+    rows: { type: 'string' },
+    cold: { type: 'boolean', default: false },
   },
 });
-const form = formOf(values.form);
-const rounds = Number(values.rounds ?? form.rounds);
-const seconds = Number(values.seconds ?? form.seconds);
-const groups = matchingGroups(new RegExp(values.rows));
+if (positionals.length < 2) throw new Error('name two sides or more: etcd, or directories of built checkouts');
+const rounds = Math.ceil(positive('rounds', values.rounds));
+const repeats = values.cold ? 1 : Math.ceil(positive('repeats', values.repeats));
+const seconds = positive('seconds', values.seconds);
+const rows = rowsOf(values.rows);
 
 interface Side {
   readonly label: string;
-  readonly measured: Map<Row, Figures[]>;
+  readonly measured: Figures[];
 }
 
-const sides = positionals.map((label): Side => ({ label, measured: new Map() }));
-const [first] = sides;
-if (first === undefined || sides.length < 2)
-  throw new Error('name two sides or more: etcd, or folders of built clones');
-if (values.pairs && sides.length % 2 === 1) throw new Error('--pairs needs an even number of sides');
-
-/** Only one cluster runs at a time. This queue holds a callback for each waiting cluster, which lets that cluster continue. */
-const waiting: (() => void)[] = [];
-const ownTurn = (): Promise<void> => new Promise((resolve) => void waiting.push(resolve));
-const passOn = (): void => waiting.shift()?.();
-
-async function runSide({ label, measured }: Side): Promise<void> {
-  await ownTurn();
-  try {
-    const [program = '', guards = ''] = label.split('+');
-    const options = { ...form, groups, guards: guardsOf(guards), clone: path.resolve(program) };
-    await runRound(program === 'etcd' ? 'etcd' : 'quorate', options, async (row, system) => {
-      // Cold-start benchmarks cannot be repeated on the same cluster.
-      const repeats = row.phase.startsWith('first') ? 1 : Number(values.repeats);
-      for (let repeat = 0; repeat < repeats; repeat++) {
-        await system.pauseDuring(() => {
-          const turn = ownTurn();
-          passOn();
-          return turn;
-        });
-        const earlier = measured.get(row) ?? [];
-        const lastPerSecond = repeat === 0 ? undefined : earlier.at(-1)?.perSecond;
-        const figures = await measureRow(row, system, await leaderMember(system), seconds, lastPerSecond);
-        measured.set(row, [...earlier, figures]);
-      }
-    });
-  } finally {
-    passOn();
+/** Starts the sides one after the other. When all are paused, `turns` has a function for each side that measures it once. */
+async function runRound(
+  row: Row,
+  [side, ...rest]: readonly Side[],
+  turns: readonly (() => Promise<void>)[],
+): Promise<void> {
+  if (side === undefined) {
+    for (let repeat = 0; repeat < repeats; repeat++) for (const turn of turns) await turn();
+    return;
   }
+  const { label, measured } = side;
+  await withRow(label === 'etcd' ? 'etcd' : 'quorate', row, { clone: path.resolve(label) }, async (run, system) => {
+    if (!values.cold) await run(DURATIONS.cold + DURATIONS.warmUp);
+    system.signal('SIGSTOP');
+    const turn = async (): Promise<void> => {
+      system.signal('SIGCONT');
+      measured.push(await run(seconds));
+      system.signal('SIGSTOP');
+    };
+    await runRound(row, rest, [...turns, turn]);
+  });
 }
 
 function cell(own: readonly Figures[], base: readonly Figures[]): string {
-  const rate = Math.round(median(own.map(({ perSecond }) => perSecond)));
-  const micros = Math.round(median(own.map(({ cpuMicrosPerCall }) => cpuMicrosPerCall)));
-  return `${own === base ? '' : `${ratioOf(own, base)}: `}${rate}/s, ${micros} µs`;
+  const rate = shown(median(own.map(({ perSecond }) => perSecond)));
+  const micros = shown(median(own.map(({ cpuMicros }) => cpuMicros)), 1);
+  if (own === base) return `${rate}/s, ${micros} µs`;
+  return `${rate}/s ${ratioOf(own, base, 'perSecond')}, ${micros} µs ${ratioOf(own, base, 'cpuMicros')}`;
 }
 
 /** Student's t values for a 95% confidence interval, for 2 to 10 rounds. Longer runs use the last value. */
@@ -92,14 +76,13 @@ function meanOf(numbers: readonly number[]): number {
   return numbers.reduce((sum, number) => sum + number) / numbers.length;
 }
 
-function ratioOf(own: readonly Figures[], base: readonly Figures[]): string {
-  const logs = own.map(({ perSecond }, at) => Math.log(perSecond / (base[at] as Figures).perSecond));
+function ratioOf(own: readonly Figures[], base: readonly Figures[], figure: keyof Figures): string {
+  const logs = own.map((one, at) => Math.log(one[figure] / (base[at] as Figures)[figure]));
   const mean = meanOf(logs);
   const ratio = `**${Math.exp(mean).toFixed(2)}**`;
   const t = T_VALUES[Math.min(rounds - 2, T_VALUES.length - 1)];
   if (t === undefined) return ratio;
   // Treat each round's mean as one sample. The measurements within a round are not independent, because they use the same clusters.
-  const repeats = logs.length / rounds;
   const means = Array.from({ length: rounds }, (_, round) =>
     meanOf(logs.slice(round * repeats, (round + 1) * repeats)),
   );
@@ -107,18 +90,12 @@ function ratioOf(own: readonly Figures[], base: readonly Figures[]): string {
   return `${ratio} (${Math.exp(mean - error).toFixed(2)}-${Math.exp(mean + error).toFixed(2)})`;
 }
 
-await requireTools();
-for (let round = 0; round < rounds; round++) {
-  const runs = (round % 2 === 0 ? sides : sides.toReversed()).map(runSide);
-  passOn();
-  // Wait for all runs before rethrowing an error, so that every cluster can stop its processes first.
-  await Promise.allSettled(runs);
-  await Promise.all(runs);
-}
-console.log(`${machine()}. Calls a second, and processor time of all members for a call.\n`);
-console.log(`| load | ${positionals.join(' | ')} |\n|---|${'---|'.repeat(sides.length)}`);
-for (const row of first.measured.keys()) {
-  const figures = sides.map(({ measured }) => measured.get(row) ?? []);
-  const cells = figures.map((own, at) => cell(own, figures[values.pairs ? at - (at % 2) : 0] ?? []));
-  console.log(`| ${row.name}, ${row.phase} | ${cells.join(' | ')} |`);
+requireTools();
+console.log(`${machine()}. Requests per second, and CPU time of all members per request.\n`);
+console.log(`| load | ${positionals.join(' | ')} |\n|---|${'---|'.repeat(positionals.length)}`);
+for (const row of rows) {
+  const sides = positionals.map((label): Side => ({ label, measured: [] }));
+  for (let round = 0; round < rounds; round++) await runRound(row, round % 2 === 0 ? sides : sides.toReversed(), []);
+  const cells = sides.map(({ measured }) => cell(measured, sides[0]?.measured ?? []));
+  console.log(`| ${row.name} | ${cells.join(' | ')} |`);
 }

@@ -4,22 +4,24 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '@quorate/testkit';
-import { tlsFlags } from './guards.js';
+import { tlsFlags } from './certificates.js';
 
 export type SystemName = 'quorate' | 'etcd';
 export const SYSTEMS: readonly SystemName[] = ['etcd', 'quorate'];
 
-const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
+export const ROOT: string = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
 const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorate-etcd.js');
 /**
  * Path of Quorate's unbundled server program. Profiling uses this program, because a bundle would hide which package each function is from.
  */
 const QUORATE_ETCD_MODULES = path.join('packages', 'cli', 'dist', 'src', 'etcd-bin.js');
+/** The etcd program: the one that the variable ETCD names, or else the one that requireTools() builds. */
+export const ETCD: string = process.env['ETCD'] || path.join(ROOT, '.tools', 'benchmarks', 'etcd');
 const PRELOAD_FLAG = '--import';
 const STATE_FLAG = '--initial-cluster-state=';
 const MEMBERS = 3;
@@ -104,6 +106,7 @@ export class SystemMember {
       stdio: ['ignore', log, log, ...(args.includes(PRELOAD_FLAG) ? (['ipc'] as const) : [])],
       env: { ...process.env, ETCD_UNSUPPORTED_ARCH: os.arch() },
     });
+    closeSync(log);
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
@@ -171,7 +174,12 @@ export interface SystemOptions {
   readonly clone?: string | undefined;
   /** Number of members. Default: 3. */
   readonly size?: number;
+  /** Further flags for every member, without the dashes. */
+  readonly flags?: Readonly<Record<string, string>>;
 }
+
+// A signal would end this process without an `exit` event, which System needs to stop its members.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 export class System {
   readonly name: SystemName;
@@ -184,7 +192,14 @@ export class System {
     this.members = members;
     this.#folder = folder;
     this.#access = access;
+    process.once('exit', this.#abandon);
   }
+
+  /** Leaves no processes and no data behind if the program exits before destroy(). */
+  readonly #abandon = (): void => {
+    this.signal('SIGKILL');
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
+  };
 
   /** Prepares the members without starting them. */
   static async create(name: SystemName, options: SystemOptions = {}): Promise<System> {
@@ -201,7 +216,7 @@ export class System {
       preload === undefined
         ? [path.join(clone, QUORATE_ETCD)]
         : [PRELOAD_FLAG, preload, path.join(clone, QUORATE_ETCD_MODULES)];
-    const program = name === 'etcd' ? ['etcd'] : [process.execPath, ...quorate];
+    const program = name === 'etcd' ? [ETCD] : [process.execPath, ...quorate];
     const members = Array.from({ length: size }, (_, i) => {
       const [client = 0, peer = 0] = ports.slice(2 * i);
       const data = path.join(folder, `m${i + 1}`);
@@ -219,6 +234,7 @@ export class System {
         'initial-cluster-state': 'new',
         'quota-backend-bytes': String(QUOTA_BYTES),
         ...security,
+        ...options.flags,
       };
       const command = [...program, ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
       return new SystemMember(`m${i + 1}`, [client, peer], data, command, access);
@@ -235,14 +251,9 @@ export class System {
     for (const member of this.members) member.start();
   }
 
-  /** Suspends all member processes while `work` runs, so that they use no CPU time. */
-  async pauseDuring(work: () => Promise<void>): Promise<void> {
-    for (const { pid } of this.members) process.kill(pid, 'SIGSTOP');
-    try {
-      await work();
-    } finally {
-      for (const { pid } of this.members) process.kill(pid, 'SIGCONT');
-    }
+  /** Sends a signal to all running members. SIGSTOP suspends them, so that they use no CPU until SIGCONT. */
+  signal(signal: NodeJS.Signals): void {
+    for (const member of this.members) if (member.isRunning) process.kill(member.pid, signal);
   }
 
   usage(): Usage {
@@ -256,6 +267,7 @@ export class System {
   /** Kills the members and removes their folders. Uses SIGKILL, because etcd takes five seconds to stop gracefully. */
   async destroy(): Promise<void> {
     await Promise.all(this.members.map((member) => member.stop('SIGKILL')));
+    process.off('exit', this.#abandon);
     rmSync(this.#folder, { recursive: true, force: true });
   }
 }

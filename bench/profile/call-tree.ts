@@ -29,17 +29,17 @@ export type Room = (typeof ROOMS)[number];
 
 /**
  * Patterns that assign each source file to a code area. The first match wins. An adapter counts towards the area that uses it: for example,
- * adapters/file-disk counts as `wal`.
+ * adapters/disk counts as `wal`.
  */
 const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
   [/\/grpc\/dist\//, 'grpc'],
   [/\/proto\/dist\//, 'proto'],
   [/\/server\/dist\//, 'server'],
   [/\/raft\/dist\//, 'raft'],
-  [/\/replica\/dist\/src\/store\//, 'store'],
-  [/\/replica\/dist\/src\/watch\//, 'watch'],
-  [/\/replica\/dist\/src\/(?:wal|adapters\/(?:file-disk|path-order))\b/, 'wal'],
-  [/\/replica\/dist\/src\/(?:wire|adapters\/(?:tcp-|frame-queue))/, 'wire'],
+  [/\/store\/dist\/src\/watch\//, 'watch'],
+  [/\/store\/dist\//, 'store'],
+  [/\/replica\/dist\/src\/(?:wal|adapters\/disk)\//, 'wal'],
+  [/\/replica\/dist\/src\/(?:wire|adapters\/tcp)\//, 'wire'],
   [/\/replica\/dist\//, 'replica'],
   [/^node:(?:internal\/streams?|net$|internal\/net|events$)/, 'streams, net'],
   [/^node:(?:internal\/)?fs/, 'fs'],

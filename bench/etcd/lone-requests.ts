@@ -1,8 +1,6 @@
 /**
- * Measures calls that come alone, in etcd, in Quorate, and in three bare Node.js processes (bare-member.ts). The bare processes show the
- * least time and memory that any store in Node.js needs on this machine. Prints a table of medians.
- *
- *     node bench/dist/etcd/lone-calls.js [--seconds 60]
+ * Measures requests that arrive alone, in etcd, in Quorate, and in three bare Node.js processes (bare-member.ts). The bare processes show
+ * the least time and memory that any store in Node.js needs on this machine.
  *
  * All three clusters are new and run at the same time. They take turns, so that each gets one put and one linearizable read a second.
  */
@@ -14,14 +12,13 @@ import os from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
 import { PutRequest, RangeRequest } from '@quorate/proto';
-import { leaderMember, machine } from './cluster.js';
-import { framed } from './h2load.js';
-import { headerBlock, LoadConnection } from './load-connection.js';
-import { median } from './report.js';
-import { spreadKey, VALUE } from './rows.js';
-import { residentBytes, System, type SystemName } from './systems.js';
+import { spreadKey, VALUE } from '../load/fill.js';
+import { framed } from '../load/h2load.js';
+import { headerBlock, LoadConnection } from '../load/load-connection.js';
+import { withCluster } from './cluster.js';
+import { median } from './statistics.js';
+import { residentBytes, type System, type SystemMember } from './systems.js';
 
 const BARE_MEMBER = fileURLToPath(new URL('bare-member.js', import.meta.url));
 const KINDS = ['put', 'read'] as const;
@@ -33,18 +30,17 @@ interface Side {
   readonly pids: readonly number[];
 }
 
-const { values } = parseArgs({ options: { seconds: { type: 'string', default: '60' } } });
-const seconds = Number(values.seconds);
-if (!(Number.isInteger(seconds) && seconds > 0)) throw new Error('--seconds needs a positive whole number');
-const cleanUps: (() => unknown)[] = [];
+export interface LoneFigures {
+  readonly name: string;
+  readonly putMs: number;
+  readonly readMs: number;
+  /** Resident memory of a member at the end. */
+  readonly residentMB: number;
+}
 
-async function startSystem(name: SystemName): Promise<Side> {
-  const system = await System.create(name);
-  cleanUps.push(() => system.destroy());
-  system.start();
-  const { origin } = await leaderMember(system);
+/** Opens the connection, which closes when the cluster stops. */
+async function connectTo(system: System, { origin }: SystemMember): Promise<Side> {
   const connection = await LoadConnection.open(origin);
-  cleanUps.push(() => connection.close());
   const key = spreadKey(0);
   const requests = {
     put: [headerBlock(origin, '/etcdserverpb.KV/Put'), framed(PutRequest.encode({ key, value: VALUE }))],
@@ -53,12 +49,12 @@ async function startSystem(name: SystemName): Promise<Side> {
   const call = async (kind: Kind): Promise<void> => {
     const [block, message] = requests[kind];
     const isAnswered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
-    if (!isAnswered) throw new Error(`${name} refused a ${kind}`);
+    if (!isAnswered) throw new Error(`${system.name} refused a ${kind}`);
   };
-  return { name, call, pids: system.members.map(({ pid }) => pid) };
+  return { name: system.name === 'etcd' ? 'etcd' : 'Quorate', call, pids: system.members.map(({ pid }) => pid) };
 }
 
-async function startBare(): Promise<Side> {
+async function startBare(cleanUps: (() => void)[]): Promise<Side> {
   const folder = mkdtempSync(path.join(os.tmpdir(), 'bench-bare-'));
   cleanUps.push(() => rmSync(folder, { recursive: true, force: true }));
   const members: ChildProcess[] = [];
@@ -71,7 +67,7 @@ async function startBare(): Promise<Side> {
     return String((await once(member.stdout, 'data'))[0]).trim();
   };
   const port = Number(await start(await start(), await start()));
-  const socket = connect({ port, host: '127.0.0.1', noDelay: true });
+  const socket = connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => {});
   cleanUps.push(() => socket.destroy());
   const messages = { put: Buffer.alloc(VALUE.length, 1), read: Buffer.alloc(2) };
   let calls = 0;
@@ -83,8 +79,7 @@ async function startBare(): Promise<Side> {
   return { name: 'bare Node.js', call, pids: members.map(({ pid }) => pid ?? 0) };
 }
 
-try {
-  const sides = [await startSystem('etcd'), await startSystem('quorate'), await startBare()];
+async function inTurns(sides: readonly Side[], seconds: number): Promise<LoneFigures[]> {
   const results = sides.map((side) => ({ side, put: [] as number[], read: [] as number[] }));
   const gapMs = 1000 / KINDS.length / sides.length;
   for (let second = 0; second < seconds; second++) {
@@ -98,11 +93,31 @@ try {
       }
     }
   }
-  console.log(`${machine()}, Node.js ${process.version}\n\n| | put, ms | read, ms | a member, MB |\n|---|---|---|---|`);
-  for (const { side, put, read } of results) {
-    const memory = (median(side.pids.map(residentBytes)) / 1e6).toFixed(0);
-    console.log(`| ${side.name} | ${median(put).toFixed(2)} | ${median(read).toFixed(2)} | ${memory} |`);
+  return results.map(({ side, put, read }) => ({
+    name: side.name,
+    putMs: median(put),
+    readMs: median(read),
+    residentMB: median(side.pids.map(residentBytes)) / 1e6,
+  }));
+}
+
+export async function measureLoneRequests(seconds: number, timeoutMs: number): Promise<LoneFigures[]> {
+  const cleanUps: (() => void)[] = [];
+  const cleanUp = (): void => {
+    for (const step of cleanUps.toReversed()) step();
+  };
+  process.once('exit', cleanUp);
+  try {
+    return await withCluster('etcd', { timeoutMs }, (etcd, etcdLeader) =>
+      withCluster('quorate', { timeoutMs }, async (quorate, leader) =>
+        inTurns(
+          [await connectTo(etcd, etcdLeader), await connectTo(quorate, leader), await startBare(cleanUps)],
+          seconds,
+        ),
+      ),
+    );
+  } finally {
+    process.off('exit', cleanUp);
+    cleanUp();
   }
-} finally {
-  for (const cleanUp of cleanUps.toReversed()) await cleanUp();
 }

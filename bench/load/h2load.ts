@@ -1,17 +1,16 @@
-/**
- * Runs h2load, the load tool of nghttp2, which repeats one gRPC call.
- */
+/** Runs h2load, the load generator of nghttp2, which repeats one gRPC request for a given time. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 
+/** Size of the gRPC prefix and of a response header with a cluster id and a member id. */
+const RESPONSE_BYTES_MIN = 20;
+
 export interface Load {
   readonly connections: number;
   readonly streams: number;
-  readonly calls: number;
-  /** Calls per second on each connection. Default: as fast as the server answers. */
-  readonly rate?: number;
+  readonly durationMs: number;
 }
 
 export interface LoadResult {
@@ -37,12 +36,11 @@ export async function h2load(origin: string, rpc: string, message: Uint8Array, l
     const log = path.join(folder, 'log');
     writeFileSync(body, framed(message));
     const args = [
-      `--requests=${load.calls}`,
+      `--duration=${Math.ceil(load.durationMs)}ms`,
       `--clients=${load.connections}`,
       `--max-concurrent-streams=${load.streams}`,
       `--data=${body}`,
       `--log-file=${log}`,
-      ...(load.rate === undefined ? [] : [`--rps=${load.rate}`]),
       '--header=content-type: application/grpc',
       '--header=te: trailers',
       // Offer only HTTP/2, like a gRPC client. Quorate picks HTTP/1.1 if a client offers both.
@@ -51,13 +49,16 @@ export async function h2load(origin: string, rpc: string, message: Uint8Array, l
       `${protocol}//${host}${rpc}`,
     ];
     const output = await run('h2load', args);
-    const [, perSecond] = /finished in [^,]+, ([\d.]+) req\/s/.exec(output) ?? [];
-    if (perSecond === undefined || !output.includes(`${load.calls} succeeded`)) throw new Error(`h2load:\n${output}`);
+    const figure = (pattern: RegExp): number => Number(pattern.exec(output)?.[1]);
+    const calls = figure(/(\d+) succeeded/);
+    // gRPC reports an error with HTTP status 200, which h2load counts as a success. Such a response has no body.
+    const hasBodies = figure(/\((\d+)\) data/) >= calls * RESPONSE_BYTES_MIN;
+    if (!(calls > 0 && hasBodies && figure(/(\d+) failed/) === 0)) throw new Error(`requests failed:\n${output}`);
     const micros = readFileSync(log, 'latin1')
       .trimEnd()
       .split('\n')
       .map((line) => Number(line.split('\t')[2]));
-    return { perSecond: Number(perSecond), calls: load.calls, ...percentiles(micros.map((us) => us / 1000)) };
+    return { perSecond: (calls * 1000) / load.durationMs, calls, ...percentiles(micros.map((us) => us / 1000)) };
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -2,7 +2,7 @@
  * One HTTP/2 connection of the load generator. The generator competes with the measured servers for CPU time, so it does as little as
  * possible. It encodes each method's headers only once, and counts any response message as success.
  *
- * This class implements only the parts of HTTP/2 that Quorate and etcd use. Any other input ends the program.
+ * This class implements only the parts of HTTP/2 that Quorate and etcd use.
  */
 import { connect, type Socket } from 'node:net';
 import { connect as connectSecurely } from 'node:tls';
@@ -136,7 +136,9 @@ export class LoadConnection {
   #begin(block: HeaderBlock, stream: Stream): number {
     const id = this.#nextStream;
     this.#nextStream += 2;
-    this.#streams.set(id, stream);
+    // A closed socket has no further `close` event that would end the stream.
+    if (this.#socket.destroyed) setImmediate(() => stream.end?.(false));
+    else this.#streams.set(id, stream);
     this.#send(frame(HEADERS, END_HEADERS, id, block));
     return id;
   }
@@ -224,7 +226,9 @@ export class LoadConnection {
       case GOAWAY:
         // A GOAWAY without an error means a graceful shutdown. The server will still answer the calls in progress.
         if (payload.readUInt32BE(4) === NO_ERROR) break;
-        throw new Error(`the server sent GOAWAY: ${payload.subarray(8).toString('latin1')}`);
+        console.error(`the server sent GOAWAY: ${payload.subarray(8).toString('latin1')}`);
+        this.close();
+        break;
       default:
         break;
     }

@@ -1,0 +1,104 @@
+/**
+ * Measures throughput. Every row gets a new cluster, so that its figures do not depend on the rows that ran before it.
+ *
+ * The same load runs three times in a row: for the cold figures, as a warm-up, and for the warm figures. docs/reference/benchmarks.md
+ * gives the durations too.
+ */
+import type { LoadResult } from '../load/h2load.js';
+import { PUTS, RANDOM_PUTS, RANGES, READS, WORKLOADS, type Workload } from '../load/workloads.js';
+import { leaderMember, withCluster } from './cluster.js';
+import type { System, SystemMember, SystemName, SystemOptions } from './systems.js';
+import { loginAsNewUser } from './users.js';
+
+/** Seconds of each stage. */
+export const DURATIONS = { cold: 1, warmUp: 3, warm: 1.5 } as const;
+
+const IN_FLIGHT = [1, 64, 1_008] as const;
+const CONNECTIONS_MAX = 16;
+const SECURITY = ['', 'users', 'TLS'] as const;
+
+export interface Row {
+  readonly name: string;
+  readonly workload: Workload;
+  readonly inFlight: number;
+  readonly security: (typeof SECURITY)[number];
+}
+
+function rowOf(workload: Workload, inFlight: number, security: Row['security'] = ''): Row {
+  const name = `${workload.name}, ${inFlight.toLocaleString('en')} in flight${security && `, ${security}`}`;
+  return { name, workload, inFlight, security };
+}
+
+/** The rows of the README. */
+export const SUMMARY_ROWS: readonly Row[] = [PUTS, READS].flatMap((workload) =>
+  IN_FLIGHT.map((inFlight) => rowOf(workload, inFlight)),
+);
+
+/** The rows of docs/reference/benchmarks.md. */
+const PUBLISHED_ROWS: readonly Row[] = [
+  ...SUMMARY_ROWS,
+  rowOf(RANDOM_PUTS, 64),
+  rowOf(RANGES, 64),
+  ...[PUTS, READS].map((workload) => rowOf(workload, 64, 'users')),
+  ...[PUTS, READS, RANGES].map((workload) => rowOf(workload, 64, 'TLS')),
+];
+
+/** Returns all rows whose name matches the regular expression, or the published rows if there is none. */
+export function rowsOf(pattern: string | undefined): readonly Row[] {
+  if (pattern === undefined) return PUBLISHED_ROWS;
+  const rows = WORKLOADS.flatMap((workload) =>
+    IN_FLIGHT.flatMap((inFlight) => SECURITY.map((security) => rowOf(workload, inFlight, security))),
+  ).filter(({ name }) => new RegExp(pattern).test(name));
+  if (rows.length > 0) return rows;
+  const names = WORKLOADS.map(({ name }) => name).join('; ');
+  throw new Error(
+    `--rows '${pattern}' matches no row. Rows are named like 'put, 64 in flight, TLS'. Workloads: ${names}`,
+  );
+}
+
+export interface Figures extends LoadResult {
+  /** CPU time of all members per request, in microseconds. */
+  readonly cpuMicros: number;
+}
+
+/** Sends a row's load to the leader. */
+export type Run = (seconds: number) => Promise<Figures>;
+
+/** Starts a new cluster, prepares it for the row, and runs `work`. */
+export function withRow<T>(
+  name: SystemName,
+  { workload, inFlight, security }: Row,
+  options: SystemOptions & { readonly timeoutMs?: number },
+  work: (run: Run, system: System, leader: SystemMember) => Promise<T>,
+): Promise<T> {
+  const connections = Math.min(inFlight, CONNECTIONS_MAX);
+  return withCluster(name, { ...options, tls: security === 'TLS' }, async (system, leader) => {
+    if (security === 'users') system.useToken(await loginAsNewUser(leader.origin));
+    await workload.prepare(leader.origin);
+    const run: Run = async (seconds) => {
+      const { origin } = await leaderMember(system);
+      const before = system.usage().cpuSeconds;
+      const result = await workload.run(origin, {
+        connections,
+        streams: inFlight / connections,
+        durationMs: seconds * 1000,
+      });
+      return { ...result, cpuMicros: ((system.usage().cpuSeconds - before) * 1e6) / result.calls };
+    };
+    return await work(run, system, leader);
+  });
+}
+
+export interface Throughput {
+  readonly cold: Figures;
+  readonly warm: Figures;
+}
+
+/** Measures a row once. `scale` multiplies all durations. */
+export function measureThroughput(name: SystemName, row: Row, scale: number, timeoutMs: number): Promise<Throughput> {
+  return withRow(name, row, { timeoutMs }, async (run) => {
+    const cold = await run(DURATIONS.cold * scale);
+    await run(DURATIONS.warmUp * scale);
+    return { cold, warm: await run(DURATIONS.warm * scale) };
+  });
+}

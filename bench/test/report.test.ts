@@ -1,0 +1,56 @@
+/** Tests the tables that the comparison with etcd writes into the pages. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { type Results, sections, withSections } from '../etcd/report.js';
+import { rowsOf, type Throughput } from '../etcd/throughput.js';
+
+function rates(cold: number, warm: number): Throughput {
+  const rest = { calls: 1, p50Ms: 1, p99Ms: 2, cpuMicros: 3 };
+  return { cold: { ...rest, perSecond: cold }, warm: { ...rest, perSecond: warm } };
+}
+
+const RESULTS: Results = {
+  setup: 'a machine',
+  throughput: {
+    'put, 64 in flight': [
+      { etcd: rates(1_000, 1_000), quorate: rates(500, 4_000) },
+      { etcd: rates(2_000, 2_000), quorate: rates(1_400, 4_000) },
+      { etcd: rates(3_000, 4_000), quorate: rates(1_800, 12_000) },
+    ],
+  },
+  failover: { 500: { etcd: [900, 700, 800], quorate: [500, 600, 550] } },
+  listedKeys: 1_000,
+};
+const TEXTS = sections(RESULTS, rowsOf(undefined));
+
+function assertLine(section: string, line: string): void {
+  assert.ok(TEXTS[section]?.split('\n').includes(line), `${line} is not in\n${TEXTS[section]}`);
+}
+
+test('the README and the page give the same medians, and a ratio compares the systems within each round', () => {
+  assertLine('summary', '| put, 64 in flight | 2,000 | 1,400 | 2,000 | 4,000 |');
+  assertLine('throughput', '| put, 64 in flight | 2,000 | 1,400 | 0.6 (0.5-0.7) | 2,000 | 4,000 | 3.0 (2.0-4.0) | 3 |');
+  assertLine('failover', '| 500 | 800 (700-900) | 550 (500-600) |');
+});
+
+test('a measurement that failed is shown as missing', () => {
+  assertLine('failover', '| 1,000 | not measured | not measured |');
+  assertLine('summary', `| put, 1 in flight |${' not measured |'.repeat(4)}`);
+});
+
+test('only the text between the markers is replaced', () => {
+  const page = (text: string): string => `a\n<!-- measured: setup -->\n\n${text}\n\n<!-- /measured -->\nb`;
+  assert.equal(withSections(page('old').repeat(2), { setup: '$1 new' }), page('$1 new').repeat(2));
+  assert.throws(() => withSections(page('old'), { list: '' }), /no section 'setup', only list/);
+  assert.throws(() => withSections('a', TEXTS), /no markers/);
+});
+
+test('the benchmarks page has a place for every section but the summary', () => {
+  const page = readFileSync(new URL('../../../docs/reference/benchmarks.md', import.meta.url), 'utf8');
+  const written = withSections(page, TEXTS);
+  assert.deepEqual(
+    Object.keys(TEXTS).filter((name) => !written.includes(`${TEXTS[name]}\n`)),
+    ['summary'],
+  );
+});
