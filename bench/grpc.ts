@@ -2,7 +2,7 @@
  * Compares the CPU time per unary gRPC call of two echo servers: one uses @quorate/grpc, the other plain node:http2. Writes the
  * medians of ROUNDS rounds to bench/results/grpc.json.
  *
- *     node bench/dist/grpc.js         needs h2load (tools/install-test-tools.sh)
+ *     node bench/dist/grpc.js
  */
 import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,6 +14,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { GrpcServer } from '@quorate/grpc';
+import { requireTools } from './etcd/cluster.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'bench', 'results');
 const METHOD = '/bench.Echo/Unary';
@@ -110,6 +111,7 @@ function median(values: readonly number[]): number {
 }
 
 async function main(): Promise<void> {
+  requireTools();
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-bench-'));
   const bodyFile = path.join(folder, 'body');
   writeFileSync(

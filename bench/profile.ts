@@ -21,7 +21,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { machine, requireTools } from './etcd/cluster.js';
 import type { System, SystemMember } from './etcd/systems.js';
-import { DURATIONS, type Row, type Run, rowsOf, withRow } from './etcd/throughput.js';
+import { type Row, type Run, rowsOf, warmUp, withRow } from './etcd/throughput.js';
 import { type CallTree, callTree, ROOMS, type Room, roomShares } from './profile/call-tree.js';
 import { flameChart, textChart } from './profile/flame-chart.js';
 import { SAMPLER, type Sampled, Sampling } from './profile/sampling.js';
@@ -55,7 +55,7 @@ const all: Profiled[] = [];
 
 async function profileRow({ name }: Row, run: Run, system: System, leader: SystemMember): Promise<void> {
   const follower = system.members.find((member) => member !== leader) as SystemMember;
-  await run(DURATIONS.cold + DURATIONS.warmUp);
+  await warmUp(run);
   const samplings = await Promise.all([Sampling.begin(leader), Sampling.begin(follower)]);
   const result = await run(seconds);
   const sampled = await Promise.all(samplings.map((sampling) => sampling.end()));

@@ -125,7 +125,9 @@ export function requireTools(): void {
     try {
       versionOf(program);
     } catch (cause) {
-      throw new Error(`cannot run ${program}: the benchmarks need h2load on the PATH, and Go or ETCD=<path of etcd>`, { cause });
+      throw new Error(`cannot run ${program}: the benchmarks need h2load on the PATH, and Go or ETCD=<path of etcd>`, {
+        cause,
+      });
     }
   }
 }

@@ -30,8 +30,8 @@ const FAILOVERS = 5;
 const LONE_SECONDS = 30;
 const LISTED_KEYS = 1_000_000;
 const LISTS = 3;
-/** Time limits for one system's part of a measurement, in seconds. They are several times the usual durations. */
-const TIMEOUTS = { throughput: 25, failover: 45, lone: 60, list: 150 } as const;
+/** Time limits for one system's part of a measurement, in seconds. They only end a measurement that is stuck. */
+const TIMEOUTS = { throughput: 35, failover: 45, lone: 60, list: 180 } as const;
 
 const { values } = parseArgs({
   options: {

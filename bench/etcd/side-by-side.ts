@@ -8,7 +8,7 @@
  * and measures each cluster once, so it needs more rounds.
  *
  * A shared machine's speed can drift within a minute, and this drift is larger than the effect of most code changes. To cancel the drift,
- * all clusters stay up and are measured in rotation: one runs while the others are paused. Each measurement is divided by the first side's
+ * all clusters stay up and are measured in rotation: one has load while the others are idle. Each measurement is divided by the first side's
  * measurement in the same rotation. The table shows the geometric mean of these ratios, with its 95% confidence interval.
  */
 import path from 'node:path';
@@ -16,7 +16,7 @@ import { parseArgs } from 'node:util';
 import { machine, requireTools } from './cluster.js';
 import { positive } from './options.js';
 import { median, shown } from './statistics.js';
-import { DURATIONS, type Figures, type Row, rowsOf, withRow } from './throughput.js';
+import { type Figures, type Row, rowsOf, warmUp, withRow } from './throughput.js';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -39,7 +39,7 @@ interface Side {
   readonly measured: Figures[];
 }
 
-/** Starts the sides one after the other. When all are paused, `turns` has a function for each side that measures it once. */
+/** Starts the sides one after the other. When all are up, `turns` has a function for each side that measures it once. */
 async function runRound(
   row: Row,
   [side, ...rest]: readonly Side[],
@@ -50,13 +50,10 @@ async function runRound(
     return;
   }
   const { label, measured } = side;
-  await withRow(label === 'etcd' ? 'etcd' : 'quorate', row, { clone: path.resolve(label) }, async (run, system) => {
-    if (!values.cold) await run(DURATIONS.cold + DURATIONS.warmUp);
-    system.signal('SIGSTOP');
+  await withRow(label === 'etcd' ? 'etcd' : 'quorate', row, { clone: path.resolve(label) }, async (run) => {
+    if (!values.cold) await warmUp(run);
     const turn = async (): Promise<void> => {
-      system.signal('SIGCONT');
       measured.push(await run(seconds));
-      system.signal('SIGSTOP');
     };
     await runRound(row, rest, [...turns, turn]);
   });

@@ -197,7 +197,7 @@ export class System {
 
   /** Leaves no processes and no data behind if the program exits before destroy(). */
   readonly #abandon = (): void => {
-    this.signal('SIGKILL');
+    for (const member of this.members) if (member.isRunning) process.kill(member.pid, 'SIGKILL');
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
   };
 
@@ -249,11 +249,6 @@ export class System {
 
   start(): void {
     for (const member of this.members) member.start();
-  }
-
-  /** Sends a signal to all running members. SIGSTOP suspends them, so that they use no CPU until SIGCONT. */
-  signal(signal: NodeJS.Signals): void {
-    for (const member of this.members) if (member.isRunning) process.kill(member.pid, signal);
   }
 
   usage(): Usage {

@@ -1,7 +1,7 @@
 /**
  * Measures throughput. Every row gets a new cluster, so that its figures do not depend on the rows that ran before it.
  *
- * The same load runs three times in a row: for the cold figures, as a warm-up, and for the warm figures. docs/reference/benchmarks.md
+ * The same load runs in three stages: for the cold figures, as a warm-up, and for the warm figures. docs/reference/benchmarks.md
  * gives the durations too.
  */
 import type { LoadResult } from '../load/h2load.js';
@@ -11,7 +11,9 @@ import type { System, SystemMember, SystemName, SystemOptions } from './systems.
 import { loginAsNewUser } from './users.js';
 
 /** Seconds of each stage. */
-export const DURATIONS = { cold: 1, warmUp: 3, warm: 1.5 } as const;
+const DURATIONS = { cold: 1, warmUp: 3, warmUpMax: 9, warm: 1.5 } as const;
+/** V8 optimizes a function after a number of calls, so a warm-up with a low rate is extended until it has this many requests. */
+const WARM_UP_REQUESTS = 5_000;
 
 const IN_FLIGHT = [1, 64, 1_008] as const;
 const CONNECTIONS_MAX = 16;
@@ -89,6 +91,13 @@ export function withRow<T>(
   });
 }
 
+/** Runs the warm-up. `scale` multiplies its duration. */
+export async function warmUp(run: Run, scale = 1): Promise<void> {
+  let { calls } = await run(DURATIONS.warmUp * scale);
+  for (let seconds = DURATIONS.warmUp; seconds < DURATIONS.warmUpMax && calls < WARM_UP_REQUESTS * scale; seconds++)
+    calls += (await run(scale)).calls;
+}
+
 export interface Throughput {
   readonly cold: Figures;
   readonly warm: Figures;
@@ -98,7 +107,7 @@ export interface Throughput {
 export function measureThroughput(name: SystemName, row: Row, scale: number, timeoutMs: number): Promise<Throughput> {
   return withRow(name, row, { timeoutMs }, async (run) => {
     const cold = await run(DURATIONS.cold * scale);
-    await run(DURATIONS.warmUp * scale);
+    await warmUp(run, scale);
     return { cold, warm: await run(DURATIONS.warm * scale) };
   });
 }

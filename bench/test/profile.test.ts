@@ -66,9 +66,9 @@ test('the text chart indents a call below its caller, largest first, and leaves 
     ' 50.0 %     5.00 µs    writeGeneric  node:internal/stream_base_commons:10',
     ' 50.0 %     5.00 µs     writeBuffer',
     ' 28.0 %     2.80 µs    frame  grpc/http2/receiver.js:6',
-    ' 25.0 %     2.50 µs     put  replica/store/writer.js:7',
+    ' 25.0 %     2.50 µs     put  store/write/writer.js:7',
     '  5.0 %     0.50 µs      slice  node:buffer:8',
-    '  7.0 %     0.70 µs   #run  replica/adapters/file-disk.js:12',
+    '  7.0 %     0.70 µs   #run  replica/adapters/disk/file-disk.js:12',
     '  6.0 %     0.60 µs   (garbage collector)',
     '',
   ]);
@@ -77,6 +77,6 @@ test('the text chart indents a call below its caller, largest first, and leaves 
 test('the drawn chart has a bar for each function, with its figures, and needs nothing else', () => {
   const svg = flameChart(TREE.root, 10, 'puts & reads');
   assert.match(svg, /puts &amp; reads: 10\.0 µs/);
-  assert.match(svg, /<title>put replica\/store\/writer\.js:7\nstore; +25\.0 % +2\.50 µs, itself 20\.0 %<\/title>/);
+  assert.match(svg, /<title>put store\/write\/writer\.js:7\nstore; +25\.0 % +2\.50 µs, itself 20\.0 %<\/title>/);
   assert.doesNotMatch(svg, /href|url\(/);
 });

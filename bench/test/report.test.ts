@@ -24,6 +24,10 @@ const RESULTS: Results = {
 };
 const TEXTS = sections(RESULTS, rowsOf(undefined));
 
+function pageWith(text: string): string {
+  return `a\n<!-- measured: setup -->\n\n${text}\n\n<!-- /measured -->\nb`;
+}
+
 function assertLine(section: string, line: string): void {
   assert.ok(TEXTS[section]?.split('\n').includes(line), `${line} is not in\n${TEXTS[section]}`);
 }
@@ -40,9 +44,8 @@ test('a measurement that failed is shown as missing', () => {
 });
 
 test('only the text between the markers is replaced', () => {
-  const page = (text: string): string => `a\n<!-- measured: setup -->\n\n${text}\n\n<!-- /measured -->\nb`;
-  assert.equal(withSections(page('old').repeat(2), { setup: '$1 new' }), page('$1 new').repeat(2));
-  assert.throws(() => withSections(page('old'), { list: '' }), /no section 'setup', only list/);
+  assert.equal(withSections(pageWith('old').repeat(2), { setup: '$1 new' }), pageWith('$1 new').repeat(2));
+  assert.throws(() => withSections(pageWith('old'), { list: '' }), /no section 'setup', only list/);
   assert.throws(() => withSections('a', TEXTS), /no markers/);
 });
 
