@@ -75,8 +75,8 @@ calls: build ## call every public function 100,000 times with every kind of valu
 bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd's JSON gateway
 	@node bench/dist/key-api.js
 
-bench-etcd: build ## Quorate beside etcd, the same loads in turns; FORM=long takes about half an hour, WITH=tls,users adds these to both
-	@node bench/dist/etcd/main.js --form $(or $(FORM),short) --with '$(WITH)'
+bench-etcd: build ## measure Quorate beside etcd, in at most 13 minutes; WRITE=1 updates the README and the benchmarks page
+	@node bench/dist/etcd/main.js $(if $(WRITE),--write)
 
 mutants: build ## plant known bugs in copies of the code, see which of them the simulator finds, and write the table (half an hour)
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/internals/mutants.md

@@ -148,6 +148,6 @@ export function* layoutProblems(): Generator<string> {
     yield* orderProblems(name);
     yield* manifestProblems(name);
   }
-  yield* cycles(['packages', 'tools'].flatMap(sources));
+  yield* cycles(['packages', 'tools', 'bench'].flatMap(sources));
   yield* sizeProblems();
 }
