@@ -63,10 +63,10 @@ In Node.js:
   await fetch('http://${address}/key/greeting', { method: 'PUT', body: '{"value":"hello"}' });
 
 In a file such as try.mjs, after npm install of this package:
-  import { Client } from 'quorate/client';
-  const client = new Client({ endpoints: ['${address}'] });
-  await client.kv.put('greeting', 'hello');
-  console.log((await client.kv.get('greeting'))?.value.toString());
-  await client.close();
+  import { connect } from 'quorate/client';
+  const store = await connect('${address}');
+  await store.kv.put('greeting', 'hello');
+  console.log(String((await store.kv.get('greeting')).value));
+  await store.close();
 `;
 }

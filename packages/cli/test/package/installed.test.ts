@@ -164,7 +164,7 @@ test('quorate dev prints lines that work as they are, and leaves nothing behind'
   let shown = '';
   for await (const text of member.stdout.setEncoding('utf8') as AsyncIterable<string>) {
     shown += text;
-    if (shown.endsWith('client.close();\n')) break;
+    if (shown.endsWith('.close();\n')) break;
   }
   const [, request = '', file = '', library = ''] =
     /In Node.js:\n([^]*?)\nIn a file such as (\S+),[^\n]*\n([^]*)/.exec(shown) ?? [];
@@ -172,6 +172,9 @@ test('quorate dev prints lines that work as they are, and leaves nothing behind'
   writeFileSync(path.join(at, file), library);
   assert.equal(await run(process.execPath, ['request.mjs'], at), '201\n', shown);
   assert.equal(await run(process.execPath, [file], at), 'hello\n', shown);
+  const wordsOf = (code: string): string[] => code.replaceAll(/\/\/.*|localhost:\d+/g, '').match(/\S+/g) ?? [];
+  const taught = readFileSync(path.join(ROOT, 'examples', 'connect.mjs'), 'utf8');
+  assert.deepEqual(wordsOf(library), wordsOf(taught), 'the guide teaches another program');
   const ended = new Promise((resolve) => member.once('exit', resolve));
   member.kill('SIGINT');
   assert.equal(await ended, 0);
