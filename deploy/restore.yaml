@@ -1,5 +1,5 @@
-# Makes the volume of the first pod out of a backup: docs/operating/README.md, "Restore in Kubernetes". Name the file and its claim, and your
-# release if it is not called quorate in the namespace quorate.
+# Fills the first pod's volume from a backup: docs/operating/kubernetes.md, "Restore", has the steps. Set the image, the file and its
+# claim. The other names assume the release quorate in the namespace quorate.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

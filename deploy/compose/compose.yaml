@@ -1,5 +1,5 @@
 # Three members on one machine: docker compose -f deploy/compose/compose.yaml up -d
-# Each can be asked from this machine only: localhost:2379, localhost:2381 and localhost:2383.
+# They are reachable from this machine only: localhost:2379, localhost:2381 and localhost:2383.
 name: quorate
 
 x-member: &member
@@ -24,7 +24,7 @@ x-cluster: &cluster
   SERVER_ADDRESS: ":2379"
   SERVICE_RAFT_ADDR: ":2380"
   SERVICE_RAFT_STORE_DIR: /data/member
-  # All members have this setting. Once all three have said that they belong to no cluster, they found one together.
+  # All members have this setting. Once all three report that they belong to no cluster, they bootstrap one together.
   QUORATE_EXPECT: "3"
   SERVICE_RAFT_JOIN_ADDR: node1:2379,node2:2379,node3:2379
   # For users from the first start, set both in your shell or in .env beside this file. The token needs 16 characters.

@@ -1,4 +1,6 @@
-# Members. Scaling needs nothing else: new pods join, and pods that go are removed from the cluster first.
+# docs/operating/kubernetes.md has the procedures that use these values.
+
+# Number of members. Scaling needs nothing else: new pods join, and leaving pods remove their members first.
 replicaCount: 3
 
 image:
@@ -31,13 +33,13 @@ tls:
   # Both certificates must be valid for servers and for clients.
   # For clients, who then need a certificate of that CA. Names: localhost, <fullname> and *.<fullname>-headless.<namespace>.svc.
   clientSecret: ""
-  # For the members among each other. Its CA must sign nothing else.
+  # For the peer port. Its CA must sign nothing else.
   # Names: <fullname>-headless.<namespace>.svc and *.<fullname>-headless.<namespace>.svc.
   peerSecret: ""
   # Revocation lists in PEM, best given with --set-file. Members read a changed list without a restart.
   clientRevocationList: ""
   peerRevocationList: ""
-  # "allowed" serves members and clients without TLS too, while a running cluster changes over.
+  # "allowed" serves members and clients without TLS too, while a running cluster moves to TLS.
   plain: refused
 
 auth:
@@ -46,7 +48,7 @@ auth:
   # At least 8 characters. Default: generated, in the Secret <fullname>-auth. Another value does not change root's password in the cluster.
   rootPassword: ""
   # The secret with which members join, 16 to 256 characters. Default: generated where members need one.
-  # Another value can lock out the next pod that restarts: docs/operating/README.md has the steps to change it.
+  # Another value can lock out the next pod that restarts: docs/operating/kubernetes.md has the steps to change it.
   joinToken: ""
   # Your own Secret in place of the two values, with the keys root-password and join-token.
   existingSecret: ""
@@ -58,7 +60,7 @@ persistence:
   storageClass: ""
   accessModes: [ReadWriteOnce]
   annotations: {}
-  # Fate of the volumes of pods that are scaled away, and of a release that is removed.
+  # Whether volumes are kept after scaling down, and after uninstalling the release.
   retentionPolicy:
     whenScaled: Retain
     whenDeleted: Retain
@@ -88,7 +90,7 @@ networkPolicy:
   # Further sources for the clients' port, as in a NetworkPolicy.
   extraFrom: []
 
-# Default: spread over zones and over machines as far as there are any.
+# Default: spread over zones and nodes where possible.
 topologySpreadConstraints: []
 affinity: {}
 nodeSelector: {}
@@ -117,10 +119,10 @@ serviceAccount:
   annotations: {}
 
 scaleDown:
-  # Pods may read their own StatefulSet, to see whether they are to go for good. False: run `quorate member remove --rejoin` yourself first.
+  # Pods may read their own StatefulSet, to tell a scale-down from a restart. False: run `quorate member remove --rejoin` yourself first.
   removeMembers: true
-  # Members that were not heard of for so long are removed as long as three are left: their pods could not do it. They may come back.
-  # "" waits for them for ever.
+  # The leader removes members that are silent for this long, as long as three remain: their pods could not do it. They may rejoin.
+  # "" never removes them.
   removeAbsentAfter: 10m
 
 # Must be above SERVER_SHUTDOWN_TIMEOUT (5 s) and two seconds more, and leaves time to remove a member.
@@ -129,7 +131,7 @@ terminationGracePeriodSeconds: 60
 startupProbe:
   periodSeconds: 2
   timeoutSeconds: 5
-  # A member that reads a large log, or waits for the others, is left alone for ten minutes.
+  # A member that reads a large log, or waits for the others, gets ten minutes to start.
   failureThreshold: 300
 readinessProbe:
   periodSeconds: 5

@@ -8,7 +8,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no leader: nothing can be written through it"
-          description: Most members are down or cannot reach each other. Start them again with their volumes.
+          description: Most members are down or cannot reach each other. Start them again with their volumes. If the volumes are lost, see docs/operating/lost-majority.md.
       - alert: QuorateTwoClusters
         expr: count(count by (cluster_id) (quorate_cluster_info{job="quorate"})) > 1
         for: 1m
@@ -39,7 +39,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} does not respond"
           description: One more failure may stop all writes.
       - alert: QuorateMemberLeftBehind
         expr: max(count by (instance) (etcd_network_known_peers{job="quorate"})) + 1 > count(up{job="quorate"})
@@ -56,7 +56,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has seen {{ $value | humanize }} leaders within 15 minutes"
-          description: Members lose each other. Look at their disks, their processors and the network between them.
+          description: Members lose contact with each other. Look at their disks, their CPUs and the network between them.
       - alert: QuorateSlowDisk
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="quorate"}[5m])) > 0.25
         for: 10m
@@ -64,7 +64,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} to make writes durable"
-          description: Members wait half a second for each other before they elect another leader. Take a quicker disk, or raise QUORATE_ELECTION_TIMEOUT.
+          description: Members wait half a second for each other before they elect another leader. Use a faster disk, or raise QUORATE_ELECTION_TIMEOUT.
       - alert: QuorateNearlyFull
         expr: etcd_mvcc_db_total_size_in_bytes{job="quorate"} / (etcd_server_quota_backend_bytes{job="quorate"} > 0) > 0.85
         for: 10m
@@ -79,8 +79,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} answers {{ $value | humanize }} requests a second with an error of its own"
-          description: The lines that it logs say why.
+          summary: "{{ $labels.instance }} fails {{ $value | humanize }} requests a second with a server error"
+          description: The member's log has the reason.
       - alert: QuorateCertificateExpires
         expr: quorate_tls_certificate_expiry_seconds{job="quorate"} < 14 * 86400
         for: 1h
