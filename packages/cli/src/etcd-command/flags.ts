@@ -24,7 +24,7 @@ export interface EtcdFlag {
 type Row = readonly [name: string, kind: FlagKind, defaultValue: string, remark?: string];
 
 const SUPPORTED: readonly Row[] = [
-  ['name', 'text', 'default', 'a data folder keeps its name'],
+  ['name', 'text', 'default', 'a data directory keeps its name'],
   ['data-dir', 'text', '', 'default: ${name}.etcd; the format is Quorate’s own'],
   ['listen-peer-urls', 'urls', 'http://localhost:2380'],
   [
@@ -38,8 +38,8 @@ const SUPPORTED: readonly Row[] = [
   ['initial-advertise-peer-urls', 'urls', 'http://localhost:2380', 'the first one, in alphabetical order, is dialled'],
   ['advertise-client-urls', 'urls', 'http://localhost:2379', 'required with --listen-client-urls'],
   ['initial-cluster', 'text', '', 'default: ${name} with --initial-advertise-peer-urls'],
-  ['initial-cluster-state', 'text', 'new', 'new or existing; only for an empty folder'],
-  ['initial-cluster-token', 'text', 'etcd-cluster', 'only for an empty folder'],
+  ['initial-cluster-state', 'text', 'new', 'new or existing; only for an empty data directory'],
+  ['initial-cluster-token', 'text', 'etcd-cluster', 'only for an empty data directory'],
   ['force-new-cluster', 'boolean', 'false', 'keeps everything in the log, committed or not; remove it after one start'],
   ['snapshot-count', 'natural', '100000', 'counts 1 KiB of log per entry: snapshots depend on bytes'],
   ['heartbeat-interval', 'natural', '100', 'milliseconds, 10 or more'],
@@ -48,7 +48,7 @@ const SUPPORTED: readonly Row[] = [
     'quota-backend-bytes',
     'integer',
     '0',
-    'of memory; 0: half of the memory, at most 2 GiB; negative: no limit; the alarm ends by itself',
+    'of memory; 0: half of the memory beyond 256 MiB, from 32 MiB to 2 GiB; negative: no limit; the alarm clears by itself',
   ],
   ['auto-compaction-mode', 'text', 'periodic', 'periodic or revision'],
   [
@@ -203,7 +203,7 @@ const IGNORED: readonly Row[] = [
   ['warning-unary-request-duration', 'duration', '300ms', 'see the metrics'],
   ['experimental-warning-unary-request-duration', 'duration', '300ms', 'see the metrics'],
   ['experimental-set-member-localaddr', 'boolean', 'false', 'the system chooses the local address'],
-  ['next-cluster-version-compatible', 'boolean', 'false', 'all members speak one version'],
+  ['next-cluster-version-compatible', 'boolean', 'false', 'members negotiate the cluster version themselves'],
   ['feature-gates', 'text', '', 'etcd’s features in development'],
 ];
 

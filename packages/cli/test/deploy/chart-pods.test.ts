@@ -54,7 +54,7 @@ async function restoresScheduledBackup({ pods, release }: Installed): Promise<vo
   await expectKey(pods, 'quorate-2', 'saved');
 }
 
-/** Follows "Restore in Kubernetes" of docs/operating/README.md. */
+/** Follows "Restore" of docs/operating/kubernetes.md. */
 async function restoresFromSurvivor({ pods, release }: Installed): Promise<void> {
   await put(pods, 'quorate-2', 'survived');
   await pods.cluster.waitConverged();
@@ -86,7 +86,7 @@ async function servesMetrics({ pods }: Installed): Promise<void> {
   assert.deepEqual(missing, []);
 }
 
-/** Follows "TLS and users" of docs/operating/README.md. */
+/** Follows "TLS and users" of docs/operating/kubernetes.md. */
 async function revokesCertificate({ pods, release, upgrade }: Installed): Promise<void> {
   const dir = path.join(pods.cluster.folder, 'certificates');
   const [node = '', ...words] = shortLived('quorate');
