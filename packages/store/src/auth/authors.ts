@@ -17,6 +17,7 @@ import { ByteReader, ByteWriter, StoreCodecError } from '../bytes/bytes.js';
 import { VARINT_BYTES_MAX } from '../bytes/integers.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
+import { countBelow } from '../search.js';
 
 /** A block of author entries is full once it reaches this size. */
 const BLOCK_BYTES = 4096;
@@ -95,12 +96,12 @@ export class Authors {
     let block: Block | undefined;
     let entries: Entries | undefined;
     return revisions.map((revision) => {
-      const holding = blocks[countUpTo(blocks.length, revision, (at) => (blocks[at] as Block).revision) - 1];
+      const holding = blocks[countBelow(blocks.length, (at) => (blocks[at] as Block).revision <= revision) - 1];
       if (holding === undefined) return undefined;
       if (entries === undefined || holding !== block) entries = entriesOf(this.#platform, holding.bytes);
       block = holding;
       const { starts, numbers, users } = entries;
-      const last = countUpTo(starts.length, revision, (at) => starts[at] as number) - 1;
+      const last = countBelow(starts.length, (at) => (starts[at] as number) <= revision) - 1;
       // An empty name means no user.
       return users[numbers[last] as number] || undefined;
     });
@@ -172,16 +173,4 @@ function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
     numbers.push(number);
   }
   return { starts, numbers, users };
-}
-
-/** Returns how many revisions in a sorted list are <= `revision`. `count` is the length of the list. */
-function countUpTo(count: number, revision: number, revisionAt: (index: number) => number): number {
-  let low = 0;
-  let high = count;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (revisionAt(middle) <= revision) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

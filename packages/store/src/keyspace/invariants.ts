@@ -76,9 +76,9 @@ function checkNode(
   visit: (key: Key, head: Version) => void,
 ): number {
   check(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
-  if (node.mark !== undefined) marked.push(node);
-  const source = node.mark?.source;
-  if (source !== undefined) {
+  if (node.mark !== undefined) {
+    const { source } = node.mark;
+    marked.push(node);
     check(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
     return checkNode(source, versions, low, high, marked, visit);
   }
@@ -91,7 +91,7 @@ function checkNode(
   }
   if (node.children === undefined) {
     keys.forEach((key, index) => visit(key, node.versions[index] as Version));
-    checkLive(node, node.versions.filter((version) => !isTombstone(version)).length);
+    check(node.live === node.versions.filter((version) => !isTombstone(version)).length, 'live keys of a leaf');
     return 0;
   }
   check(node.children.length === keys.length + 1, 'an inner node has a separator between each two children');
@@ -102,13 +102,9 @@ function checkNode(
     heights.add(checkNode(child, versions, keys[index - 1] ?? low, keys[index] ?? high, marked, visit));
     live += child.live;
   });
-  checkLive(node, live);
+  check(node.live === live, 'live keys of an inner node');
   check(heights.size === 1, 'all leaves are at one depth');
   return 1 + Math.max(...heights);
-}
-
-function checkLive(node: Node, live: number): void {
-  check(node.live === (node.mark === undefined ? live : 0), 'live keys of a node');
 }
 
 function checkChain(key: Key, head: Version, revision: number, compactRevision: number, account: Account): void {

@@ -59,7 +59,7 @@ export class Leases {
   /** Total length of the attached keys that are short. The key table keeps such keys outside the heap, so a lease holds its own copy. */
   copiedBytes = 0;
   /**
-   * Callback that detaches a key from its lease if a lazy range deletion (range-deletion.ts) has deleted the key. Undefined while no such
+   * Callback that detaches a key from its lease if a lazy range deletion (lazy-deletion.ts) has deleted the key. Undefined while no such
    * deletion is pending.
    */
   expandAt: ((key: Key) => void) | undefined;

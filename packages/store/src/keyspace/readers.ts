@@ -5,6 +5,8 @@
  * and pins the others (pins.ts). Pinned versions do not count towards the quota. They have a limit of their own, and one rule enforces it:
  * while the readers hold too much, the costliest reader is aborted.
  */
+
+import { countBelow } from '../search.js';
 import type { Keyspace } from './keyspace.js';
 
 /** Heap bytes of a leaf of the tree, and of one key's slot in a leaf. */
@@ -119,8 +121,10 @@ export class Readers {
       froms: Float64Array.from(this.#readers.keys(), ({ from }) => from).toSorted(),
       tos: Float64Array.from(this.#readers.keys(), ({ to }) => to).toSorted(),
     };
+    const { froms, tos } = this.#bounds;
     // Every reader that ends before `first` also begins before `last`, so the difference counts the readers that overlap.
-    return countBelow(this.#bounds.froms, last + 1) > countBelow(this.#bounds.tos, first);
+    const begun = countBelow(froms.length, (at) => (froms[at] as number) <= last);
+    return begun > countBelow(tos.length, (at) => (tos[at] as number) < first);
   }
 
   /** Whether one of the first `begunTotal` readers is still open and has reached `revision`. */
@@ -184,14 +188,4 @@ function abort(reader: Reader): void {
   if (reader.onAbort === undefined) return;
   reader.release();
   reader.onAbort();
-}
-
-function countBelow(sorted: Float64Array, bound: number): number {
-  let low = 0;
-  for (let high = sorted.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((sorted[middle] as number) < bound) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -5,17 +5,15 @@
  * Each entry holds a revision and a Version, which is an integer handle to a row in versions.ts. Entries are stored in chunks of typed
  * arrays. They are sorted as commands make changes: by modRevision, then by `order` (the operation's index in its transaction), then by key.
  *
- * Two kinds of deletion take one entry for all their keys:
- *
- * - The deletion of a large range (range-deletion.ts). The entry holds the deletion's negated id in place of a Version, and cursors ask
- *   the deletion for its tombstones.
- * - The deletion of a lease's keys, when a lease with many keys ends (scattered-deletion.ts).
+ * A lazy deletion (lazy-deletion.ts) takes one entry for all its keys. The entry holds the deletion's negated id in place of a Version, and
+ * cursors ask the deletion for its tombstones.
  *
  * Compaction at revision R removes the entries below R, so that they do not pin memory. The entries at R stay until the next compaction.
  * If a key changed several times in R, readers must see only its last change: use isCurrentAt() to skip the earlier ones.
  */
 
 import type { KeyRange } from '../model/types.js';
+import { countBelow } from '../search.js';
 import { EVERY_KEY } from './cursor.js';
 import type { Tree } from './tree.js';
 import { NO_VERSION, type Version, type Versions } from './versions.js';
@@ -27,19 +25,14 @@ export const CHANGE_BYTES = 16;
 /** Maximum difference between a change's revision and the first revision in its chunk. */
 const DISTANCE_MAX = 2 ** 32 - 1;
 
-/** The deletion of a large range (range-deletion.ts), or of a large lease's keys. */
+/** The deletion of a large range, or of a large lease's keys (lazy-deletion.ts). */
 export interface ManyChanges {
   readonly revision: number;
-  /** Iterates in order over the deleted keys that lie in the given range. */
+  /** Yields the tombstones of the deleted keys that lie in the given range, in key order. */
   walk(within: KeyRange): ChangesWalk;
 }
 
-export interface ChangesWalk {
-  /** The tombstone that the deletion wrote for the current key. */
-  readonly version: Version;
-  /** Advances to the next key; the first call moves to the first key. Returns false at the end. */
-  next(): boolean;
-}
+type ChangesWalk = Iterator<Version, undefined>;
 
 export class Chunk {
   /** Revision of the chunk's first change, even if compaction has since removed that change. */
@@ -185,30 +178,13 @@ export class RevisionIndex {
 
   #find(revision: number): { readonly chunk: number; readonly index: number } {
     // Find the last chunk that starts before `revision`. The target is either in that chunk or at the start of the next.
-    let low = 0;
-    let high = this.#chunks.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#chunks[middle] as Chunk).firstRevision < revision) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
-    }
-    const chunk = Math.max(0, low - 1);
-    const found = this.#chunks[chunk];
+    const chunks = this.#chunks;
+    const chunk = Math.max(0, countBelow(chunks.length, (at) => (chunks[at] as Chunk).firstRevision < revision) - 1);
+    const found = chunks[chunk];
     if (found === undefined) return { chunk: 0, index: 0 };
-    let from = chunk === 0 ? this.#start : 0;
-    let to = found.length;
-    while (from < to) {
-      const middle = (from + to) >>> 1;
-      if (found.revision(middle) < revision) {
-        from = middle + 1;
-      } else {
-        to = middle;
-      }
-    }
-    return from < found.length ? { chunk, index: from } : { chunk: chunk + 1, index: 0 };
+    const start = chunk === 0 ? this.#start : 0;
+    const index = start + countBelow(found.length - start, (at) => found.revision(start + at) < revision);
+    return index < found.length ? { chunk, index } : { chunk: chunk + 1, index: 0 };
   }
 }
 
@@ -232,6 +208,8 @@ export class ChangeCursor {
   #index: number;
   /** Iterator over the deleted keys while the cursor is at a large range deletion; otherwise undefined. */
   #walk: ChangesWalk | undefined;
+  /** The last tombstone that #walk has returned. */
+  #tombstone: Version = NO_VERSION;
 
   constructor(
     chunks: readonly Chunk[],
@@ -249,8 +227,12 @@ export class ChangeCursor {
 
   /** The current change's version, or NO_VERSION past the last change. */
   get version(): Version {
-    if (this.#walk === undefined && this.#entry < 0) this.#enter();
-    return this.#walk === undefined ? this.#entry : this.#walk.version;
+    // Enter a lazy deletion, and skip those that have no keys in the requested range.
+    while (this.#walk === undefined && this.#entry < 0) {
+      this.#walk = this.#walkOf(-Number(this.#entry));
+      this.next();
+    }
+    return this.#walk === undefined ? this.#entry : this.#tombstone;
   }
 
   /** Whether the change belongs to the deletion of a large range. */
@@ -268,24 +250,9 @@ export class ChangeCursor {
   }
 
   next(): void {
-    if (this.#walk?.next() === true) return;
+    this.#tombstone = this.#walk?.next().value ?? NO_VERSION;
+    if (this.#tombstone !== NO_VERSION) return;
     this.#walk = undefined;
-    this.#advance();
-  }
-
-  /** If the cursor is at a range deletion, moves to that deletion's first key. Skips deletions that have no keys in the requested range. */
-  #enter(): void {
-    for (let entry = this.#entry; entry < 0; entry = this.#entry) {
-      const walk = this.#walkOf(-Number(entry));
-      if (walk.next()) {
-        this.#walk = walk;
-        return;
-      }
-      this.#advance();
-    }
-  }
-
-  #advance(): void {
     this.#index++;
     const length = this.#chunks[this.#chunk]?.length ?? 0;
     if (this.#index >= length && (length >= CHUNK_CHANGES || this.#chunk + 1 < this.#chunks.length)) {

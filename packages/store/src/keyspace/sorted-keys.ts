@@ -1,11 +1,12 @@
 /**
- * The keys of one lease: a set that stays sorted, so that ending a large lease needs no sort (scattered-deletion.ts).
+ * The keys of one lease: a set that stays sorted, so that ending a large lease needs no sort (lazy-deletion.ts).
  *
  * The set is split into short sorted arrays (blocks), so an insertion moves only a few keys. A Tree would also work, but most leases have
  * just one key, and a Tree needs several times as much memory to hold a single key.
  */
 
 import type { Key } from '../model/types.js';
+import { countBelow } from '../search.js';
 import { lowerBound } from './tree.js';
 
 export const BLOCK_KEYS_MAX = 128;
@@ -81,13 +82,6 @@ export class SortedKeys {
   /** Index of the last block that begins at or before `key`; 0 if there is none. */
   #blockIndex(key: Key): number {
     const blocks = this.#blocks;
-    let low = 0;
-    let high = blocks.length - 1;
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if (key < ((blocks[middle] as Key[])[0] as Key)) high = middle - 1;
-      else low = middle;
-    }
-    return low;
+    return countBelow(blocks.length - 1, (at) => ((blocks[at + 1] as Key[])[0] as Key) <= key);
   }
 }

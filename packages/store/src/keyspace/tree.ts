@@ -29,15 +29,12 @@ export const NODE_ITEMS_MIN = 16;
  */
 const NODE_ITEMS_LOADED = 56;
 
-/** A deletion that is recorded for a whole subtree (range-deletion.ts, scattered-deletion.ts). */
+/** A deletion that is recorded for a whole subtree (lazy-deletion.ts). */
 export interface Mark {
   /** Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion on the children. */
-  open(node: Node): void;
-  /**
-   * The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its own. Only the deletion
-   * of a lease's keys (scattered-deletion.ts) sets this field.
-   */
-  readonly source?: Node;
+  open(): void;
+  /** The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its own. */
+  readonly source: Node;
 }
 
 /** All leaves share this array, and nothing writes to it. */
@@ -94,7 +91,7 @@ export class Node {
 
 /** Applies the node's pending deletion, if any, and returns the node. Every search calls this before reading a node. */
 export function opened(node: Node): Node {
-  if (node.mark !== undefined) node.mark.open(node);
+  if (node.mark !== undefined) node.mark.open();
   return node;
 }
 
@@ -219,8 +216,8 @@ export class Tree {
   }
 
   /**
-   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation (`edition`). It may modify
-   * nodes of that generation, but must copy older nodes.
+   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation (`edition`). New nodes
+   * must belong to that generation.
    */
   edit(change: (root: Node, edition: number) => Node): void {
     this.#top = change(opened(this.#top), this.#edition);

@@ -13,8 +13,8 @@ export interface StoreOptions {
   /** If true (the default), apply() returns events. Turn this off while there are no watchers. */
   readonly collectEvents?: boolean;
   /**
-   * A deletion of at least this many keys may be lazy: it marks the keys as deleted and writes their tombstones later (range-deletion.ts,
-   * scattered-deletion.ts). Responses do not depend on this option.
+   * A deletion of at least this many keys may be lazy: it marks the keys as deleted and writes their tombstones later (lazy-deletion.ts).
+   * Responses do not depend on this option.
    */
   readonly markedKeysMin?: number;
 }

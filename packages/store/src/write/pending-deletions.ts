@@ -1,7 +1,12 @@
 /** Tracks unfinished lazy deletions. Such a deletion has marked its keys as deleted, but has not yet written all their tombstones. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { LazyDeletion } from './range-deletion.js';
-import { SCATTERED_DELETIONS_MAX, ScatteredDeletion } from './scattered-deletion.js';
+import type { LazyDeletion } from '../lazy-deletion.js';
+
+/**
+ * Maximum number of ended leases whose keys may await lazy deletion at once. A read may have to apply all these deletions. Without a limit,
+ * a thousand ended leases could stall that read for seconds.
+ */
+export const SCATTERED_DELETIONS_MAX = 8;
 
 export class PendingDeletions {
   readonly #keyspace: Keyspace;
@@ -22,7 +27,7 @@ export class PendingDeletions {
     const { leases, tree } = this.#keyspace;
     const scattered = this.#scattered;
     for (const deletion of deletions) {
-      if (deletion instanceof ScatteredDeletion) {
+      if (deletion.isScattered) {
         scattered.push(deletion);
         if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
       } else {

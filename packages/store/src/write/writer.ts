@@ -10,6 +10,7 @@ import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { type DeletedKeys, LazyDeletion, stillLive } from '../lazy-deletion.js';
 import {
   type DeleteOperation,
   type DeleteResponse,
@@ -38,8 +39,6 @@ import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../rea
 import { checkRevision, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 import { workOfPut } from './cost.js';
-import { type LazyDeletion, RangeDeletion, stillLive } from './range-deletion.js';
-import { ScatteredDeletion } from './scattered-deletion.js';
 
 export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
 
@@ -460,7 +459,8 @@ export class Writer {
         if (operation.returnPrevious && this.#takeResults(count)) {
           this.#visitLive(operation, (head) => previous.push(this.#keyspace.keyValue(versions.key(head), head)));
         }
-        return { ...this.#deleteMany(operation, count), previous };
+        this.#deleteRange(operation, count);
+        return { kind: 'delete', revision: this.revisionNow, deleted: count, previous };
       }
     }
     const { left } = this.#keyspace.leases;
@@ -492,18 +492,21 @@ export class Writer {
   }
 
   /**
-   * Deletes a large range by marking whole subtrees as deleted; each key's tombstone is written later (range-deletion.ts). Only watched
+   * Deletes a large range by marking whole subtrees as deleted; each key's tombstone is written later (lazy-deletion.ts). Only watched
    * keys are visited one by one, because watchers need a delete event for each key.
    */
-  #deleteMany(range: KeyRange, deleted: number): DeleteResponse {
-    this.#changes++;
-    for (const watched of this.#partsWithEvents(range, deleted)) {
+  #deleteRange(range: KeyRange, count: number): void {
+    for (const watched of this.#partsWithEvents(range, count)) {
       this.#visitLive(watched, (head) => this.#addDeleteEvent(head));
     }
-    const deletion = new RangeDeletion(this.#keyspace, range, deleted, this.#revision + 1, this.#order);
-    deletion.run();
+    this.#deleteLazily({ first: range.key, count });
+  }
+
+  #deleteLazily(keys: DeletedKeys): LazyDeletion {
+    const deletion = new LazyDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
+    this.#changes++;
     this.deletions = [...this.deletions, deletion];
-    return { kind: 'delete', revision: this.revisionNow, deleted, previous: [] };
+    return deletion;
   }
 
   /**
@@ -548,16 +551,13 @@ export class Writer {
     if (countLatest(this.#keyspace.tree.root, this.#keyspace.versions, span) === keys.length) {
       // All live keys in the key range `span` belong to the lease. Delete the whole range instead, which has the same effect and is
       // cheaper.
-      this.#deleteMany(span, keys.length);
+      this.#deleteRange(span, keys.length);
       return;
     }
-    this.#changes++;
     const parts = this.#partsWithEvents(span, keys.length);
-    const deletion = new ScatteredDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
-    deletion.run();
-    this.deletions = [...this.deletions, deletion];
+    const deletion = this.#deleteLazily(keys);
     for (const watched of parts) {
-      for (const walk = deletion.walk(watched); walk.next(); ) this.#addDeleteEvent(walk.version);
+      for (const tombstone of deletion.walk(watched)) this.#addDeleteEvent(tombstone);
     }
   }
 

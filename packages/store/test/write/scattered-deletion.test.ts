@@ -8,7 +8,7 @@ import { isInRange } from '../../src/keyspace/cursor.js';
 import { NODE_ITEMS_MAX } from '../../src/keyspace/tree.js';
 import { comparable, showEvent, showModelEvent } from '../../src/reference/model-format.js';
 import { StoreModel } from '../../src/reference/store-model.js';
-import { SCATTERED_DELETIONS_MAX } from '../../src/write/scattered-deletion.js';
+import { SCATTERED_DELETIONS_MAX } from '../../src/write/pending-deletions.js';
 import { TXN_OPERATIONS_MAX } from '../../src/write/txn.js';
 
 type Operation = Command['operation'];
