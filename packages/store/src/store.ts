@@ -31,7 +31,6 @@ import { Readers } from './keyspace/readers.js';
 import { SLAB_BYTES_DEFAULT } from './keyspace/slabs.js';
 import type { Node } from './keyspace/tree.js';
 import { isTombstone, NO_VERSION } from './keyspace/versions.js';
-import { MARKED_DELETION_KEYS_MIN } from './lazy-deletion.js';
 import type { AuthErrorCode, Author, AuthState } from './model/auth-types.js';
 import type { StoreOptions } from './model/options.js';
 import type { Platform } from './model/platform.js';
@@ -75,6 +74,7 @@ import {
 } from './snapshot/snapshot.js';
 import type { Applied } from './write/applied.js';
 import { Control, mayPut } from './write/control.js';
+import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
 import { NO_EVENTS, refusal, Writer } from './write/writer.js';

@@ -17,7 +17,7 @@ import { ByteReader, ByteWriter, StoreCodecError } from '../bytes/bytes.js';
 import { VARINT_BYTES_MAX } from '../bytes/integers.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { countBelow } from '../search.js';
+import { countBelow } from '../model/search.js';
 
 /** A block of author entries is full once it reaches this size. */
 const BLOCK_BYTES = 4096;

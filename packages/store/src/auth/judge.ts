@@ -8,8 +8,8 @@
  */
 import { unreachable } from '../bytes/bytes.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
+import { KeyRanges } from '../keyspace/key-ranges.js';
 import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
-import { PermittedRanges } from './permitted-ranges.js';
 import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -27,8 +27,8 @@ export type OtherDemand =
 export type Demand = Command['operation'] | RangeOperation | OtherDemand;
 
 interface Ranges {
-  readonly read: PermittedRanges;
-  readonly write: PermittedRanges;
+  readonly read: KeyRanges;
+  readonly write: KeyRanges;
 }
 
 /** The kinds of request that require the `root` role, regardless of the user's key permissions. */
@@ -146,12 +146,12 @@ export class Judge {
     }
   }
 
-  #covers(ranges: PermittedRanges, range: KeyRange): boolean {
+  #covers(ranges: KeyRanges, range: KeyRange): boolean {
     if (ranges.covers(range)) return true;
     return this.#knowsRecipes && ownersOf(range)?.every((owner) => ranges.covers(owner)) === true;
   }
 
-  #mayAttachOnce(write: PermittedRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
+  #mayAttachOnce(write: KeyRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
     if (checked === undefined) return this.#mayAttach(write, key, lease);
     const attachment = `${hasOnlyMarkers(key) ? 'marker' : 'key'} ${lease}`;
     if (!checked.has(attachment) && !this.#mayAttach(write, key, lease)) return false;
@@ -164,7 +164,7 @@ export class Judge {
    * takes nothing from its holder, and checking all its markers for each write would take quadratic time. Any other foreign key would keep
    * the holder from using the lease.
    */
-  #mayAttach(write: PermittedRanges, key: KeyRange, lease: LeaseId): boolean {
+  #mayAttach(write: KeyRanges, key: KeyRange, lease: LeaseId): boolean {
     if (!this.#knowsRecipes) return this.#coversLease(write, lease);
     if (hasOnlyMarkers(key)) return this.#holdsForLease(lease, hasOnlyMarkers) || this.#coversLease(write, lease);
     return !this.#isForMarkers(lease) && this.#coversLease(write, lease);
@@ -186,7 +186,7 @@ export class Judge {
     return this.#clusterVersion() >= RECIPE_KEYS_VERSION;
   }
 
-  #coversLease(ranges: PermittedRanges, lease: LeaseId): boolean {
+  #coversLease(ranges: KeyRanges, lease: LeaseId): boolean {
     return this.#holdsForLease(lease, (range) => this.#covers(ranges, range));
   }
 
@@ -203,8 +203,8 @@ export class Judge {
     if (known !== undefined) return known;
     const permissions = user.roles.flatMap((role) => this.#state.roles.get(role)?.permissions ?? []);
     const ranges = {
-      read: new PermittedRanges(permissions.filter(({ type }) => type !== 'write')),
-      write: new PermittedRanges(permissions.filter(({ type }) => type !== 'read')),
+      read: new KeyRanges(permissions.filter(({ type }) => type !== 'write')),
+      write: new KeyRanges(permissions.filter(({ type }) => type !== 'read')),
     };
     this.#ranges.set(user.name, ranges);
     return ranges;

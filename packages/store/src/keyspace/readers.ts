@@ -6,7 +6,7 @@
  * while the readers hold too much, the costliest reader is aborted.
  */
 
-import { countBelow } from '../search.js';
+import { countBelow } from '../model/search.js';
 import type { Keyspace } from './keyspace.js';
 
 /** Heap bytes of a leaf of the tree, and of one key's slot in a leaf. */

@@ -12,8 +12,8 @@
  * If a key changed several times in R, readers must see only its last change: use isCurrentAt() to skip the earlier ones.
  */
 
+import { countBelow } from '../model/search.js';
 import type { KeyRange } from '../model/types.js';
-import { countBelow } from '../search.js';
 import { EVERY_KEY } from './cursor.js';
 import type { Tree } from './tree.js';
 import { NO_VERSION, type Version, type Versions } from './versions.js';

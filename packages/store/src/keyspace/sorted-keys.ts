@@ -5,8 +5,8 @@
  * just one key, and a Tree needs several times as much memory to hold a single key.
  */
 
+import { countBelow } from '../model/search.js';
 import type { Key } from '../model/types.js';
-import { countBelow } from '../search.js';
 import { lowerBound } from './tree.js';
 
 export const BLOCK_KEYS_MAX = 128;

@@ -1,6 +1,6 @@
 /** Tracks unfinished lazy deletions. Such a deletion has marked its keys as deleted, but has not yet written all their tombstones. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { LazyDeletion } from '../lazy-deletion.js';
+import type { LazyDeletion } from './lazy-deletion.js';
 
 /**
  * Maximum number of ended leases whose keys may await lazy deletion at once. A read may have to apply all these deletions. Without a limit,

@@ -11,12 +11,12 @@
  */
 import { compareBytes, unreachable } from '../bytes/bytes.js';
 import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';
+import { KeyRanges } from '../keyspace/key-ranges.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LEASE_TTL_SECONDS_MAX } from '../keyspace/leases.js';
 import type { RecordReader } from '../keyspace/record.js';
 import { newestVersion } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
-import { KeyRanges } from '../model/key-ranges.js';
 import { COMPARE_WORK_BYTES } from '../model/options.js';
 import type { Compare, CompareResult, Key, Operation, StoreErrorCode, TxnOperation } from '../model/types.js';
 

@@ -10,7 +10,6 @@ import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
-import { type DeletedKeys, LazyDeletion, stillLive } from '../lazy-deletion.js';
 import {
   type DeleteOperation,
   type DeleteResponse,
@@ -39,6 +38,7 @@ import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../rea
 import { checkRevision, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 import { workOfPut } from './cost.js';
+import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
 
 export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { EVERY_KEY_FROM, isInRange } from '../../src/keyspace/cursor.js';
-import { KeyRanges } from '../../src/model/key-ranges.js';
+import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 import { type KeyRange, type Operation, putOf, type TxnOperation } from '../../src/model/types.js';
 import { validateOperation } from '../../src/write/txn.js';
 
@@ -35,6 +35,22 @@ test('lookups are right between random additions', () => {
         }
       }
     }),
+  );
+});
+
+test('a range is covered if each of its keys is in some range of the set', () => {
+  const anyRange = fc.record({
+    key,
+    rangeEnd: fc.option(fc.oneof(key, fc.constant(EVERY_KEY_FROM)), { nil: undefined }),
+  });
+  fc.assert(
+    fc.property(fc.array(anyRange, { maxLength: 8 }), anyRange, (added, asked) => {
+      // The first key outside the set is the start of the range, or follows the end of an added range.
+      const gaps = added.map((one) => one.rangeEnd ?? `${one.key}\0`).filter((end) => isInRange(end, asked));
+      const isCovered = [asked.key, ...gaps].every((gap) => added.some((one) => isInRange(gap, one)));
+      assert.equal(new KeyRanges(added).covers(asked), isCovered);
+    }),
+    { numRuns: 1000 },
   );
 });
 

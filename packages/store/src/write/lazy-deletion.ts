@@ -28,13 +28,13 @@
  *
  * expand() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the history.
  */
-import { endOf, isBeforeEnd } from './keyspace/cursor.js';
-import type { Keyspace } from './keyspace/keyspace.js';
-import type { ManyChanges } from './keyspace/revision-index.js';
-import { childIndex, lowerBound, type Mark, Node, opened, rank } from './keyspace/tree.js';
-import { isTombstone, NO_VERSION, type Version } from './keyspace/versions.js';
-import type { Key, KeyRange } from './model/types.js';
-import { countBelow } from './search.js';
+import { endOf, isBeforeEnd } from '../keyspace/cursor.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import type { ManyChanges } from '../keyspace/revision-index.js';
+import { childIndex, lowerBound, type Mark, Node, opened, rank } from '../keyspace/tree.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { countBelow } from '../model/search.js';
+import type { Key, KeyRange } from '../model/types.js';
 
 /**
  * Minimum number of keys for a lazy deletion. Fewer keys are deleted one by one within a millisecond, and watchers get the events
