@@ -25,7 +25,7 @@ export { isUnread, type LongAnswer, unreadRange } from './read/long-answer.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './read/range.js';
 export { AbortedRead, type RangeWalk } from './read/range-walk.js';
 export type { StoreLoader } from './snapshot/loader.js';
-export type { FrozenStore, HashInSlices, SnapshotChunks, StateHeader, StoreHash } from './snapshot/snapshot.js';
+export type { FrozenStore, SnapshotChunks, StateHeader, StoreHash } from './snapshot/snapshot.js';
 export { StateCopy, StateSummary } from './snapshot/state-copy.js';
 export { StateReader, type StateSink } from './snapshot/state-reader.js';
 export { REVISION_MAX, Store } from './store.js';

@@ -61,17 +61,8 @@ import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-answer.j
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './read/range.js';
 import { RangeWalk } from './read/range-walk.js';
 import type { ReadView } from './read/read-view.js';
-import { type LoadedState, StoreLoader } from './snapshot/loader.js';
-import {
-  FIRST_CLUSTER_VERSION,
-  type FrozenState,
-  FrozenStore,
-  type HashInSlices,
-  hashInSlices,
-  hashSnapshot,
-  hashState,
-  type StoreHash,
-} from './snapshot/snapshot.js';
+import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js';
+import { type FrozenState, FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
 import type { Applied } from './write/applied.js';
 import { Control, mayPut } from './write/control.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
@@ -79,8 +70,6 @@ import { PendingDeletions } from './write/pending-deletions.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
 import { NO_EVENTS, refusal, Writer } from './write/writer.js';
 
-/** The revision of an empty store. */
-const FIRST_REVISION = 1;
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
 
@@ -118,11 +107,11 @@ export class Store {
     this.keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
     this.#earlierCounts = new EarlierCounts(this.keyspace);
     this.#deletions = new PendingDeletions(this.keyspace);
-    this.#revision = loaded?.revision ?? FIRST_REVISION;
-    this.#compactRevision = loaded?.compactRevision ?? 0;
+    const { revision, compactRevision, clusterVersion, timeMs, alarms } = loaded ?? EMPTY_STATE;
+    this.#revision = revision;
+    this.#compactRevision = compactRevision;
     const { leases, judgedLeases } = this.keyspace;
-    const { clusterVersion = FIRST_CLUSTER_VERSION, timeMs = 0, alarms = [], rights } = loaded ?? {};
-    const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, rights);
+    const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, loaded?.rights);
     this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.readerLeft(from < this.#compactRevision);
@@ -614,22 +603,12 @@ export class Store {
    */
   hash(revision: number = this.#revision): StoreHash | ErrorResponse {
     const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
-    if (refusedRevision !== undefined) return refusedRevision;
-    const readAt = revision <= 0 ? this.#revision : revision;
-    const state = { ...this.#state(this.keyspace.tree.root), revision: readAt };
-    return {
-      kind: 'hash',
-      hash: hashState(this.#platform, state),
-      revision: readAt,
-      compactRevision: this.#compactRevision,
-    };
+    return refusedRevision ?? new StateHasher(this.#platform, this.#state(this.keyspace.tree.root), revision).finish();
   }
 
   /** Like hash(), but works incrementally on a frozen view, so later commands do not affect the result. */
-  hashInSlices(revision: number = this.#revision): HashInSlices | ErrorResponse {
-    const refusedRevision = checkRevision(revision, this.#revision, this.#compactRevision);
-    if (refusedRevision !== undefined) return refusedRevision;
-    return hashInSlices(this.freeze(), revision <= 0 ? this.#revision : revision);
+  hashInSlices(revision: number = this.#revision): StateHasher | ErrorResponse {
+    return checkRevision(revision, this.#revision, this.#compactRevision) ?? this.freeze().hasher(revision);
   }
 
   /** The checksum of the whole state: keys, history, leases, alarms and time. Linear in the data. */

@@ -386,13 +386,13 @@ test('overwriting all keys again and again keeps the slabs bounded', () => {
   const whileHeld = store.slabBytes;
   held.release();
   const frozen = store.freeze();
-  const hash = frozen.hash();
+  const hash = frozen.stateHash();
   const kept = store.get('key 7')?.value;
   sweepAll(store, 10);
   store.checkInvariants();
   assert.ok(whileHeld > 800_000, `history waits for the frozen view: ${whileHeld}`);
   assert.ok(store.slabBytes < 80_000, `${store.slabBytes} bytes of slabs for 200 values of 100 bytes`);
-  assert.equal(frozen.hash(), hash);
+  assert.equal(frozen.stateHash(), hash);
   assert.equal(Buffer.from(kept ?? []).toString(), '39'.padEnd(100, '.'));
   assert.equal(ALL.key, '\0');
 });

@@ -7,8 +7,8 @@
  * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
  */
 import { unreachable } from '../bytes/bytes.js';
-import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
 import { KeyRanges } from '../keyspace/key-ranges.js';
+import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
 import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
 import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 

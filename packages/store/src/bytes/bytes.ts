@@ -152,6 +152,12 @@ export class ByteWriter {
     this.#position += value.length;
   }
 
+  /** Writes the number of items, and then each item. */
+  list<Item>(items: readonly Item[], write: (item: Item) => void): void {
+    this.varint(items.length);
+    for (const item of items) write(item);
+  }
+
   /** Returns the bytes written so far. */
   finish(): Uint8Array {
     if (this.#position > this.#bytes.length) {
@@ -245,6 +251,13 @@ export class ByteReader {
     const count = this.varint();
     if (count * itemBytesMin > this.remaining) throw new StoreCodecError(`${count} items in ${this.remaining} bytes`);
     return count;
+  }
+
+  /** Reads `count` items. The caller has read the count, usually with count(). */
+  items<Item>(count: number, read: (reader: ByteReader) => Item): Item[] {
+    const items: Item[] = [];
+    for (let index = 0; index < count; index++) items.push(read(this));
+    return items;
   }
 
   boolean(): boolean {

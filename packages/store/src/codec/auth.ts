@@ -173,20 +173,16 @@ export function encodeAuthState(platform: Platform, state: AuthState): Uint8Arra
   writer.byte(state.isEnabled ? 1 : 0);
   writer.varint(state.revision);
   writer.bytes(state.tokenKey);
-  writer.varint(users.length);
-  for (const user of users) {
+  writer.list(users, (user) => {
     writer.latin1(user.name);
     writer.latin1(user.passwordHash);
     writer.varint(user.passwordRevision);
-    writer.varint(user.roles.length);
-    for (const role of user.roles) writer.latin1(role);
-  }
-  writer.varint(roles.length);
-  for (const { name, permissions } of roles) {
+    writer.list(user.roles, (role) => writer.latin1(role));
+  });
+  writer.list(roles, ({ name, permissions }) => {
     writer.latin1(name);
-    writer.varint(permissions.length);
-    for (const permission of permissions) writePermission(writer, permission);
-  }
+    writer.list(permissions, (permission) => writePermission(writer, permission));
+  });
   return writer.finish();
 }
 
@@ -197,8 +193,7 @@ function byName<Named extends { readonly name: string }>(all: ReadonlyMap<string
 /** Reads a snapshot's auth section. `revision` is the store's revision in that snapshot. */
 export function readRights(reader: ByteReader, revision: number): LoadedRights {
   const stateBytes = reader.bytes();
-  const blocks: Uint8Array[] = [];
-  for (let left = reader.varint(); left > 0; left--) blocks.push(reader.bytes());
+  const blocks = reader.items(reader.varint(), () => reader.bytes());
   const { platform } = reader;
   try {
     return { state: decodeAuthState(platform, stateBytes), authors: Authors.load(platform, blocks, revision) };
@@ -218,39 +213,38 @@ export function decodeAuthState(platform: Platform, bytes: Uint8Array): AuthStat
     const name = reader.latin1();
     const passwordHash = reader.latin1();
     const passwordRevision = reader.varint();
-    const roles = readMany(reader, () => reader.latin1());
-    requireOrder(roles, (one, other) => (one < other ? -1 : 1));
+    const roles = readSorted(
+      reader,
+      () => reader.latin1(),
+      (one, other) => (one < other ? -1 : 1),
+    );
     return { name, passwordHash, passwordRevision, roles };
   });
   const roles = readNamed(reader, (): Role => {
     const name = reader.latin1();
-    const permissions = readMany(reader, () => readPermission(reader));
-    requireOrder(permissions, comparePermissions);
-    return { name, permissions };
+    return { name, permissions: readSorted(reader, readPermission, comparePermissions) };
   });
   reader.finish();
   return { isEnabled, revision, tokenKey, users, roles };
-}
-
-function readMany<Item>(reader: ByteReader, read: () => Item): Item[] {
-  const items: Item[] = [];
-  for (let left = reader.count(1); left > 0; left--) items.push(read());
-  return items;
 }
 
 function readNamed<Named extends { readonly name: string }>(
   reader: ByteReader,
   read: () => Named,
 ): ReadonlyMap<string, Named> {
-  const all = readMany(reader, read);
-  requireOrder(all, (one, other) => (one.name < other.name ? -1 : 1));
+  const all = readSorted(reader, read, (one, other) => (one.name < other.name ? -1 : 1));
   return new Map(all.map((one) => [one.name, one]));
 }
 
-function requireOrder<Item>(items: readonly Item[], compare: (one: Item, other: Item) => number): void {
-  for (const [index, item] of items.entries()) {
-    if (index > 0 && compare(items[index - 1] as Item, item) >= 0) {
-      throw new StoreCodecError('users, roles or permissions are out of order');
-    }
+/** Reads a count and as many items, which must be in strictly ascending order. */
+function readSorted<Item>(
+  reader: ByteReader,
+  read: (reader: ByteReader) => Item,
+  compare: (one: Item, other: Item) => number,
+): Item[] {
+  const items = reader.items(reader.count(1), read);
+  if (items.some((item, index) => index > 0 && compare(items[index - 1] as Item, item) >= 0)) {
+    throw new StoreCodecError('users, roles or permissions are out of order');
   }
+  return items;
 }

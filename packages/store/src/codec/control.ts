@@ -25,8 +25,9 @@ const KIND_LEASE_EXPIRE = 8;
 const KIND_LEASE_REVOKE = 9;
 const KIND_ALARM = 10;
 
-const THIRD_VERSION = 3;
-/** Flag in a version 3 command: write limits are present. */
+/** The format version that added authors, changes of users and roles, and puts with a computed value or a TTL (PutUpdate). */
+export const THIRD_VERSION = 3;
+/** Flag in a command: write limits are present. */
 export const LIMITS = 1;
 /** Flag in a version 3 command: a cluster timestamp is present, because one of the command's puts has a TTL. */
 export const TIMED = 8;
@@ -169,21 +170,17 @@ export function readTime(reader: ByteReader): number {
 }
 
 export function writeLeases(writer: ByteWriter, leases: readonly LeaseId[]): void {
-  writer.varint(leases.length);
-  for (const lease of leases) writer.int64(lease);
+  writer.list(leases, (lease) => writer.int64(lease));
 }
 
 export function readLeases(reader: ByteReader): LeaseId[] {
-  const count = reader.count(INT64_BYTES);
-  const leases: LeaseId[] = [];
-  for (let index = 0; index < count; index++) leases.push(reader.int64());
-  return leases;
+  return reader.items(reader.count(INT64_BYTES), () => reader.int64());
 }
 
-export const ALARM_BYTES_MAX: number = 1 + VARINT_BYTES_MAX;
+const ALARM_BYTES_MAX: number = 1 + VARINT_BYTES_MAX;
 export const ALARM_BYTES_MIN = 2;
 
-export function writeAlarm(writer: ByteWriter, alarm: Alarm): void {
+function writeAlarm(writer: ByteWriter, alarm: Alarm): void {
   writer.byte(1 + codeOf(ALARM_KINDS, alarm.alarm, 'the alarm'));
   writer.varint(alarm.member);
 }
@@ -200,13 +197,5 @@ export function alarmsBytesMax(alarms: readonly Alarm[]): number {
 }
 
 export function writeAlarms(writer: ByteWriter, alarms: readonly Alarm[]): void {
-  writer.varint(alarms.length);
-  for (const alarm of alarms) writeAlarm(writer, alarm);
-}
-
-/** Reads `count` alarms. The caller has already read and validated the count. */
-export function readAlarms(reader: ByteReader, count: number): Alarm[] {
-  const alarms: Alarm[] = [];
-  for (let index = 0; index < count; index++) alarms.push(readAlarm(reader));
-  return alarms;
+  writer.list(alarms, (alarm) => writeAlarm(writer, alarm));
 }

@@ -76,6 +76,7 @@ export function readCommandOperation(
   reader: ByteReader,
   kind: number,
 ): Exclude<Operation, RangeOperation> | CompactOperation {
+  if (kind === KIND_COMPACT) return { kind: 'compact', revision: reader.signed() };
   const operation = readOperation(reader, kind, 0);
   if (operation.kind === 'range') throw new StoreCodecError('a range is not a command');
   return operation;
@@ -252,7 +253,7 @@ function writeCompare(writer: ByteWriter, compare: Compare): void {
   }
 }
 
-function readOperation(reader: ByteReader, kind: number, depth: number): Operation | CompactOperation {
+function readOperation(reader: ByteReader, kind: number, depth: number): Operation {
   switch (kind) {
     case KIND_PUT:
       return readPut(reader);
@@ -263,8 +264,7 @@ function readOperation(reader: ByteReader, kind: number, depth: number): Operati
     case KIND_TXN:
       return readTxn(reader, depth);
     case KIND_COMPACT:
-      if (depth > 0) throw new StoreCodecError('a compaction inside a transaction');
-      return { kind: 'compact', revision: reader.signed() };
+      throw new StoreCodecError('a compaction inside a transaction');
     default:
       throw new StoreCodecError(`unknown kind of operation ${kind}`);
   }
@@ -377,24 +377,13 @@ function readTxn(reader: ByteReader, depth: number): TxnOperation {
   const compareCount = reader.count(ITEM_BYTES_MIN);
   const successCount = reader.count(ITEM_BYTES_MIN);
   const failureCount = reader.count(ITEM_BYTES_MIN);
-  const compares: Compare[] = [];
-  for (let index = 0; index < compareCount; index++) compares.push(readCompare(reader));
+  const readNested = (): Operation => readOperation(reader, reader.byte(), depth + 1);
   return {
     kind: 'txn',
-    compares,
-    success: readBranch(reader, successCount, depth),
-    failure: readBranch(reader, failureCount, depth),
+    compares: reader.items(compareCount, readCompare),
+    success: reader.items(successCount, readNested),
+    failure: reader.items(failureCount, readNested),
   };
-}
-
-function readBranch(reader: ByteReader, count: number, depth: number): Operation[] {
-  const operations: Operation[] = [];
-  for (let index = 0; index < count; index++) {
-    const operation = readOperation(reader, reader.byte(), depth + 1);
-    if (operation.kind === 'compact') throw new StoreCodecError('a compaction inside a transaction');
-    operations.push(operation);
-  }
-  return operations;
 }
 
 function readCompare(reader: ByteReader): Compare {

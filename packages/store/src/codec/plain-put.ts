@@ -4,8 +4,8 @@ import { NO_BYTES } from '../keyspace/record.js';
 import type { NamedAuthor } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, NO_LEASE, type PutOperation } from '../model/types.js';
-import { AUTHOR, THIRD_VERSION } from './command.js';
-import { COMMAND_FORMAT_VERSION } from './control.js';
+import { AUTHOR } from './command.js';
+import { COMMAND_FORMAT_VERSION, THIRD_VERSION } from './control.js';
 import { KIND_PUT } from './operation.js';
 
 /**

@@ -15,25 +15,28 @@
  *     key-value  key | value | createRevision | modRevision | version | 0, or 1 and the lease int64
  */
 
-import { asCodecError, ByteReader, ByteWriter, flagBit, StoreCodecError, unreachable } from '../bytes/bytes.js';
+import { asCodecError, ByteReader, ByteWriter, codeOf, flagBit, StoreCodecError, unreachable } from '../bytes/bytes.js';
 import { INT64_BYTES, VARINT_BYTES_MAX } from '../bytes/integers.js';
 import type { Platform } from '../model/platform.js';
 import { type KeyValue, NO_LEASE, type Response, type StoreErrorCode } from '../model/types.js';
-import { ALARM_BYTES_MIN, alarmsBytesMax, readAlarms, readLeases, writeAlarms, writeLeases } from './control.js';
+import { ALARM_BYTES_MIN, alarmsBytesMax, readAlarm, readLeases, writeAlarms, writeLeases } from './control.js';
 
 const RESPONSE_FORMAT_VERSION = 1;
 const RESPONSE_DEPTH_MAX = 256;
 
-const KIND_PUT = 1;
-const KIND_DELETE = 2;
-const KIND_RANGE = 3;
-const KIND_TXN = 4;
-const KIND_COMPACT = 5;
-const KIND_ERROR = 6;
-const KIND_LEASE = 7;
-const KIND_LEASE_END = 8;
-const KIND_ALARM = 9;
-const KIND_AUTH = 10;
+/** The kinds of response, in the order of their codes, which start at 1. Never reorder the list; append new kinds. */
+const KINDS: readonly Response['kind'][] = [
+  'put',
+  'delete',
+  'range',
+  'txn',
+  'compact',
+  'error',
+  'lease',
+  'lease-end',
+  'alarm',
+  'auth',
+];
 
 // Flags of a put.
 const PREVIOUS = 1;
@@ -151,66 +154,46 @@ function writeKeyValue(writer: ByteWriter, keyValue: KeyValue): void {
 }
 
 function writeKeyValues(writer: ByteWriter, keyValues: readonly KeyValue[]): void {
-  writer.varint(keyValues.length);
-  for (const keyValue of keyValues) writeKeyValue(writer, keyValue);
+  writer.list(keyValues, (keyValue) => writeKeyValue(writer, keyValue));
 }
 
 function writeResponse(writer: ByteWriter, response: Response, depth: number): void {
+  writer.byte(1 + codeOf(KINDS, response.kind, 'the kind of a response'));
+  if (response.kind !== 'error') writer.varint(response.revision);
   switch (response.kind) {
     case 'put':
-      writer.byte(KIND_PUT);
-      writer.varint(response.revision);
       writer.byte((response.previous === undefined ? 0 : PREVIOUS) | (response.value === undefined ? 0 : VALUE));
       if (response.previous !== undefined) writeKeyValue(writer, response.previous);
       if (response.value !== undefined) writer.bytes(response.value);
       break;
     case 'delete':
-      writer.byte(KIND_DELETE);
-      writer.varint(response.revision);
       writer.varint(response.deleted);
       writeKeyValues(writer, response.previous);
       break;
     case 'range':
-      writer.byte(KIND_RANGE);
-      writer.varint(response.revision);
       writer.byte(flagBit('more', response.more, 1));
       writer.varint(response.count);
       writeKeyValues(writer, response.keyValues);
       break;
     case 'txn':
       checkDepth(depth);
-      writer.byte(KIND_TXN);
-      writer.varint(response.revision);
       writer.byte(flagBit('succeeded', response.succeeded, 1));
-      writer.varint(response.responses.length);
-      for (const nested of response.responses) writeResponse(writer, nested, depth + 1);
+      writer.list(response.responses, (nested) => writeResponse(writer, nested, depth + 1));
       break;
     case 'compact':
-      writer.byte(KIND_COMPACT);
-      writer.varint(response.revision);
-      break;
     case 'auth':
-      writer.byte(KIND_AUTH);
-      writer.varint(response.revision);
       break;
     case 'lease':
-      writer.byte(KIND_LEASE);
-      writer.varint(response.revision);
       writer.int64(response.lease);
       writer.varint(response.ttlSeconds);
       break;
     case 'lease-end':
-      writer.byte(KIND_LEASE_END);
-      writer.varint(response.revision);
       writeLeases(writer, response.ended);
       break;
     case 'alarm':
-      writer.byte(KIND_ALARM);
-      writer.varint(response.revision);
       writeAlarms(writer, response.alarms);
       break;
     case 'error':
-      writer.byte(KIND_ERROR);
       writer.byte(errorNumber(response.code));
       break;
     default:
@@ -240,59 +223,52 @@ function readKeyValue(reader: ByteReader): KeyValue {
 }
 
 function readKeyValues(reader: ByteReader): KeyValue[] {
-  const count = reader.count(KEY_VALUE_BYTES_MIN);
-  const keyValues: KeyValue[] = [];
-  for (let index = 0; index < count; index++) keyValues.push(readKeyValue(reader));
-  return keyValues;
+  return reader.items(reader.count(KEY_VALUE_BYTES_MIN), readKeyValue);
 }
 
 function readResponse(reader: ByteReader, depth: number): Response {
-  const kind = reader.byte();
+  const code = reader.byte();
+  const kind = KINDS[code - 1];
+  if (kind === undefined) throw new StoreCodecError(`unknown kind of response ${code}`);
+  if (kind === 'error') return { kind, code: readErrorCode(reader) };
+  const revision = reader.varint();
   switch (kind) {
-    case KIND_PUT: {
-      const revision = reader.varint();
+    case 'put': {
       const flags = reader.byte();
       if (flags > (PREVIOUS | VALUE)) throw new StoreCodecError(`unknown flags ${flags}`);
       const previous = (flags & PREVIOUS) === 0 ? undefined : readKeyValue(reader);
-      return { kind: 'put', revision, previous, ...((flags & VALUE) !== 0 && { value: reader.bytes() }) };
+      return { kind, revision, previous, ...((flags & VALUE) !== 0 && { value: reader.bytes() }) };
     }
-    case KIND_DELETE:
-      return { kind: 'delete', revision: reader.varint(), deleted: reader.varint(), previous: readKeyValues(reader) };
-    case KIND_RANGE: {
-      const revision = reader.varint();
+    case 'delete':
+      return { kind, revision, deleted: reader.varint(), previous: readKeyValues(reader) };
+    case 'range': {
       const more = reader.boolean();
       const count = reader.varint();
-      return { kind: 'range', revision, keyValues: readKeyValues(reader), more, count };
+      return { kind, revision, keyValues: readKeyValues(reader), more, count };
     }
-    case KIND_TXN:
-      return readTxn(reader, depth);
-    case KIND_COMPACT:
-      return { kind: 'compact', revision: reader.varint() };
-    case KIND_AUTH:
-      return { kind: 'auth', revision: reader.varint() };
-    case KIND_LEASE:
-      return { kind: 'lease', revision: reader.varint(), lease: reader.int64(), ttlSeconds: reader.varint() };
-    case KIND_LEASE_END:
-      return { kind: 'lease-end', revision: reader.varint(), ended: readLeases(reader) };
-    case KIND_ALARM:
-      return { kind: 'alarm', revision: reader.varint(), alarms: readAlarms(reader, reader.count(ALARM_BYTES_MIN)) };
-    case KIND_ERROR: {
-      const number = reader.byte();
-      const code = ERROR_CODES.get(number);
-      if (code === undefined) throw new StoreCodecError(`unknown error number ${number}`);
-      return { kind: 'error', code };
+    case 'txn': {
+      checkDepth(depth);
+      const succeeded = reader.boolean();
+      const responses = reader.items(reader.count(RESPONSE_BYTES_MIN), () => readResponse(reader, depth + 1));
+      return { kind, revision, succeeded, responses };
     }
+    case 'compact':
+    case 'auth':
+      return { kind, revision };
+    case 'lease':
+      return { kind, revision, lease: reader.int64(), ttlSeconds: reader.varint() };
+    case 'lease-end':
+      return { kind, revision, ended: readLeases(reader) };
+    case 'alarm':
+      return { kind, revision, alarms: reader.items(reader.count(ALARM_BYTES_MIN), readAlarm) };
     default:
-      throw new StoreCodecError(`unknown kind of response ${kind}`);
+      return unreachable(kind);
   }
 }
 
-function readTxn(reader: ByteReader, depth: number): Response {
-  checkDepth(depth);
-  const revision = reader.varint();
-  const succeeded = reader.boolean();
-  const count = reader.count(RESPONSE_BYTES_MIN);
-  const responses: Response[] = [];
-  for (let index = 0; index < count; index++) responses.push(readResponse(reader, depth + 1));
-  return { kind: 'txn', revision, succeeded, responses };
+function readErrorCode(reader: ByteReader): StoreErrorCode {
+  const number = reader.byte();
+  const code = ERROR_CODES.get(number);
+  if (code === undefined) throw new StoreCodecError(`unknown error number ${number}`);
+  return code;
 }

@@ -1,5 +1,5 @@
 /** Invariants of a keyspace between two commands. Tests and the simulator check them. */
-
+import { check } from '../model/assert.js';
 import { type Key, type LeaseId, NO_LEASE } from '../model/types.js';
 import type { KeyHandle } from './key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
@@ -8,10 +8,6 @@ import { CHANGE_BYTES, isCurrentAt } from './revision-index.js';
 import type { Slab } from './slabs.js';
 import { NODE_ITEMS_MAX, type Node } from './tree.js';
 import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
-
-function check(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new Error(`the store's invariant is broken: ${message}`);
-}
 
 interface Account {
   bytes: number;

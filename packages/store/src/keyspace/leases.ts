@@ -8,7 +8,7 @@
  * Snapshots omit each lease's set of keys. The loader rebuilds the sets from the keys, whose newest version names their lease. At run time,
  * keyspace.ts updates the sets with every change.
  */
-
+import { check } from '../model/assert.js';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from '../model/types.js';
 import { NO_LEASE } from '../model/types.js';
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
@@ -289,29 +289,16 @@ export class Leases {
   /** Throws if the deadline heap or the grant order is inconsistent. Used by tests. */
   check(): void {
     this.#heap.forEach((lease, position) => {
-      const parent = this.#heap[(position - 1) >>> 1];
-      if (lease.position !== position || this.#byId.get(lease.info.lease) !== lease) {
-        throw new Error(`lease ${lease.info.lease} does not know its position`);
-      }
-      if (position > 0 && parent !== undefined && parent.info.deadlineMs > lease.info.deadlineMs) {
-        throw new Error(`lease ${lease.info.lease} is below one that ends later`);
-      }
+      const { lease: id, deadlineMs, ttlMs } = lease.info;
+      const parent = this.#heap[(position - 1) >>> 1] ?? lease;
+      check(lease.position === position && this.#byId.get(id) === lease, 'a lease knows its position');
+      check(parent.info.deadlineMs <= deadlineMs, 'no lease is below one that ends later');
+      check(this.#abandoned.has(id) === (ttlMs !== undefined && lease.keys.size === 0), 'abandoned leases are listed');
     });
-    for (const info of this.#order.freeze()) {
-      if (this.#byId.get(info.lease)?.info !== info) {
-        throw new Error(`lease ${info.lease} is outdated in the order of grants`);
-      }
-    }
-    const abandoned = this.#heap.filter(({ info, keys }) => info.ttlMs !== undefined && keys.size === 0);
-    if (abandoned.length !== this.#abandoned.size || abandoned.some(({ info }) => !this.#abandoned.has(info.lease))) {
-      throw new Error(`${abandoned.length} leases are abandoned, and the list of ${this.#abandoned.size} differs`);
-    }
-    if (this.#order.freeze().size !== this.#heap.length) {
-      throw new Error('the order of grants has not as many leases as there are');
-    }
-    if (this.#byId.size !== this.#heap.length) {
-      throw new Error(`${this.#byId.size} leases, ${this.#heap.length} in the heap`);
-    }
+    for (const id of this.#abandoned) check(this.#byId.has(id), 'an abandoned lease exists');
+    const grants = this.#order.freeze();
+    for (const info of grants) check(this.get(info.lease) === info, 'the order of grants is up to date');
+    check(grants.size === this.size && this.#byId.size === this.size, 'every index has all leases');
   }
 
   /** Maps each leased key to its lease. Used by tests. */
@@ -320,17 +307,13 @@ export class Leases {
     let copiedBytes = 0;
     for (const { info, keys } of this.#byId.values()) {
       for (const key of keys) {
-        if (attached.has(key)) throw new Error('a key is attached to two leases');
+        check(!attached.has(key), 'a key is attached to one lease');
         attached.set(key, info.lease);
         copiedBytes += copiedBytesOf(key);
       }
     }
-    if (attached.size !== this.#attachments) {
-      throw new Error(`${attached.size} attachments, ${this.#attachments} on the account`);
-    }
-    if (copiedBytes !== this.copiedBytes) {
-      throw new Error(`${copiedBytes} bytes of attached keys, ${this.copiedBytes} on the account`);
-    }
+    check(attached.size === this.#attachments, `${attached.size} attachments, ${this.#attachments} on the account`);
+    check(copiedBytes === this.copiedBytes, `${copiedBytes} bytes of keys, ${this.copiedBytes} on the account`);
     return attached;
   }
 }

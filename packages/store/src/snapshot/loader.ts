@@ -8,24 +8,20 @@ import { RECORD_MORE } from '../keyspace/record.js';
 import { TreeBuilder } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Platform } from '../model/platform.js';
-import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
+import { type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
 import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
 import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
 
-export interface LoadedState {
+export interface LoadedState extends StateHeader {
   /** The keys, with their leases and the index of changes. */
   readonly keyspace: Keyspace;
-  readonly clusterVersion: number;
-  readonly timeMs: number;
-  readonly alarms: readonly Alarm[];
   /** Auth data, or undefined if the snapshot has no auth section. */
   readonly rights: LoadedRights | undefined;
-  readonly revision: number;
-  readonly compactRevision: number;
 }
 
-const EMPTY: StateHeader = {
+/** The state of a new store. */
+export const EMPTY_STATE: StateHeader = {
   clusterVersion: FIRST_CLUSTER_VERSION,
   timeMs: 0,
   alarms: [],
@@ -98,7 +94,7 @@ class Content implements StateSink {
   readonly #keyspace: Keyspace;
   readonly #copier: Copier = new Copier();
   readonly tree: TreeBuilder;
-  state: StateHeader = EMPTY;
+  state: StateHeader = EMPTY_STATE;
   rights: LoadedRights | undefined;
   /** The most recently loaded key version. */
   #newer: Version = NO_VERSION;

@@ -3,7 +3,7 @@
  *
  *     header    "QSTR" | format version u8 | cluster version varint, from format 3 on | revision varint | compacted revision varint
  *               | cluster time varint | alarms: count varint, each as in codec/control.ts | number of leases varint
- *               | from format 4 on: users and roles, as length varint and the bytes of auth/codec.ts
+ *               | from format 4 on: users and roles, as length varint and the bytes of codec/auth.ts
  *                 | number of blocks varint, each a length varint and the bytes of auth/authors.ts
  *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
  *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint
@@ -220,8 +220,7 @@ export function encodeStateHeader(
   writer.varint(header.leases);
   if (auth !== undefined) {
     writer.bytes(auth);
-    writer.varint(authors.length);
-    for (const { bytes } of authors) writer.bytes(bytes);
+    writer.list(authors, ({ bytes }) => writer.bytes(bytes));
   }
   return writer.finish();
 }
@@ -379,38 +378,30 @@ export interface StoreHash {
   readonly compactRevision: number;
 }
 
-/** A hash that is computed step by step from a frozen view. The view stays in memory until finish() or giveUp() is called. */
-export interface HashInSlices {
-  /** Hashes the next part of the data. Returns true if work remains. */
-  step(): boolean;
-  /** Returns the hash. Call this only after step() has returned false. */
-  finish(): StoreHash;
-  giveUp(): void;
-}
-
 /**
  * Incrementally computes a CRC-32 of the key-values at a revision. The hash covers only the entries that would survive a compaction at that
  * revision. Members with equal data thus get the same hash, even if they have compacted at different revisions.
  *
- * If hashing takes more than one event loop turn, `state` must come from a frozen view.
+ * If hashing takes more than one event loop turn, `state` must come from a frozen view. The view stays in memory until finish() or
+ * giveUp() is called.
  */
 export class StateHasher {
   readonly #platform: Platform;
   readonly #state: FrozenState;
+  readonly #revision: number;
+  readonly #release: (() => void) | undefined;
   readonly #entries: EntryStream;
   #slice: Uint8Array;
   #checksum = 0;
 
-  constructor(platform: Platform, state: FrozenState) {
+  /** The caller must validate `revision`; 0 or less is the latest. `release` releases the frozen view. */
+  constructor(platform: Platform, state: FrozenState, revision: number, release?: () => void) {
     this.#platform = platform;
     this.#state = state;
-    this.#entries = new EntryStream({ ...state, compactRevision: state.revision });
+    this.#revision = revision <= 0 ? state.revision : revision;
+    this.#release = release;
+    this.#entries = new EntryStream({ ...state, revision: this.#revision, compactRevision: this.#revision });
     this.#slice = platform.allocate(HASH_SLICE_BYTES);
-  }
-
-  /** Checksum of the entries hashed so far. */
-  get checksum(): number {
-    return this.#checksum;
   }
 
   /** Hashes about HASH_SLICE_BYTES more bytes, or one whole item if that item is larger. Returns true if work remains. */
@@ -425,35 +416,25 @@ export class StateHasher {
     this.#checksum = this.#platform.crc32(view(this.#slice, 0, end), this.#checksum);
     return !entries.isDone;
   }
-}
 
-/** Hashes a frozen view's data at `revision`, and releases the view at the end. */
-export function hashInSlices(frozen: FrozenStore, revision: number): HashInSlices {
-  const hasher = frozen.hasher(revision);
-  return {
-    step: () => hasher.step(),
-    finish: () => {
-      frozen.release();
-      return { kind: 'hash', hash: hasher.checksum, revision, compactRevision: frozen.compactRevision };
-    },
-    giveUp: () => frozen.release(),
-  };
-}
+  /** Hashes the remaining data at once, and returns the hash. */
+  finish(): StoreHash {
+    while (!this.#entries.isDone) this.step();
+    this.giveUp();
+    const { compactRevision } = this.#state;
+    return { kind: 'hash', hash: this.#checksum, revision: this.#revision, compactRevision };
+  }
 
-export function hashState(platform: Platform, state: FrozenState): number {
-  const hasher = new StateHasher(platform, state);
-  while (hasher.step());
-  return hasher.checksum;
+  giveUp(): void {
+    this.#release?.();
+  }
 }
 
 /** Checksum of the whole state: the CRC-32 of its snapshot, excluding the trailer's checksum field. Takes linear time. */
 export function hashSnapshot(platform: Platform, state: SnapshotState): number {
   const chunks = new SnapshotChunks(platform, state);
-  let checksum = 0;
-  for (let chunk = chunks.next(HASH_SLICE_BYTES); chunk !== undefined; chunk = chunks.next(HASH_SLICE_BYTES)) {
-    checksum = chunks.checksum;
-  }
-  return checksum;
+  while (chunks.next(HASH_SLICE_BYTES) !== undefined);
+  return chunks.checksum;
 }
 
 /** A point-in-time view of the store, unaffected by later writes. The versions that it can read stay until release() is called. */
@@ -493,13 +474,9 @@ export class FrozenStore {
     return readRange({ ...state, record: new RecordReader(state.versions) }, operation);
   }
 
-  hash(): number {
-    return hashState(this.#platform, this.#state());
-  }
-
-  /** Returns an incremental hasher for the data at `revision`, usable until release(). The caller must validate the revision. */
+  /** Returns an incremental hasher for the data at `revision`, which the caller must validate. The hasher releases this view. */
   hasher(revision: number): StateHasher {
-    return new StateHasher(this.#platform, { ...this.#state(), revision });
+    return new StateHasher(this.#platform, this.#state(), revision, () => this.release());
   }
 
   /** Releases the frozen state and invalidates its snapshot streams. A second call does nothing. */

@@ -13,78 +13,25 @@ import type { PlainEntry, StateSink, VersionItem } from './state-reader.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/**
- * Forwards encoded snapshot entries to a callback, and can compact them on the way.
- *
- * If `compactRevision` is set, the filter drops the entries that a compaction at that revision would remove. The input must then contain no
- * version newer than `compactRevision`.
- */
-class EntryFilter {
-  readonly #compactRevision: number | undefined;
-  /** Output callback. `piece` is valid only during the call. */
-  readonly #take: (piece: Uint8Array) => void;
+/** A StateSink that passes a snapshot's encoded entries to take(), and can compact them on the way. */
+abstract class EntrySink implements StateSink {
+  revision = 1;
+  compactRevision = 0;
+  /** Number of live keys. */
+  keys = 0;
+  protected entries = 0;
+  /** Whether to drop the entries that a compaction at `revision` would remove. */
+  protected isCompacting = false;
+  readonly #leases: Set<LeaseId> = new Set();
   /** Pending output: the bytes of this array from #start up to #end. */
   #source: Uint8Array = EMPTY;
   #start = 0;
   #end = 0;
-  entries = 0;
-  live = 0;
-
-  constructor(compactRevision: number | undefined, take: (piece: Uint8Array) => void) {
-    this.#compactRevision = compactRevision;
-    this.#take = take;
-  }
-
-  version(item: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void {
-    const compactRevision = this.#compactRevision;
-    const isDropped =
-      compactRevision !== undefined && (!item.isNewest || (item.isDelete && item.modRevision < compactRevision));
-    if (isDropped) return;
-    if (item.isNewest) {
-      this.entries++;
-      this.live += item.isDelete ? 0 : 1;
-    }
-    const flags = source[recordStart] as number;
-    if (compactRevision === undefined || (flags & RECORD_MORE) === 0) {
-      this.pass(source, start, end);
-      return;
-    }
-    this.pass(source, start, recordStart);
-    this.pass(Uint8Array.of(flags & ~RECORD_MORE), 0, 1);
-    this.pass(source, recordStart + 1, end);
-  }
-
-  plain(source: Uint8Array, start: number, end: number): void {
-    this.entries++;
-    this.live++;
-    this.pass(source, start, end);
-  }
-
-  pass(source: Uint8Array, start: number, end: number): void {
-    if (source !== this.#source || start !== this.#end) {
-      this.flush();
-      this.#source = source;
-      this.#start = start;
-    }
-    this.#end = end;
-  }
-
-  flush(): void {
-    if (this.#end > this.#start) this.#take(view(this.#source, this.#start, this.#end));
-    this.#source = EMPTY;
-    this.#start = 0;
-    this.#end = 0;
-  }
-}
-
-/** A StateSink that passes each snapshot entry to an EntryFilter. */
-abstract class EntrySink implements StateSink {
-  readonly #leases: Set<LeaseId> = new Set();
-  revision = 1;
-  compactRevision = 0;
-  protected abstract readonly filter: EntryFilter;
 
   abstract header(...header: Parameters<StateSink['header']>): void;
+
+  /** Receives the output. `piece` is valid only during the call. */
+  protected abstract take(piece: Uint8Array): void;
 
   lease({ lease }: LeaseInfo, _source: Uint8Array, _start: number, _end: number): void {
     this.#leases.add(lease);
@@ -98,21 +45,43 @@ abstract class EntrySink implements StateSink {
     return this.#leases.size;
   }
 
-  /** Number of live keys. */
-  get keys(): number {
-    return this.filter.live;
-  }
-
   version(item: VersionItem, source: Uint8Array, start: number, recordStart: number, end: number): void {
-    this.filter.version(item, source, start, recordStart, end);
+    const isDropped = this.isCompacting && (!item.isNewest || (item.isDelete && item.modRevision < this.revision));
+    if (isDropped) return;
+    if (item.isNewest) {
+      this.entries++;
+      this.keys += item.isDelete ? 0 : 1;
+    }
+    const flags = source[recordStart] as number;
+    if (!this.isCompacting || (flags & RECORD_MORE) === 0) {
+      this.pass(source, start, end);
+      return;
+    }
+    this.pass(source, start, recordStart);
+    this.pass(Uint8Array.of(flags & ~RECORD_MORE), 0, 1);
+    this.pass(source, recordStart + 1, end);
   }
 
   plain(_entry: PlainEntry, source: Uint8Array, start: number, end: number): void {
-    this.filter.plain(source, start, end);
+    this.entries++;
+    this.keys++;
+    this.pass(source, start, end);
+  }
+
+  protected pass(source: Uint8Array, start: number, end: number): void {
+    if (source !== this.#source || start !== this.#end) {
+      this.flush();
+      this.#source = source;
+      this.#start = start;
+    }
+    this.#end = end;
   }
 
   flush(): void {
-    this.filter.flush();
+    if (this.#end > this.#start) this.take(view(this.#source, this.#start, this.#end));
+    this.#source = EMPTY;
+    this.#start = 0;
+    this.#end = 0;
   }
 
   end(_trailer: Uint8Array): void {}
@@ -121,25 +90,21 @@ abstract class EntrySink implements StateSink {
 /** Computes the same hash as Store.hash(), directly from a snapshot stream. */
 export class StateSummary extends EntrySink {
   readonly #platform: Platform;
-  protected override filter: EntryFilter;
   hash = 0;
 
   constructor(platform: Platform) {
     super();
     this.#platform = platform;
-    this.filter = this.#hashed(0);
+    this.isCompacting = true;
   }
 
   override header({ revision, compactRevision }: StateHeader): void {
     this.revision = revision;
     this.compactRevision = compactRevision;
-    this.filter = this.#hashed(revision);
   }
 
-  #hashed(revision: number): EntryFilter {
-    return new EntryFilter(revision, (piece) => {
-      this.hash = this.#platform.crc32(piece, this.hash);
-    });
+  protected override take(piece: Uint8Array): void {
+    this.hash = this.#platform.crc32(piece, this.hash);
   }
 }
 
@@ -149,7 +114,6 @@ export class StateCopy extends EntrySink {
   readonly #raiseBy: number;
   /** Receives the stream in pieces. Each piece is valid only during the call. */
   readonly #write: (piece: Uint8Array) => void;
-  protected override filter: EntryFilter;
   #checksum = 0;
 
   constructor(platform: Platform, raiseBy: number, write: (piece: Uint8Array) => void) {
@@ -157,7 +121,7 @@ export class StateCopy extends EntrySink {
     this.#platform = platform;
     this.#raiseBy = raiseBy;
     this.#write = write;
-    this.filter = new EntryFilter(undefined, this.#pass);
+    this.isCompacting = raiseBy > 0;
   }
 
   override header(...[header, rights, source, start, end]: Parameters<StateSink['header']>): void {
@@ -165,32 +129,30 @@ export class StateCopy extends EntrySink {
     if (this.#raiseBy === 0) {
       this.compactRevision = header.compactRevision;
       // Copy the header verbatim: an earlier release may have encoded it differently.
-      this.filter.pass(source, start, end);
+      this.pass(source, start, end);
       return;
     }
     const { revision } = this;
     this.compactRevision = revision;
-    this.filter = new EntryFilter(revision, this.#pass);
     const raised = { ...header, revision, compactRevision: revision };
     const authors = rights?.authors.blocks() ?? [];
-    this.#pass(encodeStateHeader(this.#platform, raised, rights?.state ?? NO_AUTH, authors));
+    this.take(encodeStateHeader(this.#platform, raised, rights?.state ?? NO_AUTH, authors));
   }
 
   override lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void {
     super.lease(lease, source, start, end);
-    this.filter.pass(source, start, end);
+    this.pass(source, start, end);
   }
 
   override end(trailer: Uint8Array): void {
-    this.filter.flush();
-    const { entries, live } = this.filter;
+    this.flush();
     const isSame = this.#raiseBy === 0;
-    this.#write(isSame ? trailer : encodeStateTrailer(this.#platform, entries, live, this.#checksum));
+    this.#write(isSame ? trailer : encodeStateTrailer(this.#platform, this.entries, this.keys, this.#checksum));
   }
 
-  readonly #pass = (piece: Uint8Array): void => {
+  protected override take(piece: Uint8Array): void {
     // The copy needs a new checksum only if it raises the store's revision. Any other copy is identical to the original.
     if (this.#raiseBy > 0) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
-  };
+  }
 }

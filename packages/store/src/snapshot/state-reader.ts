@@ -9,7 +9,7 @@ import type { LoadedRights } from '../auth/rights.js';
 import { ByteReader, StoreCodecError, StoreTruncatedError, StoreVersionError, view } from '../bytes/bytes.js';
 import { readU32, readVarint, varintBytes } from '../bytes/integers.js';
 import { readRights } from '../codec/auth.js';
-import { isTime, readAlarms } from '../codec/control.js';
+import { isTime, readAlarm } from '../codec/control.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
 import type { Platform } from '../model/platform.js';
@@ -259,7 +259,7 @@ export class StateReader {
     const timeMs = reader.varint();
     const alarmCount = reader.varint();
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
-    const alarms = readAlarms(reader, alarmCount);
+    const alarms = reader.items(alarmCount, readAlarm);
     const leases = reader.varint();
     const rights = format >= THIRD_SNAPSHOT_FORMAT ? readRights(reader, revision) : undefined;
     const isOrdered = alarms.every(

@@ -175,7 +175,11 @@ function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
 }
 
 function isSatisfiedByNothing(compare: Compare): boolean {
-  return compare.target !== 'value' && satisfies(compare.result, compareZero(compare));
+  if (compare.target === 'value') return false;
+  return satisfies(
+    compare.result,
+    compare.target === 'lease' ? compareIntegers(0n, compare.operand) : -compare.operand,
+  );
 }
 
 /** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
@@ -193,21 +197,6 @@ function compareVersion(compare: Compare, version: Version, record: RecordReader
       return compareBytes(record.value(version), compare.operand);
     case 'lease':
       return compareIntegers(record.lease, compare.operand);
-    default:
-      return unreachable(compare);
-  }
-}
-
-function compareZero(compare: Compare): number {
-  switch (compare.target) {
-    case 'version':
-    case 'create':
-    case 'mod':
-      return -compare.operand;
-    case 'lease':
-      return compareIntegers(0n, compare.operand);
-    case 'value':
-      throw new Error('a value compare of nothing is false before it comes here');
     default:
       return unreachable(compare);
   }

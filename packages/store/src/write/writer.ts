@@ -5,7 +5,6 @@
  * the transaction has deleted. The writer keeps an undo log whenever either error is possible.
  */
 import { updatedValue } from '@quorate/proto/updates';
-import { unreachable } from '../bytes/bytes.js';
 import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
@@ -73,6 +72,7 @@ export interface OutputDemand {
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly eventsMax: number;
   readonly deferredKeysMin: number;
+  /** 0 on a member where nobody awaits the response. */
   readonly resultsMax: number;
   /** Defined if large reads may be postponed (long-answer.ts). */
   readonly walkNow: WalkNow | undefined;
@@ -80,17 +80,11 @@ export interface OutputDemand {
 
 export class Writer {
   readonly #keyspace: Keyspace;
-  /** Returns the watched parts of a range (see Store.watchedWithin). This field is undefined if the store collects no events. */
-  readonly #watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
-  readonly #eventsMax: number;
-  readonly #deferredKeysMin: number;
+  readonly #demand: OutputDemand;
   /** See Applied.deferred. */
   deferred: readonly KeyRange[] = NO_RANGES;
   /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
-  /** False on a member where nobody awaits the response. */
-  readonly #wantsResults: boolean;
-  readonly #walkNow: WalkNow | undefined;
   #reads: CommandReads | undefined;
   /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
   hasTooManyEvents = false;
@@ -136,12 +130,8 @@ export class Writer {
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.#limits = limits;
-    this.#watchedWithin = demand.watchedWithin;
-    this.#eventsMax = demand.eventsMax;
-    this.#deferredKeysMin = demand.deferredKeysMin;
+    this.#demand = demand;
     this.#resultsLeft = demand.resultsMax;
-    this.#wantsResults = demand.resultsMax > 0;
-    this.#walkNow = demand.walkNow;
     this.#markedKeysMin = markedKeysMin;
     this.#timeMs = timeMs;
   }
@@ -302,27 +292,15 @@ export class Writer {
   }
 
   #run(operation: PutOperation | DeleteOperation | RangeOperation): Response {
-    switch (operation.kind) {
-      case 'put': {
-        const response = this.put(operation);
-        this.#order++;
-        return response;
-      }
-      case 'delete': {
-        const response = this.delete(operation);
-        this.#order++;
-        return response;
-      }
-      case 'range':
-        return this.#range(operation);
-      default:
-        return unreachable(operation);
-    }
+    if (operation.kind === 'range') return this.#range(operation);
+    const response = operation.kind === 'put' ? this.put(operation) : this.delete(operation);
+    this.#order++;
+    return response;
   }
 
   #range(operation: RangeOperation): RangeResponse | ErrorResponse {
     // Even a range with one result may visit a million keys to select that result.
-    if (!this.#wantsResults && operation.rangeEnd !== undefined) {
+    if (this.#demand.resultsMax <= 0 && operation.rangeEnd !== undefined) {
       this.#takeResults(1);
       return unreadRange(this.revisionNow);
     }
@@ -344,8 +322,9 @@ export class Writer {
 
   /** Returns undefined if reading the range cannot be postponed. */
   #readsFor({ rangeEnd }: KeyRange): CommandReads | undefined {
-    if (rangeEnd === undefined || this.#walkNow === undefined) return undefined;
-    this.#reads ??= new CommandReads(this.#walkNow);
+    const { walkNow } = this.#demand;
+    if (rangeEnd === undefined || walkNow === undefined) return undefined;
+    this.#reads ??= new CommandReads(walkNow);
     return this.#reads;
   }
 
@@ -380,7 +359,7 @@ export class Writer {
     const revision = this.#revision + 1;
     const version = keyspace.put(key, head, value, lease, revision, this.#order);
     this.#undo?.push(version);
-    if (this.#watchedWithin !== undefined) {
+    if (this.#demand.watchedWithin !== undefined) {
       this.#events.push({ type: 'put', keyValue: keyspace.keyValue(key, version), previous: this.#before(key, head) });
     }
     if (operation.update?.computation !== undefined) return { kind: 'put', revision, previous, value };
@@ -515,8 +494,8 @@ export class Writer {
    */
   #partsWithEvents(range: KeyRange, deleted: number): readonly KeyRange[] {
     const { tree, versions } = this.#keyspace;
-    const parts = this.#watchedWithin?.(range) ?? NO_RANGES;
-    let keysLeft = this.#deferredKeysMin - this.#events.length;
+    const parts = this.#demand.watchedWithin?.(range) ?? NO_RANGES;
+    let keysLeft = this.#demand.deferredKeysMin - this.#events.length;
     if (deleted < keysLeft) return parts;
     for (const part of parts) {
       keysLeft -= countLatest(tree.root, versions, part);
@@ -571,7 +550,7 @@ export class Writer {
     this.#changes++;
     const tombstone = this.#keyspace.delete(key, head, this.#revision + 1, this.#order);
     this.#undo?.push(tombstone);
-    if (this.#watchedWithin !== undefined) this.#addDeleteEvent(head);
+    if (this.#demand.watchedWithin !== undefined) this.#addDeleteEvent(head);
   }
 
   /** Collects the versions up front, because deleting would invalidate the cursor. Strings for all keys at once might not fit the heap. */
@@ -586,7 +565,7 @@ export class Writer {
   }
 
   #addDeleteEvent(head: Version): void {
-    this.hasTooManyEvents ||= this.#events.length >= this.#eventsMax;
+    this.hasTooManyEvents ||= this.#events.length >= this.#demand.eventsMax;
     if (this.hasTooManyEvents) return;
     const key = this.#keyspace.versions.key(head);
     const keyValue = deletedKeyValue(key, this.#revision + 1);

@@ -44,7 +44,7 @@ test('deleting in any order, compacting and sweeping empties the tree down to it
     fc.property(fc.integer({ min: 1, max: 2999 }), fc.integer({ min: 1, max: 900 }), (stride, sweepKeys) => {
       const store = filled(mixed(1500));
       const frozen = store.freeze();
-      const hash = frozen.hash();
+      const hash = frozen.stateHash();
       for (let step = 0; step < 1500; step++) {
         apply(store, del(key((step * stride) % 1500)));
         if (step % 500 === 499) {
@@ -53,7 +53,7 @@ test('deleting in any order, compacting and sweeping empties the tree down to it
           store.checkInvariants();
         }
       }
-      assert.equal(frozen.hash(), hash);
+      assert.equal(frozen.stateHash(), hash);
       frozen.release();
       apply(store, del('a', '\0'));
       apply(store, put('last', ''));

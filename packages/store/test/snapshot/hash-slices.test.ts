@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { apply, del, hashOf, platform, put, sweepAll } from '@quorate/testkit/common/store';
-import { type HashInSlices, Store } from '../../src/index.js';
+import { Store } from '../../src/index.js';
+import type { StateHasher } from '../../src/snapshot/snapshot.js';
 
 const KEYS = 400;
 const VALUE = 'v'.repeat(2_000);
@@ -13,7 +14,7 @@ function filled(): Store {
   return store;
 }
 
-function begun(store: Store, revision?: number): HashInSlices {
+function begun(store: Store, revision?: number): StateHasher {
   const hashing = store.hashInSlices(revision);
   assert.ok(!('kind' in hashing));
   return hashing;
