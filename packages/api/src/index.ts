@@ -2,7 +2,6 @@
  * The Store interface, and the recipes built on it, such as locks and barriers. `Backend` hides whether the store is remote or embedded.
  */
 export type { CallOptions } from './arguments/call-options.js';
-export type { Bytes } from './arguments/kinds.js';
 export {
   type KeyRange,
   type KeySelection,
@@ -11,6 +10,7 @@ export {
   type SelectingKeys,
   type SelectionOptions,
 } from './arguments/selection.js';
+export type { Bytes } from './arguments/values.js';
 export { bounded } from './common/bounds.js';
 export { type Clock, systemClock } from './common/clock.js';
 export { type AnyErrorCode, type ErrorKind, type Outcome, STORE_CLOSED, StoreError } from './common/errors.js';

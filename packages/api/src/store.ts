@@ -1,5 +1,7 @@
 /** A store with all recipes: what `open()` and `connect()` return. */
-import { type Bytes, callback } from './arguments/kinds.js';
+
+import { checks } from './arguments/kinds.js';
+import type { Bytes } from './arguments/values.js';
 import { invalid } from './common/errors.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
 import { Cache, type CacheOptions } from './recipes/cache.js';
@@ -32,7 +34,7 @@ function kept(store: BasicStore, held: Lock): Lock {
 }
 
 function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
-  return callback<LockedWork<Result>>()(name, value);
+  return checks.callback<LockedWork<Result>>()(name, value);
 }
 
 /** Throws if options are passed after the callback. The mistake is easy to make, because Store.lead() does take its options last. */

@@ -1,8 +1,8 @@
 /** `client.auth`: manages users, roles and permissions. Once authentication is enabled, these calls require the `root` role. */
 import { Buffer } from 'node:buffer';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
-import { oneOf, text } from './arguments/kinds.js';
-import { CALL, type CallOptions, optionsOf } from './arguments/options.js';
+import { checks, optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import { rangeOfKeys, type SelectingKeys } from './arguments/selection.js';
 import type { Calls } from './calls/calls.js';
 
@@ -25,7 +25,7 @@ export interface AuthStatus {
 
 const METHODS = SERVICES['etcdserverpb.Auth'];
 const TYPES: Readonly<Record<Access, PermissionType>> = { read: 'READ', write: 'WRITE', readwrite: 'READWRITE' };
-const access = oneOf<Access>('read', 'write', 'readwrite');
+const access = checks.oneOf<Access>('read', 'write', 'readwrite');
 
 function permissionOf({ permType, key, rangeEnd }: PermissionMessage): Permission {
   const found = (Object.keys(TYPES) as Access[]).find((one) => TYPES[one] === permType);
@@ -57,18 +57,18 @@ export class Auth {
   /** Creates a user. A user without a password can authenticate only with a client certificate. */
   async addUser(name: string, password?: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('addUser', options, CALL);
-    const request = { name: text('name', name), password: password === undefined ? '' : secret(password) };
+    const request = { name: checks.text('name', name), password: password === undefined ? '' : secret(password) };
     await this.#calls.call(METHODS.UserAdd, { ...request, options: { noPassword: password === undefined } }, taken);
   }
 
   async deleteUser(name: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('deleteUser', options, CALL);
-    await this.#calls.call(METHODS.UserDelete, { name: text('name', name) }, taken);
+    await this.#calls.call(METHODS.UserDelete, { name: checks.text('name', name) }, taken);
   }
 
   async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('changePassword', options, CALL);
-    const request = { name: text('name', name), password: secret(password) };
+    const request = { name: checks.text('name', name), password: secret(password) };
     await this.#calls.call(METHODS.UserChangePassword, request, taken);
   }
 
@@ -79,25 +79,37 @@ export class Auth {
   /** Returns a user's roles. Users do not need the `root` role to list their own roles. */
   async rolesOf(user: string, options?: CallOptions): Promise<readonly string[]> {
     const taken = optionsOf('rolesOf', options, CALL);
-    return (await this.#calls.call(METHODS.UserGet, { name: text('user', user) }, taken)).roles;
+    return (await this.#calls.call(METHODS.UserGet, { name: checks.text('user', user) }, taken)).roles;
   }
 
   async grantRole(user: string, role: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('grantRole', options, CALL);
-    await this.#calls.call(METHODS.UserGrantRole, { user: text('user', user), role: text('role', role) }, taken);
+    await this.#calls.call(
+      METHODS.UserGrantRole,
+      { user: checks.text('user', user), role: checks.text('role', role) },
+      taken,
+    );
   }
 
   async revokeRole(user: string, role: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('revokeRole', options, CALL);
-    await this.#calls.call(METHODS.UserRevokeRole, { name: text('user', user), role: text('role', role) }, taken);
+    await this.#calls.call(
+      METHODS.UserRevokeRole,
+      { name: checks.text('user', user), role: checks.text('role', role) },
+      taken,
+    );
   }
 
   async addRole(name: string, options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.RoleAdd, { name: text('name', name) }, optionsOf('addRole', options, CALL));
+    await this.#calls.call(METHODS.RoleAdd, { name: checks.text('name', name) }, optionsOf('addRole', options, CALL));
   }
 
   async deleteRole(name: string, options?: CallOptions): Promise<void> {
-    await this.#calls.call(METHODS.RoleDelete, { role: text('name', name) }, optionsOf('deleteRole', options, CALL));
+    await this.#calls.call(
+      METHODS.RoleDelete,
+      { role: checks.text('name', name) },
+      optionsOf('deleteRole', options, CALL),
+    );
   }
 
   async roles(options?: CallOptions): Promise<readonly string[]> {
@@ -107,7 +119,7 @@ export class Auth {
   /** Returns a role's permissions. Users do not need the `root` role to inspect their own roles. */
   async permissionsOf(role: string, options?: CallOptions): Promise<readonly Permission[]> {
     const taken = optionsOf('permissionsOf', options, CALL);
-    return (await this.#calls.call(METHODS.RoleGet, { role: text('role', role) }, taken)).perm.map(permissionOf);
+    return (await this.#calls.call(METHODS.RoleGet, { role: checks.text('role', role) }, taken)).perm.map(permissionOf);
   }
 
   /**
@@ -122,7 +134,7 @@ export class Auth {
   ): Promise<void> {
     const taken = optionsOf('grantPermission', options, CALL);
     const perm = { permType: TYPES[access('kind', kind)], ...rangeOfKeys('grantPermission', keys) };
-    await this.#calls.call(METHODS.RoleGrantPermission, { name: text('role', role), perm }, taken);
+    await this.#calls.call(METHODS.RoleGrantPermission, { name: checks.text('role', role), perm }, taken);
   }
 
   /** Revokes a permission. `keys` must match the keys passed to grantPermission(). */
@@ -132,12 +144,12 @@ export class Auth {
     options?: CallOptions,
   ): Promise<void> {
     const taken = optionsOf('revokePermission', options, CALL);
-    const request = { role: text('role', role), ...rangeOfKeys('revokePermission', keys) };
+    const request = { role: checks.text('role', role), ...rangeOfKeys('revokePermission', keys) };
     await this.#calls.call(METHODS.RoleRevokePermission, request, taken);
   }
 }
 
 /** Validates a password without including it in the error message. */
 function secret(value: unknown): string {
-  return text('password', typeof value === 'string' ? value : undefined);
+  return checks.text('password', typeof value === 'string' ? value : undefined);
 }

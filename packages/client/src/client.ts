@@ -1,7 +1,8 @@
 /** The main client class for a Quorate or etcd cluster. */
 import type { MessageInit, Method } from '@quorate/proto';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
-import { CALL, type CallOptions, optionsOf } from './arguments/options.js';
+import { optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import { checkMessage, checkMethod } from './arguments/request.js';
 import type { Selecting } from './arguments/selection.js';
 import { Auth } from './auth.js';

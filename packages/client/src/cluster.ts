@@ -1,7 +1,9 @@
 /** The members of the cluster: `client.cluster`. */
+
+import type { Check, Table } from '@quorate/api/arguments/index';
 import { type Member, SERVICES } from '@quorate/proto';
-import { type Check, flag, listOf, memberId, text } from './arguments/kinds.js';
-import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
+import { checks, memberId, optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 
 export interface MemberInfo {
@@ -35,10 +37,14 @@ export interface AddOptions extends CallOptions {
   readonly isLearner?: boolean;
 }
 
-const MEMBERS: Table<MembersOptions> = { ...CALL, linearizable: flag };
-const ADD: Table<AddOptions> = { ...CALL, isLearner: flag };
+const MEMBERS: Table<MembersOptions> = { ...CALL, linearizable: checks.flag };
+const ADD: Table<AddOptions> = { ...CALL, isLearner: checks.flag };
 
-const urls: Check<readonly string[]> = listOf(text, "a list of URLs, such as ['http://10.0.0.4:2380']", 1);
+const urls: Check<readonly string[]> = checks.listOf(
+  checks.text,
+  "a list of URLs, such as ['http://10.0.0.4:2380']",
+  1,
+);
 
 export class Cluster {
   readonly #calls: Calls;

@@ -1,8 +1,9 @@
 /** Transaction conditions from @quorate/api, wrapped to throw ClientErrors. */
 
 import { type Condition, type Conditions, when as storeWhen } from '@quorate/api';
+import type { Check } from '@quorate/api/arguments/index';
 import { Compare } from '@quorate/proto';
-import { allAsClient, type Check, listOf } from './arguments/kinds.js';
+import { allAsClient, checks } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 
@@ -10,7 +11,7 @@ import { invalidRequest } from './common/errors.js';
 export const when: Conditions = allAsClient(storeWhen);
 
 /** Validates the transaction conditions that a caller passed, and returns a copy. */
-export const conditionsOf: Check<readonly Condition[]> = listOf((name, value) => {
+export const conditionsOf: Check<readonly Condition[]> = checks.listOf((name, value) => {
   const condition = messageCopied(name, value, Compare);
   if (condition.key.length === 0) throw invalidRequest(`${name} has no key; make it with \`when\``);
   return condition;

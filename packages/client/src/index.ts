@@ -46,8 +46,8 @@ export type {
   WorkOptions,
 } from '@quorate/api';
 export { StoreError } from '@quorate/api';
+export type { Bytes } from '@quorate/api/arguments/index';
 export type { ClientOptions, Credentials, TlsOptions } from './arguments/client-options.js';
-export type { Bytes } from './arguments/kinds.js';
 export type { CallOptions } from './arguments/options.js';
 export type { KeySelection, SelectionOptions } from './arguments/selection.js';
 export type { Access, Auth, AuthStatus, Permission } from './auth.js';

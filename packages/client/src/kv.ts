@@ -1,9 +1,10 @@
 /** The key-value API, `client.kv`. It has the same methods as an embedded member's `kv`, plus a few etcd-specific methods. */
 
 import { type Condition, type KeyValue, PUT_SETTINGS, type PutSettings, type RangeResult } from '@quorate/api';
+import type { Bytes, Table } from '@quorate/api/arguments/index';
 import { SERVICES } from '@quorate/proto';
-import { type Bytes, bytes, count, flag, key as keyOf } from './arguments/kinds.js';
-import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
+import { checks, optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import { type KeySelection, rangeOf, SELECTION, type Selecting, type SelectionOptions } from './arguments/selection.js';
 import type { Calls } from './calls/calls.js';
 import { when } from './conditions.js';
@@ -61,9 +62,9 @@ export interface CompactOptions extends CallOptions {
 }
 
 const PUT_OPTIONS: Table<PutOptions> = { ...CALL, ...PUT_SETTINGS };
-const DELETE: Table<DeleteOptions> = { ...CALL, previous: flag };
+const DELETE: Table<DeleteOptions> = { ...CALL, previous: checks.flag };
 const DELETE_RANGE: Table<SelectionOptions & DeleteOptions> = { ...DELETE, ...SELECTION };
-const COMPACT: Table<CompactOptions> = { ...CALL, physical: flag };
+const COMPACT: Table<CompactOptions> = { ...CALL, physical: checks.flag };
 
 export class Kv {
   readonly #calls: Calls;
@@ -75,7 +76,7 @@ export class Kv {
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
     const taken = optionsOf('get', options, GET);
     const { consistency, revision } = taken;
-    const request = { key: keyOf('key', key), revision, serializable: consistency === 'serializable' };
+    const request = { key: checks.sharedKey('key', key), revision, serializable: consistency === 'serializable' };
     const { kvs } = await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request, taken);
     const [found] = kvs;
     return found === undefined ? undefined : keyValueOf(found);
@@ -96,10 +97,10 @@ export class Kv {
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = optionsOf('put', options, PUT_OPTIONS);
-    const name = keyOf('key', key);
+    const name = checks.sharedKey('key', key);
     // Use a count-only read to find out whether the key existed, without transferring its old value.
     const count = { requestRange: { key: name, countOnly: true } };
-    const request = { success: [count, putOf(name, bytes('value', value), taken)] };
+    const request = { success: [count, putOf(name, checks.sharedBytes('value', value), taken)] };
     const { revision, results } = await runTxn(this.#calls, request, taken);
     const [before, result] = results;
     return {
@@ -119,14 +120,14 @@ export class Kv {
   /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     const taken = optionsOf('compareAndSet', options, PUT_OPTIONS);
-    const expected = count('expectedModRevision', expectedModRevision);
-    return await this.#putIf(when.modRevision(keyOf('key', key), '=', expected), key, value, taken);
+    const expected = checks.count('expectedModRevision', expectedModRevision);
+    return await this.#putIf(when.modRevision(checks.sharedKey('key', key), '=', expected), key, value, taken);
   }
 
   /** Deletes one key. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
     const taken = optionsOf('delete', options, DELETE);
-    return await this.#delete({ key: keyOf('key', key) }, taken);
+    return await this.#delete({ key: checks.sharedKey('key', key) }, taken);
   }
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
@@ -145,12 +146,12 @@ export class Kv {
   /** Deletes the history before `revision`. */
   async compact(revision: number, options?: CompactOptions): Promise<void> {
     const taken = optionsOf('compact', options, COMPACT);
-    const request = { revision: count('revision', revision), physical: taken.physical };
+    const request = { revision: checks.count('revision', revision), physical: taken.physical };
     await this.#calls.call(SERVICES['etcdserverpb.KV'].Compact, request, taken);
   }
 
   async #putIf(condition: Condition, key: Bytes, value: Bytes, options: PutOptions): Promise<SetResult> {
-    const put = putOf(keyOf('key', key), bytes('value', value), options);
+    const put = putOf(checks.sharedKey('key', key), checks.sharedBytes('value', value), options);
     const { succeeded, revision } = await runTxn(this.#calls, { compare: [condition], success: [put] }, options);
     return { succeeded, revision };
   }

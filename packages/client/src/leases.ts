@@ -1,9 +1,10 @@
 /** Leases: `client.leases`. */
 
 import type { TimeToLive } from '@quorate/api';
+import type { Table } from '@quorate/api/arguments/index';
 import { GRPC_CODES, SERVICES } from '@quorate/proto';
-import { count, flag, leaseId } from './arguments/kinds.js';
-import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
+import { checks, optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 import { ClientError, isPassing } from './common/errors.js';
 import { bufferOf } from './key-value.js';
@@ -43,8 +44,8 @@ export interface Lease {
 
 const METHODS = SERVICES['etcdserverpb.Lease'];
 
-const GRANT: Table<GrantOptions> = { ...CALL, id: leaseId, keepAlive: flag };
-const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: flag };
+const GRANT: Table<GrantOptions> = { ...CALL, id: checks.leaseId, keepAlive: checks.flag };
+const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: checks.flag };
 
 export class Leases {
   readonly #calls: Calls;
@@ -60,7 +61,7 @@ export class Leases {
   /** Requests a lease. If `ttlSeconds` is below the server's minimum TTL, the server grants the minimum. */
   async grant(ttlSeconds: number, options?: GrantOptions): Promise<Lease> {
     const taken = optionsOf('grant', options, GRANT);
-    const request = { TTL: count('ttlSeconds', ttlSeconds), ID: taken.id };
+    const request = { TTL: checks.count('ttlSeconds', ttlSeconds), ID: taken.id };
     // Count the TTL from the time at which the request was sent. The client's expiry time is then never later than the server's.
     let askedMs = 0;
     const response = await this.#calls.call(METHODS.LeaseGrant, request, taken, () => {
@@ -81,7 +82,7 @@ export class Leases {
 
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
     const taken = optionsOf('revoke', options, CALL);
-    const request = { ID: leaseId('id', id) };
+    const request = { ID: checks.leaseId('id', id) };
     this.#keeper.forget(id);
     try {
       await this.#calls.call(METHODS.LeaseRevoke, request, taken);
@@ -94,7 +95,7 @@ export class Leases {
 
   async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
     const taken = optionsOf('timeToLive', options, TIME_TO_LIVE);
-    const request = { ID: leaseId('id', id), keys: taken.keys };
+    const request = { ID: checks.leaseId('id', id), keys: taken.keys };
     let askedMs = 0;
     const response = await this.#calls.call(METHODS.LeaseTimeToLive, request, taken, () => {
       askedMs = performance.now();
@@ -113,7 +114,7 @@ export class Leases {
   /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     const taken = optionsOf('keepAliveOnce', options, CALL);
-    const request = { ID: leaseId('id', id) };
+    const request = { ID: checks.leaseId('id', id) };
     const endMs = performance.now() + (taken.deadlineMs ?? this.#calls.settings.callTimeoutMs);
     const cancellation = new Cancellation(this.#calls.closing, taken.signal);
     const backoff = this.#calls.backoff();

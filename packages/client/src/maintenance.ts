@@ -1,7 +1,9 @@
 /** Status, backups, alarms and leadership: `client.maintenance`. */
+
+import type { Check, Table } from '@quorate/api/arguments/index';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
-import { type Check, count, memberId, oneOf } from './arguments/kinds.js';
-import { CALL, type CallOptions, optionsOf, type Table } from './arguments/options.js';
+import { checks, memberId, optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
 import { bufferOf } from './key-value.js';
@@ -48,11 +50,11 @@ export interface SnapshotPiece {
 
 const METHODS = SERVICES['etcdserverpb.Maintenance'];
 
-const HASH: Table<HashOptions> = { ...CALL, revision: count };
+const HASH: Table<HashOptions> = { ...CALL, revision: checks.count };
 
 /** Validates an alarm type. Also accepts numbers, for alarm types added by newer servers. */
 const alarmType: Check<AlarmType> = (name, value) =>
-  Number.isInteger(value) ? (value as number) : oneOf('NONE', 'NOSPACE', 'CORRUPT')(name, value);
+  Number.isInteger(value) ? (value as number) : checks.oneOf('NONE', 'NOSPACE', 'CORRUPT')(name, value);
 
 const ALARM: Table<MemberAlarm> = { memberId, alarm: alarmType };
 

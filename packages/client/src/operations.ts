@@ -1,14 +1,15 @@
 /** Transaction operations from @quorate/api, wrapped to throw ClientErrors. */
 
 import { type Operation, type Operations, putOf as putOfStore, op as storeOp } from '@quorate/api';
+import type { Check } from '@quorate/api/arguments/index';
 import { RequestOp } from '@quorate/proto';
-import { allAsClient, asClient, type Check, listOf } from './arguments/kinds.js';
+import { allAsClient, asClient, checks } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 import { conditionsOf } from './conditions.js';
 
 /** Validates the transaction operations that a caller passed, and returns a copy. */
-export const operationsOf: Check<readonly Operation[]> = listOf((name, value) => {
+export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, value) => {
   const operation = messageCopied(name, value, RequestOp);
   const isAny = Object.values(operation).some((request) => request !== undefined);
   if (!isAny) throw invalidRequest(`${name} is no operation; make it with \`op\``);

@@ -2,8 +2,9 @@
 
 import type * as Store from '@quorate/api';
 import { GET_OPTIONS, type KeyValue, RANGE_OPTIONS, type RangeResult, SCAN_OPTIONS, SORT_TARGETS } from '@quorate/api';
+import type { Table } from '@quorate/api/arguments/index';
 import { SERVICES } from '@quorate/proto';
-import { CALL, type CallOptions, type Table } from './arguments/options.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import type { WireRange } from './arguments/selection.js';
 import type { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';

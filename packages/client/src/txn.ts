@@ -2,7 +2,8 @@
 
 import type { Condition, Operation, TxnResult } from '@quorate/api';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
-import { CALL, type CallOptions, optionsOf } from './arguments/options.js';
+import { optionsOf } from './arguments/kinds.js';
+import { CALL, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 import { txnResultOf } from './common/txn-result.js';
 import { conditionsOf } from './conditions.js';

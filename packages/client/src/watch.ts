@@ -10,6 +10,7 @@
  */
 
 import { type WatchOptions as StoreWatchOptions, WATCH_OPTIONS, type WatchBatch, type WatchEvent } from '@quorate/api';
+import type { Table } from '@quorate/api/arguments/index';
 import {
   ETCD_ERRORS,
   etcdErrorNameOf,
@@ -21,8 +22,7 @@ import {
   type WatchResponse,
   type Event as WireEvent,
 } from '@quorate/proto';
-import { flag } from './arguments/kinds.js';
-import { optionsOf, type Table } from './arguments/options.js';
+import { checks, optionsOf } from './arguments/kinds.js';
 import { rangeOf, type WireRange } from './arguments/selection.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
@@ -39,7 +39,7 @@ export interface WatchOptions extends StoreWatchOptions {
 
 type Stream = ClientStream<WatchRequest, WatchResponse>;
 
-const WATCH: Table<WatchOptions> = { ...WATCH_OPTIONS, requireLeader: flag };
+const WATCH: Table<WatchOptions> = { ...WATCH_OPTIONS, requireLeader: checks.flag };
 
 /**
  * An async iterable of a watch's events. You can loop over it only once. The loop ends when you break out, abort the signal or close

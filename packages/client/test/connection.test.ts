@@ -113,7 +113,7 @@ describe('a repeated call', () => {
       ['tls takes an object of options, not true', { endpoints, tls: true }],
       ['auth is not { user, password }', { endpoints, auth: null }],
       ['auth is not { user, password }', { endpoints, auth: { user: 'root' } }],
-      ['callsMax is 5n; allowed: a whole number from 1', { endpoints, callsMax: 5n }],
+      ['callsMax is 5n; allowed: an integer from 1', { endpoints, callsMax: 5n }],
       ['backoffMs is \\[Object: null prototype]', { endpoints, backoffMs: Object.create(null) }],
       ["Client has no option 'callTimeoutsMs'; did you mean callTimeoutMs", { endpoints, callTimeoutsMs: 5 }],
       ["tls has no option 'caa'", { endpoints, tls: { caa: 5 } }],

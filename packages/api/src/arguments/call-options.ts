@@ -1,5 +1,7 @@
 /** The options that every call has. */
-import { milliseconds, signal, type Table } from './kinds.js';
+
+import type { Table } from './checks.js';
+import { checks } from './kinds.js';
 
 export interface CallOptions {
   /** Timeout in milliseconds. Default: 10 s for a remote store, `requestTimeoutMs` for an embedded member. */
@@ -8,7 +10,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-export const CALL: Table<CallOptions> = { deadlineMs: milliseconds(0), signal };
+export const CALL: Table<CallOptions> = { deadlineMs: checks.milliseconds(0), signal: checks.signal };
 
 /** Extracts `deadlineMs` and `signal` from an options object, omitting undefined values. */
 export function callOf({ deadlineMs, signal: given }: CallOptions): CallOptions {

@@ -1,3 +1,4 @@
-/** `@quorate/api/arguments`: argument validation, exported for clients that use their own error class. */
-export * from './kinds.js';
+/** What the member and the client need to check their arguments. */
+export * from './checks.js';
 export * from './selection.js';
+export * from './values.js';

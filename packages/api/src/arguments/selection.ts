@@ -5,7 +5,9 @@
  * set to undefined is rejected. Otherwise a typo such as `{ prefix: config.prefx }` would select too many keys.
  */
 import { invalid } from '../common/errors.js';
-import { type Bytes, bytes, isBytes, key as keyOf, optionsOf, type Table, wrong } from './kinds.js';
+import type { Table } from './checks.js';
+import { checks } from './kinds.js';
+import { type Bytes, isBytes } from './values.js';
 
 /** One key, all keys with a prefix, or all keys from `from` (default: the first key) up to but not including `to` (default: no end). */
 export type KeySelection =
@@ -75,7 +77,12 @@ const ZERO = new Uint8Array(1);
 const EVERY_KEY: KeyRange = { key: ZERO, rangeEnd: ZERO };
 
 /** Validators for the key selection fields. */
-export const SELECTION: Table<SelectionOptions> = { key: bytes, prefix: bytes, from: bytes, to: bytes };
+export const SELECTION: Table<SelectionOptions> = {
+  key: checks.bytes,
+  prefix: checks.bytes,
+  from: checks.bytes,
+  to: checks.bytes,
+};
 
 const FIELDS = Object.keys(SELECTION) as readonly Field[];
 
@@ -96,7 +103,7 @@ export function rangeOf(owner: string, options: SelectionOptions, withoutFields:
   const { key, prefix, from, to } = options as { readonly [Name in Field]?: Uint8Array };
   if (key !== undefined || prefix !== undefined) {
     if (named.length > 1) throw invalid(`${owner} takes either a key, a prefix, or from and to`);
-    return key === undefined ? prefixRange(prefix ?? NOTHING) : { key: keyOf('key', key), rangeEnd: NOTHING };
+    return key === undefined ? prefixRange(prefix ?? NOTHING) : { key: checks.key('key', key), rangeEnd: NOTHING };
   }
   const missing = given.find((field) => (field === 'from' || field === 'to') && options[field] === undefined);
   if (missing !== undefined) {
@@ -109,11 +116,11 @@ export function rangeOf(owner: string, options: SelectionOptions, withoutFields:
 
 /** Converts a single key or a key selection to a key range. */
 export function rangeOfKeys(owner: string, keys: unknown): KeyRange {
-  if (isBytes(keys)) return { key: keyOf('key', keys), rangeEnd: NOTHING };
+  if (isBytes(keys)) return { key: checks.key('key', keys), rangeEnd: NOTHING };
   if (typeof keys !== 'object' || keys === null) {
-    throw wrong('key', keys, 'a string, a Uint8Array, or a selection such as { prefix }');
+    throw checks.wrong('key', keys, 'a string, a Uint8Array, or a selection such as { prefix }');
   }
-  return rangeOf(owner, optionsOf(owner, keys, SELECTION), 'refused');
+  return rangeOf(owner, checks.optionsOf(owner, keys, SELECTION), 'refused');
 }
 
 /** Returns the range of all keys that start with the prefix. */

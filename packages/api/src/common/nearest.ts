@@ -19,14 +19,14 @@ const NAME_LENGTH_MIN = 3;
 const NAME_LENGTH_MAX = 64;
 
 /**
- * Returns the known name closest to `name`, ignoring case and underscores. Returns undefined if even the closest name differs in over half
- * of the characters.
+ * Returns the known name closest to `name`, ignoring case and underscores. Returns undefined if even the closest name differs in over a
+ * third of the characters.
  */
 export function nearest(name: string, known: readonly string[]): string | undefined {
   if (name.length < NAME_LENGTH_MIN || name.length > NAME_LENGTH_MAX) return undefined;
   const plain = plainOf(name);
   let best: string | undefined;
-  let bestDistance = Math.floor(plain.length / 2) + 1;
+  let bestDistance = Math.floor(plain.length / 3) + 1;
   for (const candidate of known) {
     const distance = editDistance(plain, plainOf(candidate));
     if (distance < bestDistance) {

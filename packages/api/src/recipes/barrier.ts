@@ -7,7 +7,9 @@
  * The barrier stays open as long as `count` keys exist, so a restarted process can pass again. In a loop, use a new barrier name for each
  * iteration.
  */
-import { name as nameOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
+
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
@@ -18,17 +20,17 @@ export interface BarrierOptions extends TurnOptions {
   readonly count: number;
 }
 
-const BARRIER: Table<BarrierOptions> = { ...TURN, count: wholeNumber(1) };
+const BARRIER: Table<BarrierOptions> = { ...TURN, count: checks.integer(1) };
 const MISSING = 'others have not arrived';
 
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
 export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<Turn> {
-  const { count, ...turn } = optionsOf('barrier', options, BARRIER);
+  const { count, ...turn } = checks.optionsOf('barrier', options, BARRIER);
   const round = {
     count: BARRIER.count('count', count),
     isPatient: turn.waitMs !== 0,
   };
-  return await patiently(store, nameOf('name', name), turn, async (signal, waits) => {
+  return await patiently(store, checks.name('name', name), turn, async (signal, waits) => {
     // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if the store has not
     // responded yet.
     if (turn.deadlineMs === undefined) waits(MISSING);

@@ -1,6 +1,8 @@
 /** Caches: an in-memory Map of the keys under a prefix, kept up to date by a watch. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { type Bytes, bytes, optionsOf, type Table, textOf } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { type Bytes, textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked, onAbort } from '../common/signals.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -17,7 +19,7 @@ export interface CacheOptions {
   readonly signal?: AbortSignal;
 }
 
-const CACHE: Table<CacheOptions> = { prefix: bytes, ...CALL };
+const CACHE: Table<CacheOptions> = { prefix: checks.bytes, ...CALL };
 
 /** Default timeout in milliseconds for the initial read and for current(). */
 const DEADLINE_MS = 10_000;
@@ -49,7 +51,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     options: CacheOptions,
     codec: Codec<never, Value>,
   ): Promise<Cache<Value>> {
-    const { prefix, signal, deadlineMs = DEADLINE_MS } = optionsOf('cache', options, CACHE);
+    const { prefix, signal, deadlineMs = DEADLINE_MS } = checks.optionsOf('cache', options, CACHE);
     const cache = new Cache(store, CACHE.prefix('prefix', prefix) as Uint8Array, codec);
     await new Promise<void>((resolve, reject) => {
       void cache.#run(signal, deadlineMs, resolve).then(() => {
@@ -101,7 +103,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
    * applies to the whole wait.
    */
   async current(options?: CallOptions): Promise<void> {
-    const call = optionsOf('current', options, CALL);
+    const call = checks.optionsOf('current', options, CALL);
     const ends = linked(call.signal);
     const deadline = deadlineOf(this.#store, 'current', ends, call.deadlineMs ?? DEADLINE_MS);
     try {

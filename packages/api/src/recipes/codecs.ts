@@ -1,5 +1,5 @@
 /** Codecs that store values as bytes, text, JSON or schema-validated JSON. */
-import { type Bytes, textOf } from '../arguments/kinds.js';
+import { type Bytes, textOf } from '../arguments/values.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import { transformedTwice } from './double-transform.js';

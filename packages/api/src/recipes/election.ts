@@ -5,7 +5,9 @@
  * `concurrency.Election`.
  */
 import { CALL } from '../arguments/call-options.js';
-import { callback, name as nameOf, optionsOf, type Table, text, textOf } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
 import { linked } from '../common/signals.js';
@@ -42,7 +44,7 @@ export interface Leader {
   readonly revision: number;
 }
 
-const LEAD: Table<LeadOptions> = { ttlMs: TURN.ttlMs, ...CALL, as: text };
+const LEAD: Table<LeadOptions> = { ttlMs: TURN.ttlMs, ...CALL, as: checks.text };
 const LEADER: Table<LeaderOptions> = CALL;
 
 /** Maximum number of `cause` links to follow when inspecting an error. */
@@ -55,9 +57,9 @@ const CAUSES_MAX = 8;
  * If `work` throws, the call rejects with that error. Errors after an abort or a loss of leadership are ignored.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
-  const { signal, deadlineMs, as = store.processName, ...turn } = optionsOf('lead', options, LEAD);
-  const run = callback<LeaderWork>()('work', work);
-  nameOf('name', name);
+  const { signal, deadlineMs, as = store.processName, ...turn } = checks.optionsOf('lead', options, LEAD);
+  const run = checks.callback<LeaderWork>()('work', work);
+  checks.name('name', name);
   const ends = linked(signal, store.closing);
   const deadline = deadlineOf(store, name, ends, deadlineMs);
   try {
@@ -125,10 +127,10 @@ async function* leaders(
   options: LeaderOptions | undefined,
   left: AbortSignal,
 ): AsyncGenerator<Leader | undefined, void, undefined> {
-  const { signal, deadlineMs } = optionsOf('leader', options, LEADER);
+  const { signal, deadlineMs } = checks.optionsOf('leader', options, LEADER);
   let last: KeyValue | undefined;
   let isFirst = true;
-  const prefix = `${nameOf('name', name)}/`;
+  const prefix = `${checks.name('name', name)}/`;
   const ends = linked(signal);
   const deadline = deadlineOf(store, name, ends, deadlineMs);
   try {

@@ -4,7 +4,7 @@
  * A lock alone cannot stop a paused process, which may wake up and write after losing the lock.
  * To prevent this, pass the lock to each write as `fence`: the store then rejects the write if the lock has been lost.
  */
-import { name as nameOf, optionsOf } from '../arguments/kinds.js';
+import { checks } from '../arguments/kinds.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
@@ -18,7 +18,7 @@ export type LockOptions = TurnOptions;
 export type LockedWork<Result> = (lock: Lock) => Result | PromiseLike<Result>;
 
 export async function lock(store: BasicStore, name: string, options?: LockOptions): Promise<Lock> {
-  return await takeTurn(store, nameOf('name', name), optionsOf('lock', options, TURN));
+  return await takeTurn(store, checks.name('name', name), checks.optionsOf('lock', options, TURN));
 }
 
 /** Runs `work`, then releases the lock. Rejects with `lock-lost` if the lock was lost before the work finished. */

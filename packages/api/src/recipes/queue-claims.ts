@@ -1,5 +1,5 @@
 /** Store operations with which a queue worker claims jobs and records their results. See queue.ts for the key layout. */
-import { textOf } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import { linked } from '../common/signals.js';
 import type { KeyValue, Operation, OperationResult, TxnResult } from '../store/backend.js';

@@ -1,7 +1,9 @@
 /** A queue worker, which claims and runs jobs. See queue.ts for the key layout. */
 
 import { CALL } from '../arguments/call-options.js';
-import { callback, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { octets } from '../common/octets.js';
 import { type Linked, linked } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
@@ -41,7 +43,7 @@ export interface WorkOptions {
 /** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping. */
 export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSignal }) => unknown;
 
-const WORK: Table<WorkOptions> = { parallel: wholeNumber(1), ttlMs: storedTime(1), ...CALL };
+const WORK: Table<WorkOptions> = { parallel: checks.integer(1), ttlMs: checks.storedTime(1), ...CALL };
 
 export async function work<Type>(
   store: BasicStore,
@@ -49,8 +51,8 @@ export async function work<Type>(
   handler: JobWork<Type>,
   options?: WorkOptions,
 ): Promise<void> {
-  const { parallel = 1, ttlMs = 10_000, signal, deadlineMs } = optionsOf('work', options, WORK);
-  const run = callback<JobWork<Type>>()('handler', handler);
+  const { parallel = 1, ttlMs = 10_000, signal, deadlineMs } = checks.optionsOf('work', options, WORK);
+  const run = checks.callback<JobWork<Type>>()('handler', handler);
   const ends = linked(signal, store.closing);
   const deadline = deadlineOf(store, queue.name, ends, deadlineMs);
   try {

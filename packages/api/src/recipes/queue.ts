@@ -14,7 +14,9 @@
  */
 
 import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { name as nameOf, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { budget } from '../common/bounds.js';
 import { octets } from '../common/octets.js';
 import type { KeyValue } from '../store/backend.js';
@@ -58,11 +60,11 @@ export interface FailedJob<Type> {
 
 const QUEUE: Table<QueueOptions<unknown>> = {
   schema: standardSchema,
-  retryAfterMs: storedTime(0),
-  attempts: wholeNumber(1),
-  rememberMs: storedTime(1_000),
+  retryAfterMs: checks.storedTime(0),
+  attempts: checks.integer(1),
+  rememberMs: checks.storedTime(1_000),
 };
-const ADD: Table<NewJobOptions> = { ...CALL, id: nameOf, delayMs: storedTime(0) };
+const ADD: Table<NewJobOptions> = { ...CALL, id: checks.name, delayMs: checks.storedTime(0) };
 
 const HOUR_MS = 3_600_000;
 
@@ -75,9 +77,14 @@ export class Queue<Type> {
 
   /** Created by Store.queue(). */
   constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
-    const { schema, retryAfterMs = 10_000, attempts = 5, rememberMs = HOUR_MS } = optionsOf('queue', options, QUEUE);
+    const {
+      schema,
+      retryAfterMs = 10_000,
+      attempts = 5,
+      rememberMs = HOUR_MS,
+    } = checks.optionsOf('queue', options, QUEUE);
     this.#store = store;
-    this.#name = nameOf('name', name);
+    this.#name = checks.name('name', name);
     this.#codec = schema === undefined ? asJson() : (checkedBy(schema) as Codec<Type, Type>);
     this.#options = { retryAfterMs, attempts };
     this.#memory = new Memory(store.leases, store.clock, rememberMs);
@@ -85,7 +92,7 @@ export class Queue<Type> {
 
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
   async add(value: Type, options?: NewJobOptions): Promise<{ readonly id: string; readonly added: boolean }> {
-    const { id: given, delayMs = 0, ...call } = optionsOf('add', options, ADD);
+    const { id: given, delayMs = 0, ...call } = checks.optionsOf('add', options, ADD);
     const id = given ?? crypto.randomUUID();
     const content = textOf(octets(await this.#codec.encode(value)));
     const job: StoredJob = { value: JSON.parse(content), failures: 0 };
@@ -115,7 +122,7 @@ export class Queue<Type> {
 
   /** Returns the jobs that failed on every attempt. */
   async failed(options?: CallOptions): Promise<readonly FailedJob<Type>[]> {
-    const call = optionsOf('failed', options, CALL);
+    const call = checks.optionsOf('failed', options, CALL);
     const prefix = this.#key('failed', '');
     const { keyValues } = await this.#store.kv.range({ prefix, ...call });
     return keyValues.map(({ key, value }: KeyValue) => {
@@ -126,8 +133,8 @@ export class Queue<Type> {
 
   /** Requeues a failed job and resets its attempt count. Returns false if no failed job has this id. */
   async retry(id: string, options?: CallOptions): Promise<boolean> {
-    const left = budget(this.#store.clock, optionsOf('retry', options, CALL));
-    const at = this.#key('failed', nameOf('id', id));
+    const left = budget(this.#store.clock, checks.optionsOf('retry', options, CALL));
+    const at = this.#key('failed', checks.name('id', id));
     const found = await this.#store.kv.get(at, left());
     if (found === undefined) return false;
     const job: StoredJob = { ...(JSON.parse(textOf(found.value)) as StoredJob), failures: 0 };

@@ -6,7 +6,9 @@
  * one allows no burst at a window boundary.
  */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { name as nameOf, optionsOf, storedTime, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
 import type { KeyValue } from '../store/backend.js';
@@ -41,14 +43,14 @@ const LISTED_MAX = 64;
  */
 const SPARSE = 0.75;
 
-const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: wholeNumber(1), perMs: storedTime(1) };
+const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1) };
 
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
-  const { count: given, perMs, ...limits } = optionsOf('rateLimit', options, RATE_LIMIT);
+  const { count: given, perMs, ...limits } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
   const count = RATE_LIMIT.count('count', given);
   const ttlMs = Math.ceil(RATE_LIMIT.perMs('perMs', perMs));
   const left = budget(store.clock, limits);
-  const prefix = `${PREFIX}${nameOf('name', name)}/`;
+  const prefix = `${PREFIX}${checks.name('name', name)}/`;
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
   // Ignore two kinds of keys under the prefix:
   // - keys of a rate limit with a nested name, such as `a/1` inside `a`, whose slot number parses as NaN;

@@ -5,7 +5,9 @@
  * run. If the winner dies before recording the run, the next process in line takes over.
  */
 import { CALL } from '../arguments/call-options.js';
-import { callback, name as nameOf, optionsOf, storedTime, type Table, text, textOf } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { linked } from '../common/signals.js';
@@ -37,10 +39,10 @@ export interface Run extends Turn {
 }
 
 const SCHEDULE: Table<ScheduleOptions> = {
-  timeZone: text,
-  ttlMs: storedTime(1),
+  timeZone: checks.text,
+  ttlMs: checks.storedTime(1),
   ...CALL,
-  onError: callback(),
+  onError: checks.callback(),
 };
 
 /** Maximum sleep in milliseconds before rereading the wall clock, which may have been adjusted. */
@@ -67,12 +69,12 @@ export async function schedule(
     deadlineMs,
     ttlMs = 10_000,
     onError = (error: unknown) => warn(`the schedule ${name}`, error),
-  } = optionsOf('schedule', options, SCHEDULE);
+  } = checks.optionsOf('schedule', options, SCHEDULE);
   // Import lazily: few programs need the cron library.
   const { timesOf } = await import('./times.js');
-  const times = timesOf(text('pattern', pattern), timeZone);
-  const run = callback<typeof work>()('work', work);
-  nameOf('name', name);
+  const times = timesOf(checks.text('pattern', pattern), timeZone);
+  const run = checks.callback<typeof work>()('work', work);
+  checks.name('name', name);
   if (deadlineMs !== undefined) await reach(store, name, deadlineMs, signal);
   const ends = linked(signal, store.closing);
   try {

@@ -1,8 +1,9 @@
 /** Validates schema arguments, so that an invalid schema is rejected immediately instead of on first use. */
-import { type Check, kind } from '../arguments/kinds.js';
+import type { Check } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import type { Schema } from './codecs.js';
 
-export const standardSchema: Check<Schema> = kind(
+export const standardSchema: Check<Schema> = checks.kind(
   'a Standard Schema, such as z.object({ … }) of Zod',
   (value) => typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function',
 );

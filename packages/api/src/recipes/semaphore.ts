@@ -1,5 +1,7 @@
 /** Semaphores: locks that up to `count` processes can hold at a time. */
-import { name as nameOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
+
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
 
@@ -8,9 +10,9 @@ export interface SemaphoreOptions extends TurnOptions {
   readonly count: number;
 }
 
-const SEMAPHORE: Table<SemaphoreOptions> = { ...TURN, count: wholeNumber(1) };
+const SEMAPHORE: Table<SemaphoreOptions> = { ...TURN, count: checks.integer(1) };
 
 export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Turn> {
-  const { count, ...turn } = optionsOf('semaphore', options, SEMAPHORE);
-  return await takeTurn(store, nameOf('name', name), turn, { holdersMax: SEMAPHORE.count('count', count) });
+  const { count, ...turn } = checks.optionsOf('semaphore', options, SEMAPHORE);
+  return await takeTurn(store, checks.name('name', name), turn, { holdersMax: SEMAPHORE.count('count', count) });
 }

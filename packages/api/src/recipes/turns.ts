@@ -7,7 +7,9 @@
  * The layout matches etcd's `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
  */
 import { CALL } from '../arguments/call-options.js';
-import { milliseconds, storedTime, type Table, textOf } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { textOf } from '../arguments/values.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked } from '../common/signals.js';
@@ -33,7 +35,7 @@ export interface TurnOptions {
   readonly signal?: AbortSignal;
 }
 
-export const TURN: Table<TurnOptions> = { ttlMs: storedTime(1), waitMs: milliseconds(0), ...CALL };
+export const TURN: Table<TurnOptions> = { ttlMs: checks.storedTime(1), waitMs: checks.milliseconds(0), ...CALL };
 
 const TTL_MS = 10_000;
 

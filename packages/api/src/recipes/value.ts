@@ -1,7 +1,9 @@
 /** Typed access to a single key, as bytes, text, JSON or schema-validated JSON. */
 
 import { CALL } from '../arguments/call-options.js';
-import { type Bytes, callback, key as keyOf, optionsOf, type Table, textOf } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { copyOf } from '../common/copy.js';
@@ -41,7 +43,7 @@ export interface FollowSettings {
   readonly onError?: (error: unknown) => void;
 }
 
-const FOLLOW: Table<FollowSettings> = { ...CALL, onError: callback() };
+const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
 const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
 /** Longest pause in milliseconds before update() tries again. */
@@ -62,9 +64,10 @@ export class Value<Input, Output = Input, Absent = undefined> {
   /** Created by Store.value(). */
   constructor(store: BasicStore, key: Bytes, codec: Codec<Input, Output>, initial?: Initial<Output>) {
     this.#store = store;
-    this.#key = keyOf('key', key);
+    this.#key = checks.key('key', key);
     this.#codec = codec;
-    this.#initial = initial === undefined ? undefined : (optionsOf('value', initial, INITIAL) as Initial<Output>);
+    this.#initial =
+      initial === undefined ? undefined : (checks.optionsOf('value', initial, INITIAL) as Initial<Output>);
   }
 
   /** Reads the value. For a missing key, returns the initial value or undefined. */
@@ -95,8 +98,8 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * - `change` is not called if an update with the same `once` id has already succeeded.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
-    const make = callback<typeof change>()('change', change);
-    const taken = optionsOf('update', options, PUT_OPTIONS);
+    const make = checks.callback<typeof change>()('change', change);
+    const taken = checks.optionsOf('update', options, PUT_OPTIONS);
     const left = budget(this.#store.clock, taken);
     const hasLease = (taken.lease ?? taken.keepLease ?? taken.ttlMs) !== undefined;
     const writes = BasicStore.writesOf(this.#store);
@@ -146,7 +149,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       signal,
       deadlineMs,
       onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error),
-    } = optionsOf('follow', options, FOLLOW);
+    } = checks.optionsOf('follow', options, FOLLOW);
     let last = -1;
     for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, left })) {
       const [found] = state.values();

@@ -1,6 +1,7 @@
 /** Option types, result types and option validators for `store.kv`. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { type Check, count, flag, oneOf, optionsOf, type Table, wholeNumber } from '../arguments/kinds.js';
+import type { Check, Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
 import type { KeyValue } from './backend.js';
 import { PUT, type PutSettings, type UpdateSettings } from './operations.js';
@@ -87,17 +88,28 @@ export interface IncrementOptions extends UpdateOptions {
 }
 
 export const SORT_TARGETS = { key: 'KEY', version: 'VERSION', create: 'CREATE', mod: 'MOD', value: 'VALUE' } as const;
-const SORT: Table<Sort> = { by: oneOf('key', 'version', 'create', 'mod', 'value'), descending: flag };
+const SORT: Table<Sort> = { by: checks.oneOf('key', 'version', 'create', 'mod', 'value'), descending: checks.flag };
 const sort: Check<Sort> = (name, value) => {
-  const given = optionsOf(name, value, SORT);
+  const given = checks.optionsOf(name, value, SORT);
   return { ...given, by: SORT.by(`${name}.by`, given.by) };
 };
 
-export const GET: Table<GetOptions> = { ...CALL, consistency: oneOf('linearizable', 'serializable'), revision: count };
-export const RANGE: Table<RangeOptions> = { ...GET, ...SELECTION, limit: count, keysOnly: flag, countOnly: flag, sort };
-export const SCAN: Table<ScanOptions> = { ...GET, ...SELECTION, keysOnly: flag, pageKeys: wholeNumber(1) };
+export const GET: Table<GetOptions> = {
+  ...CALL,
+  consistency: checks.oneOf('linearizable', 'serializable'),
+  revision: checks.count,
+};
+export const RANGE: Table<RangeOptions> = {
+  ...GET,
+  ...SELECTION,
+  limit: checks.count,
+  keysOnly: checks.flag,
+  countOnly: checks.flag,
+  sort,
+};
+export const SCAN: Table<ScanOptions> = { ...GET, ...SELECTION, keysOnly: checks.flag, pageKeys: checks.integer(1) };
 export const PUT_OPTIONS: Table<AllPutOptions> = { ...CALL, ...PUT, ...GUARDS };
-export const DELETE: Table<DeleteOptions> = { ...CALL, ...GUARDS, previous: flag };
+export const DELETE: Table<DeleteOptions> = { ...CALL, ...GUARDS, previous: checks.flag };
 export const DELETE_RANGE: Table<SelectionOptions & DeleteOptions> = { ...DELETE, ...SELECTION };
 export const UPDATE: Table<UpdateOptions> = { ...CALL, ...GUARDS, ttlMs: PUT.ttlMs };
-export const INCREMENT: Table<IncrementOptions> = { ...UPDATE, by: wholeNumber(Number.MIN_SAFE_INTEGER) };
+export const INCREMENT: Table<IncrementOptions> = { ...UPDATE, by: checks.integer(Number.MIN_SAFE_INTEGER) };

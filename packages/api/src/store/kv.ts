@@ -1,7 +1,7 @@
 /** Keys and values: `store.kv`. */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { CALL, type CallOptions, callOf } from '../arguments/call-options.js';
-import { type Bytes, bytes, count, key as keyOf, optionsOf, textOf } from '../arguments/kinds.js';
+import { checks } from '../arguments/kinds.js';
 import {
   type KeyRange,
   type KeySelection,
@@ -10,6 +10,7 @@ import {
   type Selecting,
   type SelectionOptions,
 } from '../arguments/selection.js';
+import { type Bytes, textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
 import type { Backend, Condition, KeyValue, RangeResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
@@ -66,14 +67,14 @@ export class Kv {
 
   /** Reads one key. Resolves with undefined if the key does not exist. */
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
-    const taken = optionsOf('get', options, GET);
-    const { keyValues } = await this.#backend.range({ key: keyOf('key', key), ...readOf(taken) }, callOf(taken));
+    const taken = checks.optionsOf('get', options, GET);
+    const { keyValues } = await this.#backend.range({ key: checks.key('key', key), ...readOf(taken) }, callOf(taken));
     return keyValues[0];
   }
 
   /** Reads a range in one response. Reads every key if no range is given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
-    const taken = optionsOf<RangeOptions>('range', options, RANGE);
+    const taken = checks.optionsOf<RangeOptions>('range', options, RANGE);
     const { limit, keysOnly, countOnly, sort: order } = taken;
     const sorted = order && {
       sortTarget: SORT_TARGETS[order.by],
@@ -88,14 +89,14 @@ export class Kv {
 
   /** Reads a range of any size in pages, all at one revision. Reads every key if no range is given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
-    const taken = optionsOf<ScanOptions>('scan', options, SCAN);
+    const taken = checks.optionsOf<ScanOptions>('scan', options, SCAN);
     return this.#pages(rangeOf('scan', selectionOf(taken), 'every key'), taken);
   }
 
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
-    const taken = optionsOf('put', options, PUT_OPTIONS);
-    const name = keyOf('key', key);
+    const taken = checks.optionsOf('put', options, PUT_OPTIONS);
+    const name = checks.key('key', key);
     const result = await this.#put(name, value, taken, []);
     if (result.first !== undefined) {
       return { revision: result.revision, created: result.first.note === CREATED, previous: undefined };
@@ -110,30 +111,30 @@ export class Kv {
 
   /** Writes a value only if the key does not exist. `created` tells whether the value was written. */
   async create(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
-    const taken = optionsOf('create', options, PUT_OPTIONS);
-    const name = keyOf('key', key);
+    const taken = checks.optionsOf('create', options, PUT_OPTIONS);
+    const name = checks.key('key', key);
     const { succeeded, revision } = await this.#put(name, value, taken, [when.absent(name)]);
     return { revision, created: succeeded, previous: undefined };
   }
 
   /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
-    const taken = optionsOf('compareAndSet', options, PUT_OPTIONS);
-    const name = keyOf('key', key);
-    const expected = when.modRevision(name, '=', count('expectedModRevision', expectedModRevision));
+    const taken = checks.optionsOf('compareAndSet', options, PUT_OPTIONS);
+    const name = checks.key('key', key);
+    const expected = when.modRevision(name, '=', checks.count('expectedModRevision', expectedModRevision));
     const { succeeded, revision } = await this.#put(name, value, taken, [expected]);
     return { succeeded, revision };
   }
 
   /** Adds to a number, which is stored as text. A key that does not exist counts as 0. Returns the new number. */
   async increment(key: Bytes, options?: IncrementOptions): Promise<number> {
-    const { by = 1, ...call } = optionsOf('increment', options, INCREMENT);
-    return await this.#counters.add(keyOf('key', key), by, call);
+    const { by = 1, ...call } = checks.optionsOf('increment', options, INCREMENT);
+    return await this.#counters.add(checks.key('key', key), by, call);
   }
 
   /** Adds bytes at the end of a value. A key that does not exist counts as empty. Returns the new value. */
   async append(key: Bytes, value: Bytes, options?: UpdateOptions): Promise<Buffer> {
-    const { ttlMs, ...call } = optionsOf('append', options, UPDATE);
+    const { ttlMs, ...call } = checks.optionsOf('append', options, UPDATE);
     return await newValue(this.#writes, op.append(key, value, { ttlMs }), call);
   }
 
@@ -142,22 +143,22 @@ export class Kv {
    * counts as {}. Returns the new value.
    */
   async merge(key: Bytes, patch: JsonPatch, options?: UpdateOptions): Promise<unknown> {
-    const { ttlMs, ...call } = optionsOf('merge', options, UPDATE);
+    const { ttlMs, ...call } = checks.optionsOf('merge', options, UPDATE);
     const value = await newValue(this.#writes, op.merge(key, patch, { ttlMs }), call);
     return JSON.parse(textOf(value)) as unknown;
   }
 
   /** Deletes one key. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
-    const taken = optionsOf('delete', options, DELETE);
-    return await this.#delete(rangeOf('delete', { key: keyOf('key', key) }, 'refused'), taken);
+    const taken = checks.optionsOf('delete', options, DELETE);
+    return await this.#delete(rangeOf('delete', { key: checks.key('key', key) }, 'refused'), taken);
   }
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
   async deleteRange<Given extends Selecting<Given, KeySelection & DeleteOptions>>(
     options: Given,
   ): Promise<DeleteResult> {
-    const taken = optionsOf('deleteRange', options, DELETE_RANGE);
+    const taken = checks.optionsOf('deleteRange', options, DELETE_RANGE);
     return await this.#delete(rangeOf('deleteRange', selectionOf(taken), 'refused'), taken);
   }
 
@@ -170,9 +171,9 @@ export class Kv {
    * Discards history before `revision`. An already compacted revision is not an error, because automatic compaction may have come first.
    */
   async compact(revision: number, options?: CallOptions): Promise<void> {
-    const before = count('revision', revision);
+    const before = checks.count('revision', revision);
     try {
-      await this.#backend.compact(before, optionsOf('compact', options, CALL));
+      await this.#backend.compact(before, checks.optionsOf('compact', options, CALL));
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
     }
@@ -184,7 +185,7 @@ export class Kv {
     { ttlMs, lease, keepLease, previous, ...guards }: AllPutOptions,
     compare: readonly Condition[],
   ): Promise<GuardedResult> {
-    const put = putOf(name, bytes('value', value), { ttlMs, lease, keepLease, previous } as PutSettings);
+    const put = putOf(name, checks.bytes('value', value), { ttlMs, lease, keepLease, previous } as PutSettings);
     // Use a count-only read to find out whether the key existed, without transferring its old value.
     const counted = { requestRange: { key: name, countOnly: true } };
     const success = compare.length === 0 ? [counted, put] : [put];

@@ -1,6 +1,7 @@
 /** Leases: `store.leases`. */
 import { CALL, type CallOptions, callOf } from '../arguments/call-options.js';
-import { flag, leaseId, optionsOf, storedTime, type Table, wholeNumber } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import { invalid, StoreError } from '../common/errors.js';
 import type { LeaseBackend, TimeToLive } from './backend.js';
 
@@ -36,9 +37,9 @@ export interface Lease extends AsyncDisposable {
   stopKeepAlive(): void;
 }
 
-const GRANT: Table<GrantOptions> = { ...CALL, ttlMs: storedTime(1), id: leaseId, keepAlive: flag };
-const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: flag };
-const seconds = wholeNumber(1);
+const GRANT: Table<GrantOptions> = { ...CALL, ttlMs: checks.storedTime(1), id: checks.leaseId, keepAlive: checks.flag };
+const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: checks.flag };
+const seconds = checks.integer(1);
 
 export class Leases {
   readonly #backend: LeaseBackend;
@@ -53,7 +54,7 @@ export class Leases {
     time: number | (GrantOptions & { readonly ttlMs: number }),
     options?: Omit<GrantOptions, 'ttlMs'>,
   ): Promise<Lease> {
-    const taken = optionsOf('grant', typeof time === 'number' ? options : time, GRANT);
+    const taken = checks.optionsOf('grant', typeof time === 'number' ? options : time, GRANT);
     const { ttlMs, id = 0n, keepAlive = true } = taken;
     if (typeof time === 'number' && ttlMs !== undefined) throw invalid('grant takes either seconds or ttlMs');
     if (typeof time !== 'number' && ttlMs === undefined) throw invalid('grant needs ttlMs, the time to live');
@@ -92,22 +93,25 @@ export class Leases {
 
   /** Ends a lease, which deletes its keys. */
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
-    await this.#backend.revoke(leaseId('id', id), optionsOf('revoke', options, CALL));
+    await this.#backend.revoke(checks.leaseId('id', id), checks.optionsOf('revoke', options, CALL));
   }
 
   /** Returns a lease's remaining time. */
   async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
-    const { keys = false, ...call } = optionsOf('timeToLive', options, TIME_TO_LIVE);
-    return await this.#backend.timeToLive(leaseId('id', id), { ...call, keys });
+    const { keys = false, ...call } = checks.optionsOf('timeToLive', options, TIME_TO_LIVE);
+    return await this.#backend.timeToLive(checks.leaseId('id', id), { ...call, keys });
   }
 
   /** Returns the IDs of all leases. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
-    return await this.#backend.list(optionsOf('list', options, CALL));
+    return await this.#backend.list(checks.optionsOf('list', options, CALL));
   }
 
   /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
-    return await this.#backend.keepAliveOnce(leaseId('id', id), optionsOf('keepAliveOnce', options, CALL));
+    return await this.#backend.keepAliveOnce(
+      checks.leaseId('id', id),
+      checks.optionsOf('keepAliveOnce', options, CALL),
+    );
   }
 }

@@ -1,19 +1,7 @@
 /** Conditions and operations of transactions. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
-import {
-  type Bytes,
-  bytes,
-  count,
-  flag,
-  key,
-  leaseId,
-  oneOf,
-  optionsOf,
-  storedTime,
-  type Table,
-  wholeNumber,
-  wrong,
-} from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import {
   type Known,
   rangeOf,
@@ -23,6 +11,7 @@ import {
   type SelectingKeys,
   type SelectionOptions,
 } from '../arguments/selection.js';
+import type { Bytes } from '../arguments/values.js';
 import { invalid } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import type { Condition, Operation } from './backend.js';
@@ -31,7 +20,7 @@ export type Comparison = '=' | '!=' | '<' | '>';
 
 const RESULTS = { '=': 'EQUAL', '!=': 'NOT_EQUAL', '<': 'LESS', '>': 'GREATER' } as const;
 
-const comparisonOf = oneOf<Comparison>('=', '!=', '<', '>');
+const comparisonOf = checks.oneOf<Comparison>('=', '!=', '<', '>');
 
 type Target = Pick<Condition, 'target' | 'version' | 'createRevision' | 'modRevision' | 'value' | 'lease'>;
 
@@ -61,16 +50,18 @@ export interface Conditions {
 
 /** Builds transaction conditions. For a missing key, the version, revisions and lease ID all count as 0. */
 export const when: Conditions = {
-  value: (keys, comparison, value) => condition(keys, comparison, { target: 'VALUE', value: bytes('value', value) }),
+  value: (keys, comparison, value) =>
+    condition(keys, comparison, { target: 'VALUE', value: checks.bytes('value', value) }),
   version: (keys, comparison, version) =>
-    condition(keys, comparison, { target: 'VERSION', version: count('version', version) }),
+    condition(keys, comparison, { target: 'VERSION', version: checks.count('version', version) }),
   createRevision: (keys, comparison, createRevision) =>
-    condition(keys, comparison, { target: 'CREATE', createRevision: count('createRevision', createRevision) }),
+    condition(keys, comparison, { target: 'CREATE', createRevision: checks.count('createRevision', createRevision) }),
   modRevision: (keys, comparison, modRevision) =>
-    condition(keys, comparison, { target: 'MOD', modRevision: count('modRevision', modRevision) }),
-  lease: (keys, comparison, lease) => condition(keys, comparison, { target: 'LEASE', lease: leaseId('lease', lease) }),
-  exists: (one) => condition(key('key', one), '>', { target: 'CREATE', createRevision: 0 }),
-  absent: (one) => condition(key('key', one), '=', { target: 'CREATE', createRevision: 0 }),
+    condition(keys, comparison, { target: 'MOD', modRevision: checks.count('modRevision', modRevision) }),
+  lease: (keys, comparison, lease) =>
+    condition(keys, comparison, { target: 'LEASE', lease: checks.leaseId('lease', lease) }),
+  exists: (one) => condition(checks.key('key', one), '>', { target: 'CREATE', createRevision: 0 }),
+  absent: (one) => condition(checks.key('key', one), '=', { target: 'CREATE', createRevision: 0 }),
 };
 
 export interface PutSettings {
@@ -84,7 +75,12 @@ export interface PutSettings {
   readonly ttlMs?: number;
 }
 
-export const PUT: Table<PutSettings> = { lease: leaseId, keepLease: flag, previous: flag, ttlMs: storedTime(1) };
+export const PUT: Table<PutSettings> = {
+  lease: checks.leaseId,
+  keepLease: checks.flag,
+  previous: checks.flag,
+  ttlMs: checks.storedTime(1),
+};
 
 /**
  * Turns unknown or conflicting put options into a compile error. A conflict between fields that the caller's type declares as optional is
@@ -117,14 +113,20 @@ export interface RangeSettings extends SelectionOptions {
   readonly countOnly?: boolean;
 }
 
-const RANGE: Table<RangeSettings> = { ...SELECTION, limit: count, revision: count, keysOnly: flag, countOnly: flag };
+const RANGE: Table<RangeSettings> = {
+  ...SELECTION,
+  limit: checks.count,
+  revision: checks.count,
+  keysOnly: checks.flag,
+  countOnly: checks.flag,
+};
 
 export interface DeleteSettings {
   /** Whether to return the deleted pairs. Default: false. */
   readonly previous?: boolean;
 }
 
-const DELETE: Table<DeleteSettings> = { previous: flag };
+const DELETE: Table<DeleteSettings> = { previous: checks.flag };
 
 export interface Operations {
   /** Reads one key. */
@@ -151,17 +153,18 @@ export interface Operations {
 
 /** Makes operations for transactions. Each list of operations may put a key only once. */
 export const op: Operations = {
-  get: (one) => ({ requestRange: { key: key('key', one) } }),
+  get: (one) => ({ requestRange: { key: checks.key('key', one) } }),
   range: (given) => {
-    const { limit, revision, keysOnly, countOnly, ...keys } = optionsOf('range', given, RANGE);
+    const { limit, revision, keysOnly, countOnly, ...keys } = checks.optionsOf('range', given, RANGE);
     return { requestRange: { ...rangeOf('range', keys, 'every key'), limit, revision, keysOnly, countOnly } };
   },
-  put: (one, value, given) => putOf(key('key', one), bytes('value', value), optionsOf('put', given, PUT)),
+  put: (one, value, given) =>
+    putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
   increment: (one, by = 1, given = {}) => updateOf('INCREMENT', one, String(anyNumber('by', by)), given),
-  append: (one, value, given) => updateOf('APPEND', one, bytes('value', value), given),
+  append: (one, value, given) => updateOf('APPEND', one, checks.bytes('value', value), given),
   merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), given),
   delete: (keys, given) => {
-    const { previous } = optionsOf('delete', given, DELETE);
+    const { previous } = checks.optionsOf('delete', given, DELETE);
     return { requestDeleteRange: { ...rangeOfKeys('delete', keys), prevKv: previous } };
   },
   txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
@@ -186,18 +189,18 @@ export function putOf(
  */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 
-const anyNumber = wholeNumber(Number.MIN_SAFE_INTEGER);
+const anyNumber = checks.integer(Number.MIN_SAFE_INTEGER);
 
 function updateOf(change: 'INCREMENT' | 'APPEND' | 'MERGE', one: Bytes, operand: Bytes, given: unknown): Operation {
-  const { ttlMs } = optionsOf(change.toLowerCase(), given, UPDATE);
+  const { ttlMs } = checks.optionsOf(change.toLowerCase(), given, UPDATE);
   const expiry = ttlMs === undefined ? {} : { ttlMs: Math.ceil(ttlMs) };
-  const value = bytes('value', operand);
-  return { requestPut: { key: key('key', one), value, change, ...expiry, ...REFUSED_ELSEWHERE } };
+  const value = checks.bytes('value', operand);
+  return { requestPut: { key: checks.key('key', one), value, change, ...expiry, ...REFUSED_ELSEWHERE } };
 }
 
 function patchOf(patch: unknown): string {
   const isObject = typeof patch === 'object' && !ArrayBuffer.isView(patch);
   const json = isObject ? jsonOf('the patch', patch) : patch;
   if (typeof json === 'string' && json.trimStart().startsWith('{')) return json;
-  throw wrong('the patch', patch, 'an object with the members to change, or its JSON');
+  throw checks.wrong('the patch', patch, 'an object with the members to change, or its JSON');
 }

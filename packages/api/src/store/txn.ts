@@ -1,6 +1,7 @@
 /** Transactions: operations that run in one revision, depending on conditions. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
-import { optionsOf, type Table, wrong } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
 import { GUARDS, type Guards, type Writes } from './writes.js';
 
@@ -28,7 +29,7 @@ export class Txn {
   /** Adds conditions. */
   when(...conditions: readonly Condition[]): this {
     for (const condition of conditions) {
-      if (!(condition?.key instanceof Uint8Array)) throw wrong('a condition', condition, 'one made with `when`');
+      if (!(condition?.key instanceof Uint8Array)) throw checks.wrong('a condition', condition, 'one made with `when`');
     }
     this.#compare.push(...conditions);
     return this;
@@ -51,7 +52,7 @@ export class Txn {
    * empty `results` list, and the original transaction's `succeeded` and `revision`.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
-    const taken = optionsOf('commit', options, COMMIT);
+    const taken = checks.optionsOf('commit', options, COMMIT);
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };
     const { revision, succeeded, results, first } = await this.#writes.run(transaction, taken);
     return { revision, succeeded, results, ...(first !== undefined && { repeated: true }) };
@@ -60,7 +61,7 @@ export class Txn {
 
 function checked(operation: Operation): Operation {
   if (!OPERATIONS.some((name) => operation?.[name] !== undefined)) {
-    throw wrong('an operation', operation, 'one made with `op`');
+    throw checks.wrong('an operation', operation, 'one made with `op`');
   }
   return operation;
 }

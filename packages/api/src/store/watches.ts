@@ -1,6 +1,7 @@
 /** Watches: `store.watch()`. */
 import { CALL } from '../arguments/call-options.js';
-import { count, flag, optionsOf, type Table } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
 import { rangeOf, SELECTION, type SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
 import type { Clock } from '../common/clock.js';
@@ -23,10 +24,10 @@ export interface WatchOptions extends SelectionOptions {
 
 export const WATCH: Table<WatchOptions> = {
   ...SELECTION,
-  startRevision: count,
-  previous: flag,
-  noPut: flag,
-  noDelete: flag,
+  startRevision: checks.count,
+  previous: checks.flag,
+  noPut: checks.flag,
+  noDelete: checks.flag,
   signal: CALL.signal,
 };
 
@@ -53,7 +54,7 @@ export class StoreWatch implements Watch, AsyncDisposable {
 
   /** Created by Store.watch(). */
   constructor(backend: Backend, options: unknown) {
-    const { deadlineMs = Infinity, ...taken } = optionsOf('watch', options, STORE_WATCH);
+    const { deadlineMs = Infinity, ...taken } = checks.optionsOf('watch', options, STORE_WATCH);
     const { startRevision = 0, previous = false, noPut = false, noDelete = false, signal, ...keys } = taken;
     const range = rangeOf('watch', keys, 'every key');
     this.#watch = backend.watch(range, { startRevision, previous, noPut, noDelete, signal });

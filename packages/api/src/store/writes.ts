@@ -5,7 +5,9 @@
  * idempotent write requires that no marker key exists for its `once` id, and creates that marker key in the same transaction.
  */
 import { type CallOptions, callOf } from '../arguments/call-options.js';
-import { type Bytes, bytes, name, optionsOf, type Table, textOf, wholeNumber } from '../arguments/kinds.js';
+import type { Table } from '../arguments/checks.js';
+import { checks } from '../arguments/kinds.js';
+import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
@@ -35,18 +37,18 @@ export interface Guards {
   readonly once?: string;
 }
 
-const FENCE: Table<Fence> = { key: bytes, revision: wholeNumber(1) };
+const FENCE: Table<Fence> = { key: checks.bytes, revision: checks.integer(1) };
 
 export const GUARDS: Table<Guards> = {
   fence: (option, value) => {
     const { key, revision } = (value ?? {}) as Partial<Fence>;
-    const taken = optionsOf(option, { key, revision }, FENCE);
+    const taken = checks.optionsOf(option, { key, revision }, FENCE);
     return {
       key: FENCE.key(`${option}.key`, taken.key),
       revision: FENCE.revision(`${option}.revision`, taken.revision),
     };
   },
-  once: name,
+  once: checks.name,
 };
 
 export interface Transaction {

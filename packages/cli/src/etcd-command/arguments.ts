@@ -4,9 +4,10 @@
  *
  * Flags have priority over ETCD_* variables, and empty variables are ignored.
  */
+
+import { nearest } from '@quorate/api/common/nearest';
 import { parseDurationMs } from '@quorate/server/config/duration';
 import { boolean } from '@quorate/server/config/kinds';
-import { nearest } from '@quorate/server/config/suggest';
 import { type EtcdFlag, etcdFlags, flagsByName, variableOf } from './flags.js';
 
 export type Arguments =

@@ -1,9 +1,9 @@
 /** The options of a client, their defaults and their limits. */
 import type { ConnectionOptions } from 'node:tls';
+import type { Check, Table } from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
 import { originsOf } from './endpoints.js';
-import { type Check, wholeNumber } from './kinds.js';
-import { optionsOf, type Table } from './options.js';
+import { checks, optionsOf } from './kinds.js';
 import { securityOf, TLS, type TlsOptions } from './tls-options.js';
 
 export type { TlsOptions } from './tls-options.js';
@@ -57,7 +57,7 @@ const DEFAULTS: Settings = {
 /** Maximum delay that a Node.js timer supports. */
 export const DURATION_MAX_MS: number = 2 ** 31 - 1;
 
-const setting: Check<number> = wholeNumber(1, DURATION_MAX_MS);
+const setting: Check<number> = checks.integer(1, DURATION_MAX_MS);
 
 const credentials: Check<Credentials> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;

@@ -1,13 +1,14 @@
 /** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379`. */
 import { invalidRequest } from '../common/errors.js';
-import { wrong } from './kinds.js';
+import { checks } from './kinds.js';
 
 const ENDPOINTS_MAX = 64;
 
 const ENDPOINT = /^(?:(https?):\/\/)?((?:\[[0-9A-Fa-f:.]+(?:%[\w.-]+)?\]|[^\s:/@[\]?#]+):\d{1,5})\/?$/;
 
 export function originsOf(endpoints: unknown): readonly string[] {
-  if (!Array.isArray(endpoints)) throw wrong('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
+  if (!Array.isArray(endpoints))
+    throw checks.wrong('endpoints', endpoints, "a list of host:port, such as ['127.0.0.1:2379']");
   if (endpoints.length < 1 || endpoints.length > ENDPOINTS_MAX) {
     throw invalidRequest(`from 1 to ${ENDPOINTS_MAX} endpoints are needed, not ${endpoints.length}`);
   }
@@ -17,6 +18,6 @@ export function originsOf(endpoints: unknown): readonly string[] {
 export function originOf(name: string, endpoint: unknown): string {
   const [, scheme = 'http', address] = (typeof endpoint === 'string' && ENDPOINT.exec(endpoint)) || [];
   const port = Number(address?.split(':').at(-1));
-  if (address === undefined || port < 1 || port > 65_535) throw wrong(name, endpoint, '[http://]host:port');
+  if (address === undefined || port < 1 || port > 65_535) throw checks.wrong(name, endpoint, '[http://]host:port');
   return `${scheme}://${address}`;
 }

@@ -1,10 +1,8 @@
-/** Validates options objects against a table of validators, one per option. Unknown options are rejected. */
-import * as checks from '@quorate/api/arguments/index';
+/** The options that every call of the client has. */
+import type { Check, Table } from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
 import { originOf } from './endpoints.js';
-import { asClient, type Check, text, wrong } from './kinds.js';
-
-export type { Table } from '@quorate/api/arguments/index';
+import { checks } from './kinds.js';
 
 export interface CallOptions {
   /**
@@ -20,20 +18,18 @@ export interface CallOptions {
   readonly endpoint?: string;
 }
 
-export const optionsOf: typeof checks.optionsOf = asClient(checks.optionsOf);
-
 const METADATA_NAME = /^[\w.-]+$/;
 const METADATA_VALUE = /^[\x20-\x7e]*$/;
 
 const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    throw wrong(name, value, "an object of strings, such as { hasleader: 'true' }");
+    throw checks.wrong(name, value, "an object of strings, such as { hasleader: 'true' }");
   }
   const entries = Object.entries(value);
   for (const [header, content] of entries) {
-    if (!METADATA_NAME.test(header)) throw wrong(`a name in ${name}`, header, 'letters, digits, and . _ -');
+    if (!METADATA_NAME.test(header)) throw checks.wrong(`a name in ${name}`, header, 'letters, digits, and . _ -');
     // Error messages omit the value, which may be a password.
-    if (!METADATA_VALUE.test(text(`${name}.${header}`, content))) {
+    if (!METADATA_VALUE.test(checks.text(`${name}.${header}`, content))) {
       throw invalidRequest(`${name}.${header} has characters beyond printable ASCII`);
     }
   }
@@ -42,14 +38,14 @@ const metadata: Check<Readonly<Record<string, string>>> = (name, value) => {
 
 /** Validates a timeout. Negative values are allowed and make the call fail with DEADLINE_EXCEEDED. */
 const milliseconds: Check<number> = (name, value) => {
-  if (typeof value !== 'number' || Number.isNaN(value)) throw wrong(name, value, 'a number of milliseconds');
+  if (typeof value !== 'number' || Number.isNaN(value)) throw checks.wrong(name, value, 'a number of milliseconds');
   return value;
 };
 
 /** Validators for the options common to all calls. */
-export const CALL: checks.Table<CallOptions> = {
+export const CALL: Table<CallOptions> = {
   deadlineMs: milliseconds,
-  signal: asClient(checks.signal),
+  signal: checks.signal,
   metadata,
   endpoint: originOf,
 };

@@ -3,10 +3,10 @@
  * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
 
-import { unknownName } from '@quorate/api/arguments/index';
+import { type Check, hint } from '@quorate/api/arguments/index';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
-import { bytes, type Check, flag, hint, text, wrong } from './kinds.js';
+import { checks } from './kinds.js';
 
 interface Field {
   readonly type: string;
@@ -33,21 +33,21 @@ function fieldsOf(message: string): Readonly<Record<string, Field>> | undefined 
 }
 
 const integer: Check<number> = (name, value) => {
-  if (!Number.isInteger(value)) throw wrong(name, value, 'a whole number');
+  if (!Number.isInteger(value)) throw checks.wrong(name, value, 'a whole number');
   return value as number;
 };
 
 const bigInteger: Check<bigint> = (name, value) => {
-  if (typeof value !== 'bigint') throw wrong(name, value, 'a bigint, such as 5n');
+  if (typeof value !== 'bigint') throw checks.wrong(name, value, 'a bigint, such as 5n');
   return value;
 };
 
 const SCALARS: Readonly<Record<string, Check<unknown>>> = {
-  bool: flag,
-  string: text,
+  bool: checks.flag,
+  string: checks.text,
   bytes: (name, value) => {
-    if (typeof value === 'string') throw wrong(name, value, 'a Uint8Array, such as Buffer.from(text)');
-    return bytes(name, value);
+    if (typeof value === 'string') throw checks.wrong(name, value, 'a Uint8Array, such as Buffer.from(text)');
+    return checks.sharedBytes(name, value);
   },
 };
 
@@ -58,7 +58,8 @@ function checkValue(name: string, value: unknown, { type, bigint }: Field, depth
   else if (type in ENUMS) {
     const names = Object.keys((ENUMS as Readonly<Record<string, object>>)[type] ?? {});
     const isKnown = Number.isInteger(value) || names.includes(value as string);
-    if (!isKnown) throw wrong(name, value, `${names.join(', ')}${typeof value === 'string' ? hint(value, names) : ''}`);
+    if (!isKnown)
+      throw checks.wrong(name, value, `${names.join(', ')}${typeof value === 'string' ? hint(value, names) : ''}`);
   } else (bigint === true ? bigInteger : integer)(name, value);
 }
 
@@ -67,18 +68,23 @@ export function checkMessage(name: string, given: unknown, message: string, dept
   const fields = fieldsOf(message);
   if (fields === undefined) return;
   if (depth > MAX_DEPTH) throw invalidRequest(`${name}: messages are nested deeper than ${MAX_DEPTH}`);
-  if (typeof given !== 'object' || given === null || Array.isArray(given)) throw wrong(name, given, `one ${message}`);
+  if (typeof given !== 'object' || given === null || Array.isArray(given))
+    throw checks.wrong(name, given, `one ${message}`);
   for (const property in given) {
     const field = fields[property];
     if (field === undefined) {
-      const { message: problem } = unknownName(`${name}: ${message} has no field`, property, Object.keys(fields));
+      const { message: problem } = checks.unknownName(
+        `${name}: ${message} has no field`,
+        property,
+        Object.keys(fields),
+      );
       throw invalidRequest(problem);
     }
     const value = (given as Readonly<Record<string, unknown>>)[property];
     if (value === undefined) continue;
     const path = `${name}.${property}`;
     if (field.repeated !== true) checkValue(path, value, field, depth);
-    else if (!Array.isArray(value)) throw wrong(path, value, 'a list');
+    else if (!Array.isArray(value)) throw checks.wrong(path, value, 'a list');
     else for (const [index, element] of value.entries()) checkValue(`${path}[${index}]`, element, field, depth);
   }
 }
@@ -97,7 +103,7 @@ export function messageCopied<Message>(name: string, given: unknown, codec: Code
 export function checkMethod(owner: string, given: unknown, ...kinds: readonly MethodKind[]): void {
   const { path, kind, request, response } = (given ?? {}) as Partial<AnyMethod>;
   const isMethod = typeof path === 'string' && typeof request === 'object' && typeof response === 'object';
-  if (!isMethod) throw wrong('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
+  if (!isMethod) throw checks.wrong('method', given, "one of SERVICES, such as SERVICES['etcdserverpb.KV'].Range");
   if (kind !== undefined && !kinds.includes(kind)) {
     throw invalidRequest(`${path} is a ${kind} method; ${owner} takes those that are ${kinds.join(' or ')}`);
   }

@@ -1,10 +1,10 @@
 /** TLS connection options. */
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { shown, type Table } from '@quorate/api/arguments/index';
 import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
 import { invalidRequest } from '../common/errors.js';
-import { flag, shown, text, wrong } from './kinds.js';
-import type { Table } from './options.js';
+import { checks } from './kinds.js';
 
 /** The node:tls options for certificates and ciphers. */
 type Trust =
@@ -48,13 +48,13 @@ export const TLS: Table<TlsOptions> = {
   sigalgs: asGiven,
   minVersion: asGiven,
   maxVersion: asGiven,
-  caFile: text,
-  certFile: text,
-  keyFile: text,
-  rejectUnauthorized: flag,
-  servername: text,
+  caFile: checks.text,
+  certFile: checks.text,
+  keyFile: checks.text,
+  rejectUnauthorized: checks.flag,
+  servername: checks.text,
   checkServerIdentity: (name, value) => {
-    if (typeof value !== 'function') throw wrong(name, value, 'a function');
+    if (typeof value !== 'function') throw checks.wrong(name, value, 'a function');
     return guarded(value as Verify);
   },
 };
@@ -67,7 +67,7 @@ function guarded(verify: Verify): Verify {
     try {
       const answer: unknown = verify(host, certificate);
       if (answer === undefined || answer instanceof Error) return answer;
-      return wrong('the answer of checkServerIdentity', answer, 'undefined or an Error');
+      return checks.wrong('the answer of checkServerIdentity', answer, 'undefined or an Error');
     } catch (error) {
       return error instanceof Error ? error : new Error(`checkServerIdentity threw ${shown(error)}`);
     }

@@ -1,10 +1,10 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
 import { randomBytes } from 'node:crypto';
-import { type AuthChange, type AuthState, type KeyRange, type PermissionType, type Response } from '@quorate/store';
+import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { hashPassword, PasswordsBusyError } from '../adapters/system/passwords.js';
 import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
-import { invalidArgument, oneOf, text } from '../member/arguments/kinds.js';
+import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { type Kv, type Member, QuorateError } from '../member/interface/api.js';
 import { settler } from '../member/interface/member-errors.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
@@ -21,7 +21,7 @@ export interface AuthPermission {
   readonly rangeEnd: Buffer;
 }
 
-const access = oneOf<PermissionType>('read', 'write', 'readwrite');
+const access = checks.oneOf<PermissionType>('read', 'write', 'readwrite');
 
 /** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
 export class MemberAuth {
@@ -138,7 +138,7 @@ export class MemberAuth {
 }
 
 function nameOf(argument: string, given: string): string {
-  return Buffer.from(text(argument, given), 'utf8').toString('latin1');
+  return Buffer.from(checks.text(argument, given), 'utf8').toString('latin1');
 }
 
 /** Hashes a password. Error messages omit the invalid value, which may be a secret. */

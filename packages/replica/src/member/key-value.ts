@@ -19,7 +19,7 @@ import {
 import { callOptions, getOptions, rangeOptions, writeOptions } from './arguments/calls.js';
 import { commandOf } from './arguments/commands.js';
 import { copyOfResponse } from './arguments/copies.js';
-import { bytes, integer } from './arguments/kinds.js';
+import { checks } from './arguments/kinds.js';
 import {
   type Bytes,
   type CallOptions,
@@ -48,7 +48,7 @@ export interface StoreOwner {
   store(): Store;
 }
 
-const revisionOf = integer(0);
+const revisionOf = checks.integer(0);
 
 export class StoreKv implements Kv {
   readonly #owner: StoreOwner;
@@ -195,13 +195,13 @@ const ASCII = /^[\0-\x7f]*$/;
 
 /** Converts a key to the store's representation: a string with one char per byte. */
 export function toKey(name: string, given: Bytes): Key {
-  const key = bytes(name, given);
+  const key = checks.textOrBytes(name, given);
   if (typeof key === 'string') return ASCII.test(key) ? key : Buffer.from(key, 'utf8').toString('latin1');
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1');
 }
 
 function toValue(given: Bytes): Uint8Array {
-  const value = bytes('value', given);
+  const value = checks.textOrBytes('value', given);
   return typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
 }
 

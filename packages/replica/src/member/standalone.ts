@@ -10,7 +10,7 @@ import { Directory } from '../core/members/directory.js';
 import type { LongListener } from '../core/requests/requests.js';
 import { count, type ReplicaCounters, zeroCounters } from '../core/state/counters.js';
 import { VERSIONS } from '../wire/versions.js';
-import { callback, optional, optionsOf, text } from './arguments/kinds.js';
+import { checks } from './arguments/kinds.js';
 import { CheckedMember } from './arguments/member.js';
 import { backupOf, faultsTo } from './door.js';
 import { FairShare } from './fair-share.js';
@@ -34,10 +34,10 @@ export interface StandaloneOptions {
   readonly onFault?: (error: unknown) => void;
 }
 
-const standaloneOptions = optionsOf<StandaloneOptions>({
-  name: optional(text),
-  clientAddress: optional(text),
-  onFault: optional(callback()),
+const standaloneOptions = checks.optionalRecord<StandaloneOptions>({
+  name: checks.optional(checks.text),
+  clientAddress: checks.optional(checks.text),
+  onFault: checks.optional(checks.callback()),
 });
 
 /** Opens a store in memory: a member without Raft, log and network. */

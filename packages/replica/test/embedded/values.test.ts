@@ -87,8 +87,10 @@ describe('keys and values', () => {
     const alone = openStandalone();
     const { kv } = alone;
     const number = 5 as unknown as Bytes;
-    await assert.rejects(kv.put('a', number), { message: /^value is a number; allowed: a string or a Uint8Array/ });
-    await assert.rejects(kv.get(new Map() as unknown as Bytes), { message: /^key is an object \(Map\); allowed/ });
+    await assert.rejects(kv.put('a', number), { message: /^value is 5; allowed: a string or a Uint8Array/ });
+    await assert.rejects(kv.get(new Map() as unknown as Bytes), {
+      message: /^key is (\[Map\]|Map\(0\) \{\}); allowed/,
+    });
     await alone.close();
   });
 
@@ -125,9 +127,12 @@ describe('commands', () => {
     const value = Buffer.from('1');
     const compare = { key: 'a', rangeEnd: undefined, target: 'version', operand: 0 } as const;
     const wrong: readonly (readonly [RegExp, unknown])[] = [
-      [/^operation\.compares\[0\]\.result is '='; allowed: equal or/, txn({ compares: [{ ...compare, result: '=' }] })],
       [
-        /^operation\.success\[0\]\.sortOrder is undefined/,
+        /^operation\.compares\[0\]\.result is '='; allowed: equal, greater/,
+        txn({ compares: [{ ...compare, result: '=' }] }),
+      ],
+      [
+        /^operation\.success\[0\]\.sortOrder is missing/,
         txn({ success: [{ kind: 'range', key: 'a', limit: 0, revision: 0 }] }),
       ],
       [/^operation\.success\[0\]\.kind is 'compact'/, txn({ success: [{ kind: 'compact', revision: 1 }] })],
@@ -139,8 +144,8 @@ describe('commands', () => {
       [/^operation\.key is 'ключ'; allowed: a string with one char per byte/, { operation: putOf('ключ', value) }],
       [/^operation\.lease is 5; allowed: a bigint/, { operation: { ...putOf('a', value), lease: 5 } }],
       [/^operation\.lease is 18446744073709551616n/, { operation: putOf('a', value, { lease: 2n ** 64n }) }],
-      [/^operation is undefined/, {}],
-      [/^the argument is undefined/, undefined],
+      [/^operation is missing/, {}],
+      [/^the argument is missing/, undefined],
     ];
     for (const [message, command] of wrong) {
       await assert.rejects(member.kv.execute(command as Command), { ...INVALID, message });

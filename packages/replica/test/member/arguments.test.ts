@@ -260,9 +260,9 @@ describe('a saved state', () => {
     const options: RestoreOptions = { source: pieces, dir, name: 'a' };
     const wrong: readonly (readonly [RegExp, unknown])[] = [
       [/^clusterId is 'abc'; allowed: an integer/, { ...options, clusterId: 'abc' }],
-      [/^name is ''; allowed: a text that is not empty/, { ...options, name: '' }],
+      [/^name is ''; allowed: a string that is not empty/, { ...options, name: '' }],
       [/^name is 'x+'\.\.\. .*; allowed: .* at most 10000 characters/, { ...options, name: 'x'.repeat(70_000) }],
-      [/^dir is undefined/, { source: pieces, name: 'a' }],
+      [/^dir is missing/, { source: pieces, name: 'a' }],
       [/^source is 'backup'; allowed: an iterable/, { ...options, source: 'backup' }],
       [/a piece of source is a string/, { ...options, source: ['text'] }],
       [/^bumpRevision is 1.5/, { ...options, bumpRevision: 1.5 }],

@@ -78,11 +78,11 @@ describe('a member that joins', () => {
     const answers: readonly (readonly [unknown, RegExp])[] = [
       [null, /^the answer of join is null; allowed: an object with clusterId, memberId, members$/],
       ['<html>', /^the answer of join is '<html>'; /],
-      [{ error: 'not-found' }, /^the answer of join.clusterId is undefined; allowed: an integer from 1 /],
+      [{ error: 'not-found' }, /^the answer of join.clusterId is missing; allowed: an integer from 1 /],
       [{ clusterId: 1, memberId: '2', members: [] }, /^the answer of join.memberId is '2'; /],
       [
         { clusterId: 1, memberId: 2, members: [{ id: 3 }] },
-        /^the answer of join.members\[0\].peerAddress is undefined; /,
+        /^the answer of join.members\[0\].peerAddress is missing; /,
       ],
       [{ found: true }, /^the answer of join: found is true; allowed: /],
     ];

@@ -309,8 +309,8 @@ describe('a restored folder', () => {
     const a = { name: 'a', peerAddress: 'h:1', id: 1 };
     const source: Uint8Array[] = [];
     const refusals: [unknown, RegExp][] = [
-      [undefined, /argument is undefined/],
-      [{ dir }, /^source is undefined/],
+      [undefined, /argument is missing/],
+      [{ dir }, /^source is missing/],
       [{ source: 5, dir }, /^source is 5/],
       [{ source, dir: '' }, /^dir is ''/],
       [{ source, dir, name: '' }, /^name is ''/],

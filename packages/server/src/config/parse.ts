@@ -2,6 +2,8 @@
  * Parses the settings and reports all errors together. Precedence, highest first: flags, environment variables, env file, defaults. File
  * access is injected, so tests need no real files.
  */
+
+import { nearest } from '@quorate/api/common/nearest';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
@@ -17,7 +19,6 @@ import {
   settingKeys,
   settings,
 } from './settings.js';
-import { nearest } from './suggest.js';
 import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
 

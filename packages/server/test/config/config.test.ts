@@ -1,14 +1,13 @@
 /** Tests the configuration: source precedence, every value type, every error, and both output formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { editDistance } from '@quorate/api/common/nearest';
+import { editDistance, nearest } from '@quorate/api/common/nearest';
 import * as fc from 'fast-check';
 import { formatDurationMs, parseDurationMs } from '../../src/config/duration.js';
 import { parseEnvFile } from '../../src/config/env-file.js';
 import { type ConfigResult, parseConfig } from '../../src/config/parse.js';
 import { configJson, configTable } from '../../src/config/print.js';
 import type { Config, SettingKey } from '../../src/config/settings.js';
-import { nearest } from '../../src/config/suggest.js';
 import { decodeTextFile } from '../../src/config/text-file.js';
 
 const SEED_FILE = `SERVER_ADDRESS=localhost:8889

@@ -1,8 +1,9 @@
 /** Validates the `auth` option of open(). Error messages omit any value that may contain a password. */
 
+import { type Check, isObject } from '@quorate/api/arguments/index';
 import type { PermissionType } from '@quorate/store';
 import type { Bytes } from '../interface/api.js';
-import { bytes, type Check, invalidArgument, isObject, kind, listOf, oneOf, optional, record } from './kinds.js';
+import { checks, invalidArgument } from './kinds.js';
 
 /** One key, or a range of them. */
 export type AuthKeys =
@@ -40,12 +41,18 @@ function secret<T>(allowed: string, isOf: (value: unknown) => boolean, check: Ch
 
 const FILLED = 'a text with at least one character';
 const isFilled = (value: unknown): boolean => typeof value === 'string' && value !== '';
-const filled = kind<string>(FILLED, isFilled);
+const filled = checks.kind<string>(FILLED, isFilled);
 const password = secret(FILLED, isFilled, filled);
-const keyCopy = optional((name, value): Buffer => Buffer.from(bytes(name, value)));
+const keyCopy = checks.optional((name, value): Buffer => Buffer.from(checks.textOrBytes(name, value)));
 
-const permissionFields = record<{ access: PermissionType; key?: Buffer; prefix?: Buffer; from?: Buffer; to?: Buffer }>({
-  access: oneOf('read', 'write', 'readwrite'),
+const permissionFields = checks.record<{
+  access: PermissionType;
+  key?: Buffer;
+  prefix?: Buffer;
+  from?: Buffer;
+  to?: Buffer;
+}>({
+  access: checks.oneOf('read', 'write', 'readwrite'),
   key: keyCopy,
   prefix: keyCopy,
   from: keyCopy,
@@ -65,17 +72,19 @@ const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
   return checked as AuthRole['permissions'][number];
 };
 
-const role = record<AuthRole>({ name: filled, permissions: listOf(permission, 'a list of permissions') });
-const user = record<AuthUser>({
+const role = checks.record<AuthRole>({ name: filled, permissions: checks.listOf(permission, 'a list of permissions') });
+const user = checks.record<AuthUser>({
   name: filled,
-  password: optional(password),
-  roles: optional(listOf(filled, 'a list of names')),
+  password: checks.optional(password),
+  roles: checks.optional(checks.listOf(filled, 'a list of names')),
 });
 const USERS = 'a list of { name, password, roles }';
-const fields = record<AuthOptions>({
+const fields = checks.record<AuthOptions>({
   rootPassword: password,
-  roles: optional(listOf(role, 'a list of { name, permissions }')),
-  users: optional(secret(USERS, (value) => Array.isArray(value) && value.every(isObject), listOf(user, USERS))),
+  roles: checks.optional(checks.listOf(role, 'a list of { name, permissions }')),
+  users: checks.optional(
+    secret(USERS, (value) => Array.isArray(value) && value.every(isObject), checks.listOf(user, USERS)),
+  ),
 });
 
 export const authOptions: Check<AuthOptions> = secret('an object with rootPassword', isObject, (name, value) => {
@@ -87,7 +96,7 @@ export const authOptions: Check<AuthOptions> = secret('an object with rootPasswo
   if (new Set(roles.map((one) => one.name)).size < roles.length) {
     throw invalidArgument(`${name}.roles has a name twice`);
   }
-  const declared = listOf(oneOf('root', ...roles.map((one) => one.name)), 'a list of names');
+  const declared = checks.listOf(checks.oneOf('root', ...roles.map((one) => one.name)), 'a list of names');
   for (const [at, one] of users.entries()) declared(`${name}.users[${at}].roles`, one.roles ?? []);
   return checked;
 });

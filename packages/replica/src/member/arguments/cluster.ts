@@ -1,5 +1,6 @@
 /** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
 
+import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
 import { overlongField } from '../../core/members/membership.js';
 import type {
   AddByUrls,
@@ -13,33 +14,19 @@ import type {
   RemoveOptions,
 } from '../interface/api.js';
 import { readOptions } from './calls.js';
-import {
-  type Check,
-  flag,
-  foreignRecord,
-  integer,
-  invalidArgument,
-  isObject,
-  listOf,
-  optional,
-  optionsOf,
-  publishedUrls,
-  record,
-  type Shape,
-  text,
-} from './kinds.js';
+import { checks, invalidArgument, publishedUrls } from './kinds.js';
 
 type AddRequest = JoinRequest & { readonly promoteWhenCaughtUp?: boolean };
 
 /** Validates a member id. Accepts 0, although no member has that id. */
-const memberId = integer(0);
+const memberId = checks.integer(0);
 
 const JOIN: Shape<JoinRequest> = {
-  name: text,
-  peerAddress: text,
-  clientAddress: optional(text),
-  instance: optional(text),
-  formerId: optional(memberId),
+  name: checks.text,
+  peerAddress: checks.text,
+  clientAddress: checks.optional(checks.text),
+  instance: checks.optional(checks.text),
+  formerId: checks.optional(memberId),
 };
 
 /**
@@ -55,14 +42,23 @@ function limited<Request extends JoinRequest>(check: Check<Request>): Check<Requ
   };
 }
 
-const joinRequest = limited(foreignRecord(JOIN));
-const addRequest = limited(record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: optional(flag) }));
-const addByUrls = record<AddByUrls>({ peerUrls: publishedUrls, isLearner: optional(flag), isStrict: optional(flag) });
-const removeOptions = optionsOf<RemoveOptions>({ isStrict: optional(flag), mayRejoin: optional(flag) });
-const promoteOptions = optionsOf<{ readonly learnerOnly?: boolean }>({ learnerOnly: optional(flag) });
+const joinRequest = limited(checks.foreignRecord(JOIN));
+const addRequest = limited(checks.record<AddRequest>({ ...JOIN, promoteWhenCaughtUp: checks.optional(checks.flag) }));
+const addByUrls = checks.record<AddByUrls>({
+  peerUrls: publishedUrls,
+  isLearner: checks.optional(checks.flag),
+  isStrict: checks.optional(checks.flag),
+});
+const removeOptions = checks.optionalRecord<RemoveOptions>({
+  isStrict: checks.optional(checks.flag),
+  mayRejoin: checks.optional(checks.flag),
+});
+const promoteOptions = checks.optionalRecord<{ readonly learnerOnly?: boolean }>({
+  learnerOnly: checks.optional(checks.flag),
+});
 
-export const memberAddresses: Check<readonly MemberAddress[]> = listOf(
-  foreignRecord<MemberAddress>({ id: memberId, peerAddress: text }),
+export const memberAddresses: Check<readonly MemberAddress[]> = checks.listOf(
+  checks.foreignRecord<MemberAddress>({ id: memberId, peerAddress: checks.text }),
   'a list of { id, peerAddress }',
 );
 
@@ -117,7 +113,7 @@ export class CheckedCluster implements Cluster {
   }
 
   async transferLeadership(target?: number): Promise<void> {
-    await this.#cluster.transferLeadership(optional(memberId)('target', target));
+    await this.#cluster.transferLeadership(checks.optional(memberId)('target', target));
   }
 }
 

@@ -3,6 +3,7 @@
  * A field may be omitted if its type allows `false` or undefined.
  */
 
+import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
 import {
   type Command,
   type Compare,
@@ -19,23 +20,7 @@ import {
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { QuorateError } from '../interface/api.js';
 import { LIMITS } from './calls.js';
-import {
-  anyInteger,
-  bytesOnly,
-  type Check,
-  flag,
-  foreignRecord,
-  integer,
-  invalid,
-  invalidArgument,
-  isObject,
-  kind,
-  listOf,
-  oneOf,
-  optional,
-  record,
-  type Shape,
-} from './kinds.js';
+import { anyInteger, checks, invalidArgument } from './kinds.js';
 
 /** Any operation except an auth operation. Users and roles are changed through `member.auth` instead. */
 type AnyOperation = Exclude<Operation | Command['operation'], { readonly kind: 'auth' }>;
@@ -45,44 +30,47 @@ type Checks<Each extends { readonly kind: string }> = {
 
 const ONE_BYTE_CHARS = /^[\0-\xff]*$/;
 
-export const storeKey: Check<Key> = kind(
+export const storeKey: Check<Key> = checks.kind(
   "a string with one char per byte, such as Buffer.from(text).toString('latin1')",
   (value) => typeof value === 'string' && ONE_BYTE_CHARS.test(value),
 );
 
-export const leaseId: Check<LeaseId> = kind(
+export const leaseId: Check<LeaseId> = checks.kind(
   'a bigint of 64 bits',
   (value) => typeof value === 'bigint' && BigInt.asIntN(64, value) === value,
 );
 
-export const unsetFlag: Check<boolean> = (name, value) => value !== undefined && flag(name, value);
-export const KEY_RANGE: Shape<KeyRange> = { key: storeKey, rangeEnd: optional(storeKey) };
+export const unsetFlag: Check<boolean> = (name, value) => value !== undefined && checks.flag(name, value);
+export const KEY_RANGE: Shape<KeyRange> = { key: storeKey, rangeEnd: checks.optional(storeKey) };
 
-const kindIs = <T extends string>(name: T): Check<T> => oneOf(name);
+const kindIs = <T extends string>(name: T): Check<T> => checks.oneOf(name);
 
 const COMPARED = {
   ...KEY_RANGE,
-  result: oneOf('equal', 'greater', 'less', 'not-equal'),
-  target: oneOf('version', 'create', 'mod', 'value', 'lease'),
+  result: checks.oneOf('equal', 'greater', 'less', 'not-equal'),
+  target: checks.oneOf('version', 'create', 'mod', 'value', 'lease'),
 } as const;
 
 const compare: Check<Compare> = (name, value) => {
   const { target } = (value ?? {}) as { readonly target?: unknown };
-  const operand: Check<unknown> = target === 'value' ? bytesOnly : target === 'lease' ? leaseId : anyInteger;
-  return record<object>({ ...COMPARED, operand })(name, value) as Compare;
+  const operand: Check<unknown> = target === 'value' ? checks.uint8Array : target === 'lease' ? leaseId : anyInteger;
+  return checks.record<object>({ ...COMPARED, operand })(name, value) as Compare;
 };
 
 const OPERATIONS: Checks<AnyOperation> = {
   put: {
     kind: kindIs('put'),
     key: storeKey,
-    value: bytesOnly,
+    value: checks.uint8Array,
     lease: leaseId,
     returnPrevious: unsetFlag,
     ignoreValue: unsetFlag,
     ignoreLease: unsetFlag,
-    update: optional(
-      record<PutUpdate>({ computation: optional(oneOf('increment', 'append', 'merge')), ttlMs: integer(0) }),
+    update: checks.optional(
+      checks.record<PutUpdate>({
+        computation: checks.optional(checks.oneOf('increment', 'append', 'merge')),
+        ttlMs: checks.integer(0),
+      }),
     ),
   },
   delete: { ...KEY_RANGE, kind: kindIs('delete'), returnPrevious: unsetFlag },
@@ -91,8 +79,8 @@ const OPERATIONS: Checks<AnyOperation> = {
     kind: kindIs('range'),
     limit: anyInteger,
     revision: anyInteger,
-    sortOrder: oneOf('none', 'ascending', 'descending'),
-    sortTarget: oneOf('key', 'version', 'create', 'mod', 'value'),
+    sortOrder: checks.oneOf('none', 'ascending', 'descending'),
+    sortTarget: checks.oneOf('key', 'version', 'create', 'mod', 'value'),
     keysOnly: unsetFlag,
     countOnly: unsetFlag,
     minModRevision: anyInteger,
@@ -102,36 +90,40 @@ const OPERATIONS: Checks<AnyOperation> = {
   },
   txn: {
     kind: kindIs('txn'),
-    compares: listOf(compare, 'a list of compares'),
+    compares: checks.listOf(compare, 'a list of compares'),
     success: (name, value) => branch(name, value),
     failure: (name, value) => branch(name, value),
   },
   compact: { kind: kindIs('compact'), revision: anyInteger },
-  'raise-revision': { kind: kindIs('raise-revision'), revision: integer(0) },
-  'lease-grant': { kind: kindIs('lease-grant'), lease: leaseId, ttlSeconds: anyInteger, timeMs: integer(0) },
-  'lease-renew': { kind: kindIs('lease-renew'), lease: leaseId, timeMs: integer(0) },
+  'raise-revision': { kind: kindIs('raise-revision'), revision: checks.integer(0) },
+  'lease-grant': { kind: kindIs('lease-grant'), lease: leaseId, ttlSeconds: anyInteger, timeMs: checks.integer(0) },
+  'lease-renew': { kind: kindIs('lease-renew'), lease: leaseId, timeMs: checks.integer(0) },
   'lease-revoke': { kind: kindIs('lease-revoke'), lease: leaseId },
-  'lease-expire': { kind: kindIs('lease-expire'), leases: listOf(leaseId, 'a list of leases'), timeMs: integer(0) },
+  'lease-expire': {
+    kind: kindIs('lease-expire'),
+    leases: checks.listOf(leaseId, 'a list of leases'),
+    timeMs: checks.integer(0),
+  },
   alarm: {
     kind: kindIs('alarm'),
-    action: oneOf('activate', 'deactivate'),
-    alarm: oneOf('no-space', 'corrupt'),
-    member: integer(0),
+    action: checks.oneOf('activate', 'deactivate'),
+    alarm: checks.oneOf('no-space', 'corrupt'),
+    member: checks.integer(0),
   },
 };
 
 /** Builds a validator that accepts only operations of the given kinds. */
 function operationOf<T extends AnyOperation>(...kinds: readonly T['kind'][]): Check<T> {
-  const known = oneOf(...kinds);
-  const checks = new Map(kinds.map((one) => [one, record(OPERATIONS[one] as unknown as Shape<T>)]));
+  const known = checks.oneOf(...kinds);
+  const records = new Map(kinds.map((one) => [one, checks.record(OPERATIONS[one] as unknown as Shape<T>)]));
   return (name, value) => {
-    if (!isObject(value)) throw invalid(name, value, `an operation: ${kinds.join(', ')}`);
-    const check = checks.get(known(`${name}.kind`, (value as T).kind)) as Check<T>;
+    if (!isObject(value)) throw checks.wrong(name, value, `an operation: ${kinds.join(', ')}`);
+    const check = records.get(known(`${name}.kind`, (value as T).kind)) as Check<T>;
     return check(name, value);
   };
 }
 
-const branch = listOf(operationOf<Operation>('put', 'delete', 'range', 'txn'), 'a list of operations');
+const branch = checks.listOf(operationOf<Operation>('put', 'delete', 'range', 'txn'), 'a list of operations');
 
 export const rangeOperation: Check<RangeOperation> = operationOf<RangeOperation>('range');
 
@@ -143,7 +135,7 @@ export const readOnlyTxn: Check<TxnOperation> = (name, value) => {
   throw invalidArgument(`${name} may write: that is a command, see execute()`);
 };
 
-const command: Check<Command> = record<Omit<Command, 'author'>>({
+const command: Check<Command> = checks.record<Omit<Command, 'author'>>({
   operation: operationOf<AnyOperation & Command['operation']>(
     'put',
     'delete',
@@ -156,9 +148,9 @@ const command: Check<Command> = record<Omit<Command, 'author'>>({
     'lease-expire',
     'alarm',
   ),
-  limits: optional(foreignRecord(LIMITS)),
+  limits: checks.optional(checks.foreignRecord(LIMITS)),
   // Accepted but ignored: the leader sets the timestamp.
-  timeMs: optional(integer(0)),
+  timeMs: checks.optional(checks.integer(0)),
 });
 
 /** Throws a QuorateError that names the wrong field. */

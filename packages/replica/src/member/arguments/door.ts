@@ -32,16 +32,16 @@ import {
 } from '../interface/api.js';
 import { commandOf, KEY_RANGE, unsetFlag } from './commands.js';
 import { copyOfEvent, copyOfResponse } from './copies.js';
-import { anyInteger, bytesOnly, callback, integer, invalid, invalidArgument, oneOf, record } from './kinds.js';
+import { anyInteger, checks, invalidArgument } from './kinds.js';
 import { CheckedStoreReader } from './store-reader.js';
 
-const done = callback<(result: Result<never>) => void>();
-const checkListener = callback<(...args: never[]) => void>();
-const consistencyOf = oneOf<Consistency>('linearizable', 'serializable');
+const done = checks.callback<(result: Result<never>) => void>();
+const checkListener = checks.callback<(...args: never[]) => void>();
+const consistencyOf = checks.oneOf<Consistency>('linearizable', 'serializable');
 
-const watchOptions = record<WatchOptions>({
+const watchOptions = checks.record<WatchOptions>({
   ...KEY_RANGE,
-  startRevision: integer(0),
+  startRevision: checks.integer(0),
   previous: unsetFlag,
   noPut: unsetFlag,
   noDelete: unsetFlag,
@@ -81,8 +81,8 @@ export class CheckedDoor implements MemberDoor {
 
   put(command: Uint8Array, waiter: PutWaiter): void {
     const { put, done: answer } = (waiter ?? {}) as Partial<PutWaiter>;
-    if (typeof put !== 'function') throw invalid('waiter.put', put, 'a function');
-    if (typeof answer !== 'function') throw invalid('waiter.done', answer, 'a function');
+    if (typeof put !== 'function') throw checks.wrong('waiter.put', put, 'a function');
+    if (typeof answer !== 'function') throw checks.wrong('waiter.done', answer, 'a function');
     const checked = encodedCommand(command);
     if (!checked.ok) {
       waiter.done(checked);
@@ -113,12 +113,13 @@ export class CheckedDoor implements MemberDoor {
   watch(options: WatchOptions, sink: WatchSink): Watcher {
     const range = watchOptions('', options);
     const { events, compacted, isFull, caughtUp, prepare } = (sink ?? {}) as Partial<WatchSink>;
-    if (typeof events !== 'function') throw invalid('sink.events', events, 'a function');
-    if (typeof compacted !== 'function') throw invalid('sink.compacted', compacted, 'a function');
-    if (isFull !== undefined && typeof isFull !== 'function') throw invalid('sink.isFull', isFull, 'a function');
+    if (typeof events !== 'function') throw checks.wrong('sink.events', events, 'a function');
+    if (typeof compacted !== 'function') throw checks.wrong('sink.compacted', compacted, 'a function');
+    if (isFull !== undefined && typeof isFull !== 'function') throw checks.wrong('sink.isFull', isFull, 'a function');
     if (caughtUp !== undefined && typeof caughtUp !== 'function')
-      throw invalid('sink.caughtUp', caughtUp, 'a function');
-    if (prepare !== undefined && typeof prepare !== 'function') throw invalid('sink.prepare', prepare, 'a function');
+      throw checks.wrong('sink.caughtUp', caughtUp, 'a function');
+    if (prepare !== undefined && typeof prepare !== 'function')
+      throw checks.wrong('sink.prepare', prepare, 'a function');
     const { key, rangeEnd } = range;
     if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
       throw invalidArgument('the range is empty: rangeEnd must be greater than key');
@@ -205,7 +206,7 @@ export function directDoor(door: MemberDoor): MemberDoor {
 
 /** Validates an encoded command and returns a copy. The log keeps the bytes, so the caller must not be able to modify them. */
 function encodedCommand(given: Uint8Array): Result<{ readonly bytes: Uint8Array; readonly hasAuthor: boolean }> {
-  const bytes = attempt(() => bytesOnly('command', given));
+  const bytes = attempt(() => checks.uint8Array('command', given));
   if (!bytes.ok) return bytes;
   if (given.length > COMMAND_BYTES_MAX) return commandTooLarge(given.length, COMMAND_BYTES_MAX);
   return attempt(() => {

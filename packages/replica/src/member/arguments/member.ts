@@ -2,14 +2,16 @@
 import type { Cluster, Kv, Member, MemberDoor, MemberMetrics } from '../interface/api.js';
 import { CheckedCluster } from './cluster.js';
 import { CheckedDoor } from './door.js';
-import { kind, optional, optionsOf } from './kinds.js';
+import { checks } from './kinds.js';
 
 export interface CloseOptions {
   readonly timeoutMs?: number;
 }
 
-export const closeOptions: (given?: CloseOptions) => CloseOptions = optionsOf<CloseOptions>({
-  timeoutMs: optional(kind('a number of milliseconds from 0', (value) => typeof value === 'number' && value >= 0)),
+export const closeOptions: (given?: CloseOptions) => CloseOptions = checks.optionalRecord<CloseOptions>({
+  timeoutMs: checks.optional(
+    checks.kind('a number of milliseconds from 0', (value) => typeof value === 'number' && value >= 0),
+  ),
 });
 
 export class CheckedMember implements Member {

@@ -1,5 +1,6 @@
 /** The options of open(): units, defaults and checks. */
 
+import type { Check, Shape } from '@quorate/api/arguments/index';
 import { parseAddress } from '../../adapters/tcp/sockets.js';
 import { CIPHER_SUITES } from '../../adapters/tls/ciphers.js';
 import type { TlsOptions } from '../../adapters/tls/options.js';
@@ -11,24 +12,7 @@ import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
 import { VERSIONS } from '../../wire/versions.js';
 import type { JoinRequest, JoinResult, MemberAddress } from '../interface/api.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
-import {
-  type Check,
-  callback,
-  flag,
-  integer,
-  invalidArgument,
-  kind,
-  listOf,
-  memberName,
-  oneOf,
-  optional,
-  publishedAddress,
-  publishedUrls,
-  record,
-  type Shape,
-  signal,
-  text,
-} from './kinds.js';
+import { checks, invalidArgument, memberName, publishedAddress, publishedUrls } from './kinds.js';
 import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
 
@@ -240,11 +224,11 @@ export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning,
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs } = options;
-  integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
+  checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
   // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make timeouts counted in ticks
   // inaccurate.
   const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
-  integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
+  checks.integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
   const quota = quotaOptions(options.quotaBytes, memoryThere());
   return {
     historyBytesMax: historyBytesWithin(quota.quotaBytes),
@@ -258,7 +242,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   };
 }
 
-export const folder: Check<string> = kind(
+export const folder: Check<string> = checks.kind(
   'the path of a folder',
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
@@ -266,7 +250,7 @@ export const folder: Check<string> = kind(
 /** Builds a validator for a host:port address. Port 0 is allowed only for listening. */
 function address(portMin: 0 | 1): Check<string> {
   const allowed = `host:port or [IPv6 address]:port with a port from ${portMin} to 65535, of at most ${ADDRESS_CHARS_MAX} characters`;
-  return kind(allowed, (value) => typeof value === 'string' && isAddress(value, portMin));
+  return checks.kind(allowed, (value) => typeof value === 'string' && isAddress(value, portMin));
 }
 
 function isAddress(value: string, portMin: 0 | 1): boolean {
@@ -278,7 +262,7 @@ function isAddress(value: string, portMin: 0 | 1): boolean {
   }
 }
 
-export const segmentBytes: Check<number> = integer(64 * KiB, 1024 * MiB);
+export const segmentBytes: Check<number> = checks.integer(64 * KiB, 1024 * MiB);
 
 /** Checks a token without showing it in the error. */
 const peerToken: Check<string> = (name, value) => {
@@ -288,15 +272,15 @@ const peerToken: Check<string> = (name, value) => {
 
 const PEER: Shape<PeerOptions> = {
   listen: address(0),
-  advertise: optional(address(1)),
-  alsoListen: optional(listOf(address(1), 'a list of host:port')),
-  token: optional(peerToken),
-  tokenProof: optional(oneOf('required', 'optional')),
+  advertise: checks.optional(address(1)),
+  alsoListen: checks.optional(checks.listOf(address(1), 'a list of host:port')),
+  token: checks.optional(peerToken),
+  tokenProof: checks.optional(checks.oneOf('required', 'optional')),
 };
 
-const tlsVersion: Check<'TLSv1.2' | 'TLSv1.3'> = oneOf('TLSv1.2', 'TLSv1.3');
+const tlsVersion: Check<'TLSv1.2' | 'TLSv1.3'> = checks.oneOf('TLSv1.2', 'TLSv1.3');
 
-const file: Check<string> = kind(
+const file: Check<string> = checks.kind(
   'the path of a file',
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
@@ -304,59 +288,59 @@ const file: Check<string> = kind(
 const TLS: Shape<TlsOptions> = {
   certFile: file,
   keyFile: file,
-  clientCertFile: optional(file),
-  clientKeyFile: optional(file),
-  caFile: optional(file),
-  requireCertificate: optional(flag),
-  crlFile: optional(file),
-  optionalCrlFile: optional(file),
-  allowedNames: optional(listOf(text, 'a list of common names')),
-  allowedHosts: optional(listOf(text, 'a list of host names')),
-  checkSource: optional(flag),
-  verifyServers: optional(flag),
-  minVersion: optional(tlsVersion),
-  maxVersion: optional(tlsVersion),
-  cipherSuites: optional(listOf(oneOf(...CIPHER_SUITES), 'a list of cipher suites')),
-  plain: optional(oneOf('refused', 'allowed')),
+  clientCertFile: checks.optional(file),
+  clientKeyFile: checks.optional(file),
+  caFile: checks.optional(file),
+  requireCertificate: checks.optional(checks.flag),
+  crlFile: checks.optional(file),
+  optionalCrlFile: checks.optional(file),
+  allowedNames: checks.optional(checks.listOf(checks.text, 'a list of common names')),
+  allowedHosts: checks.optional(checks.listOf(checks.text, 'a list of host names')),
+  checkSource: checks.optional(checks.flag),
+  verifyServers: checks.optional(checks.flag),
+  minVersion: checks.optional(tlsVersion),
+  maxVersion: checks.optional(tlsVersion),
+  cipherSuites: checks.optional(checks.listOf(checks.oneOf(...CIPHER_SUITES), 'a list of cipher suites')),
+  plain: checks.optional(checks.oneOf('refused', 'allowed')),
 };
 
 const OPEN: Shape<OpenOptions> = {
   dir: folder,
-  name: optional(memberName),
-  peer: optional(record(PEER)),
-  tls: optional(record(TLS)),
-  auth: optional(authOptions),
-  clientAddress: optional(publishedAddress),
-  clientUrls: optional(publishedUrls),
-  cluster: optional(staticCluster),
-  forceNewCluster: optional(flag),
-  learnersMax: optional(integer(0, 1_000)),
-  signal: optional(signal),
-  join: optional(callback()),
-  locate: optional(callback()),
-  heartbeatMs: optional(integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
-  electionMs: optional(integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),
-  requestTimeoutMs: optional(integer(1, 3_600_000)),
-  reads: optional(oneOf('safe', 'lease')),
-  priority: optional(integer(0, 255)),
-  quotaBytes: optional(integer(Number.MIN_SAFE_INTEGER)),
-  userLeasesMax: optional(integer(0)),
-  historyMode: optional(oneOf('periodic', 'revision', 'off')),
-  historyRetentionMs: optional(integer(1)),
-  historyRetentionRevisions: optional(integer(0)),
-  historyBytesMax: optional(integer(0)),
-  snapshotLogBytesMin: optional(integer(1)),
-  snapshotBytesPerSecondMax: optional(integer(64 * KiB)),
-  segmentBytes: optional(segmentBytes),
-  awaitDisk: optional(oneOf('brief', 'never')),
-  clusterVersionMax: optional(integer(VERSIONS.lowest, VERSIONS.highest)),
-  trace: optional(
-    kind('an object with a function event', (value) => typeof (value as Trace | null)?.event === 'function'),
+  name: checks.optional(memberName),
+  peer: checks.optional(checks.record(PEER)),
+  tls: checks.optional(checks.record(TLS)),
+  auth: checks.optional(authOptions),
+  clientAddress: checks.optional(publishedAddress),
+  clientUrls: checks.optional(publishedUrls),
+  cluster: checks.optional(staticCluster),
+  forceNewCluster: checks.optional(checks.flag),
+  learnersMax: checks.optional(checks.integer(0, 1_000)),
+  signal: checks.optional(checks.signal),
+  join: checks.optional(checks.callback()),
+  locate: checks.optional(checks.callback()),
+  heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
+  electionMs: checks.optional(checks.integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),
+  requestTimeoutMs: checks.optional(checks.integer(1, 3_600_000)),
+  reads: checks.optional(checks.oneOf('safe', 'lease')),
+  priority: checks.optional(checks.integer(0, 255)),
+  quotaBytes: checks.optional(checks.integer(Number.MIN_SAFE_INTEGER)),
+  userLeasesMax: checks.optional(checks.integer(0)),
+  historyMode: checks.optional(checks.oneOf('periodic', 'revision', 'off')),
+  historyRetentionMs: checks.optional(checks.integer(1)),
+  historyRetentionRevisions: checks.optional(checks.integer(0)),
+  historyBytesMax: checks.optional(checks.integer(0)),
+  snapshotLogBytesMin: checks.optional(checks.integer(1)),
+  snapshotBytesPerSecondMax: checks.optional(checks.integer(64 * KiB)),
+  segmentBytes: checks.optional(segmentBytes),
+  awaitDisk: checks.optional(checks.oneOf('brief', 'never')),
+  clusterVersionMax: checks.optional(checks.integer(VERSIONS.lowest, VERSIONS.highest)),
+  trace: checks.optional(
+    checks.kind('an object with a function event', (value) => typeof (value as Trace | null)?.event === 'function'),
   ),
-  onFault: optional(callback()),
+  onFault: checks.optional(checks.callback()),
 };
 
-const checked = record(OPEN);
+const checked = checks.record(OPEN);
 
 /**
  * Validates the options of open() one by one, but not against each other, and returns a copy. Throws the same errors as memberSettings().

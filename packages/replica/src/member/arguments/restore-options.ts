@@ -1,24 +1,11 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
+
+import { type Check, isObject } from '@quorate/api/arguments/index';
 import { parseAddress } from '../../adapters/tcp/sockets.js';
 import { Directory, type RecordedMember } from '../../core/members/directory.js';
 import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
 import { randomId } from '../interface/data-folder.js';
-import {
-  bytesOnly,
-  type Check,
-  flag,
-  integer,
-  invalid,
-  invalidArgument,
-  isObject,
-  listOf,
-  memberName,
-  optional,
-  publishedAddress,
-  publishedUrls,
-  record,
-  requireMembersFit,
-} from './kinds.js';
+import { checks, invalidArgument, memberName, publishedAddress, publishedUrls, requireMembersFit } from './kinds.js';
 import { folder, segmentBytes as segmentSize } from './options.js';
 
 /** Bytes of a snapshot: all at once, or as a stream of pieces. */
@@ -66,32 +53,32 @@ export const savedState: Check<SavedState> = (name, value) => {
   const { [Symbol.iterator]: pieces, [Symbol.asyncIterator]: laterPieces } = (value ?? {}) as Iterable<Uint8Array> &
     AsyncIterable<Uint8Array>;
   const isIterable = (isObject(value) || Array.isArray(value)) && typeof (laterPieces ?? pieces) === 'function';
-  if (!isIterable) throw invalid(name, value, 'an iterable of Uint8Arrays, such as a stream');
+  if (!isIterable) throw checks.wrong(name, value, 'an iterable of Uint8Arrays, such as a stream');
   return checkedPieces(name, value as Exclude<SavedState, Uint8Array>);
 };
 
 async function* checkedPieces(name: string, source: Exclude<SavedState, Uint8Array>): AsyncGenerator<Uint8Array> {
-  for await (const piece of source) yield bytesOnly(`a piece of ${name}`, piece);
+  for await (const piece of source) yield checks.uint8Array(`a piece of ${name}`, piece);
 }
 
-const restoredMember = record<RestoredMember>({
-  id: optional(integer(1)),
+const restoredMember = checks.record<RestoredMember>({
+  id: checks.optional(checks.integer(1)),
   name: memberName,
   peerAddress: publishedAddress,
-  clientAddress: optional(publishedAddress),
-  peerUrls: optional(publishedUrls),
-  clientUrls: optional(publishedUrls),
+  clientAddress: checks.optional(publishedAddress),
+  peerUrls: checks.optional(publishedUrls),
+  clientUrls: checks.optional(publishedUrls),
 });
 
-const restoreOptions = record<RestoreOptions>({
+const restoreOptions = checks.record<RestoreOptions>({
   source: savedState,
   dir: folder,
-  name: optional(memberName),
-  members: optional(listOf(restoredMember, 'a list of members')),
-  clusterId: optional(integer(1)),
-  bumpRevision: optional(integer(0)),
-  segmentBytes: optional(segmentSize),
-  requireDigest: optional(flag),
+  name: checks.optional(memberName),
+  members: checks.optional(checks.listOf(restoredMember, 'a list of members')),
+  clusterId: checks.optional(checks.integer(1)),
+  bumpRevision: checks.optional(checks.integer(0)),
+  segmentBytes: checks.optional(segmentSize),
+  requireDigest: checks.optional(checks.flag),
 });
 
 /** The restore options, validated and with defaults filled in. */
@@ -145,6 +132,6 @@ function requireAddress(name: string, peerAddress: string): void {
   try {
     if (peerAddress !== '') parseAddress(peerAddress);
   } catch {
-    throw invalid(`the peerAddress of "${name}"`, peerAddress, "host:port, or '' for a member that is alone");
+    throw checks.wrong(`the peerAddress of "${name}"`, peerAddress, "host:port, or '' for a member that is alone");
   }
 }

@@ -2,19 +2,11 @@
  * Static clusters: all members start with the same list of names and peer URLs, as with etcd's `--initial-cluster`.
  * See core/boot/listed-start.ts for how they bootstrap the cluster.
  */
+
+import type { Check } from '@quorate/api/arguments/index';
 import { idsOf, type StaticIds } from '../../adapters/system/member-ids.js';
 import { orderedPeerUrls } from '../../core/members/peer-urls.js';
-import {
-  type Check,
-  foreignRecord,
-  invalidArgument,
-  listOf,
-  memberName,
-  oneOf,
-  requireMembersFit,
-  text,
-  urls,
-} from './kinds.js';
+import { checks, invalidArgument, memberName, requireMembersFit, urls } from './kinds.js';
 
 export interface StaticMember {
   readonly name: string;
@@ -36,13 +28,19 @@ export interface StaticCluster {
 
 /** Validators for a static cluster's token and member list. staticIds() makes additional checks on the peer URLs. */
 const LISTED = {
-  token: text,
-  members: listOf(foreignRecord<StaticMember>({ name: memberName, peerUrls: urls }), 'a list of { name, peerUrls }'),
+  token: checks.text,
+  members: checks.listOf(
+    checks.foreignRecord<StaticMember>({ name: memberName, peerUrls: urls }),
+    'a list of { name, peerUrls }',
+  ),
 } as const;
 
-export const staticCluster: Check<StaticCluster> = foreignRecord({ ...LISTED, state: oneOf('new', 'existing') });
+export const staticCluster: Check<StaticCluster> = checks.foreignRecord({
+  ...LISTED,
+  state: checks.oneOf('new', 'existing'),
+});
 
-const listed = foreignRecord<Pick<StaticCluster, 'token' | 'members'>>(LISTED);
+const listed = checks.foreignRecord<Pick<StaticCluster, 'token' | 'members'>>(LISTED);
 
 /** Computes the ids of a static cluster and its members. As in etcd, every member derives the same ids from the member list. */
 export function staticIds(cluster: Pick<StaticCluster, 'token' | 'members'>): StaticIds {

@@ -19,7 +19,7 @@ import {
 import { QuorateError, type StoreReader } from '../interface/api.js';
 import { leaseId, rangeOperation, readOnlyTxn, storeKey } from './commands.js';
 import { copyOfKeyValue, copyOfResponse } from './copies.js';
-import { anyInteger, integer, invalidArgument, optional } from './kinds.js';
+import { anyInteger, checks, invalidArgument } from './kinds.js';
 
 export class CheckedStoreReader implements StoreReader {
   readonly #store: () => StoreReader;
@@ -91,7 +91,7 @@ export class CheckedStoreReader implements StoreReader {
   }
 
   leasesDue(timeMs: number, max: number): LeaseId[] {
-    return this.#store().leasesDue(anyInteger('timeMs', timeMs), integer(0)('max', max));
+    return this.#store().leasesDue(anyInteger('timeMs', timeMs), checks.integer(0)('max', max));
   }
 
   get(key: Key): KeyValue | undefined {
@@ -128,7 +128,7 @@ export class CheckedStoreReader implements StoreReader {
   }
 
   hash(revision?: number): StoreHash | ErrorResponse {
-    return this.#store().hash(optional(anyInteger)('revision', revision));
+    return this.#store().hash(checks.optional(anyInteger)('revision', revision));
   }
 
   stateHash(): number {

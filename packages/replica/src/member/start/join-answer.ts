@@ -1,15 +1,19 @@
 /** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
 
+import { isObject } from '@quorate/api/arguments/index';
 import type { FoundingList, JoinAnswer } from '../../core/boot/boot-steps.js';
-import { foreignRecord, integer, isObject, listOf, text } from '../arguments/kinds.js';
+import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 
 const NAME = 'the answer of join';
 
-const joined = foreignRecord({
-  clusterId: integer(1),
-  memberId: integer(1),
-  members: listOf(foreignRecord({ id: integer(1), peerAddress: text }), 'a list of members'),
+const joined = checks.foreignRecord({
+  clusterId: checks.integer(1),
+  memberId: checks.integer(1),
+  members: checks.listOf(
+    checks.foreignRecord({ id: checks.integer(1), peerAddress: checks.text }),
+    'a list of members',
+  ),
 });
 
 /** Throws a QuorateError `invalid-argument` for an answer of the wrong form. */

@@ -1,0 +1,60 @@
+/** Recognises the values that callers pass, and describes them in error messages. */
+import type { inspect } from 'node:util';
+import { nearest } from '../common/nearest.js';
+
+/** A key or a value. A string stands for its UTF-8 bytes. */
+export type Bytes = string | Uint8Array;
+
+/** Strings quoted in error messages are truncated to this many characters. */
+const SHOWN_CHARS_MAX = 60;
+
+/** The node:util module, or undefined in a browser. */
+const util: { readonly inspect: typeof inspect } | undefined = globalThis.process?.getBuiltinModule?.('node:util');
+
+/** Describes a value for an error's message. Objects are shown by their type alone, as they may contain secrets. */
+export function shown(value: unknown): string {
+  try {
+    const options = { depth: -1, maxStringLength: SHOWN_CHARS_MAX, customInspect: false, breakLength: Infinity };
+    if (util !== undefined) return util.inspect(value, options);
+    return typeof value === 'string' ? `'${value.slice(0, SHOWN_CHARS_MAX)}'` : `${value as number}`;
+  } catch {
+    return typeof value;
+  }
+}
+
+/** Returns a suggestion for a misspelt name, or an empty string if no known name is close. */
+export function hint(given: string, known: readonly string[]): string {
+  const near = nearest(given, known);
+  return near === undefined ? '' : `; did you mean ${near}?`;
+}
+
+/** Like `instanceof Uint8Array`, but also accepts arrays from another realm, such as Jest or node:vm. */
+export function isUint8Array(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value) && Object.prototype.toString.call(value) === '[object Uint8Array]';
+}
+
+export function isBytes(value: unknown): value is Bytes {
+  return typeof value === 'string' || isUint8Array(value);
+}
+
+/** True if the array's buffer was transferred to another thread. Such an array looks empty, and an empty prefix would select every key. */
+export function isDetached(array: Uint8Array): boolean {
+  if (array.length > 0) return false;
+  try {
+    array.values();
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+export function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+const decoder = new TextDecoder();
+
+/** Returns bytes as text. */
+export function textOf(value: Uint8Array): string {
+  return decoder.decode(value);
+}
