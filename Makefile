@@ -25,9 +25,9 @@ run3: build-in-turn ## start the third member (.env3)
 
 run-test: test ## the same as `make test`
 
-# The installer mostly waits for downloads, so it runs beside the checks. It needs node_modules, which `npm ci` replaces.
+# The installer mostly waits for downloads, so it runs beside the checks.
 test: $(NPM_STAMP) ## check, then run all tests but the slowest; the last line counts them
-	@bash tools/install-test-tools.sh & $(MAKE) --no-print-directory check; checked=$$?; wait; exit $$checked
+	@sh tools/install-test-tools.sh & $(MAKE) --no-print-directory check; checked=$$?; wait; exit $$checked
 	@$(if $(filter true,$(CI)),$(MAKE) --no-print-directory test-node24)
 	@node tools/dist/run-tests.js $(TEST_FILES)
 
@@ -35,7 +35,7 @@ test-all: ## `make test`, plus the slow tests of packaging, deployment, upgrades
 	@$(MAKE) --no-print-directory test TEST_FILES=.
 
 # TLS, streams and the buffer pool differ between versions of Node.js, so CI runs these tests twice.
-test-node24: export PATH := $(CURDIR)/node_modules/.tools/node-24/bin:$(PATH)
+test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)
 test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test` installs with CI=true
 	@node --version | grep -q '^v24\.' || { echo 'test-node24: put Node.js 24 on the PATH' >&2; exit 1; }
 	@node tools/dist/run-tests.js tls certificate secure- cli/dist/test/program test/keys/ test/backup/ test/users/ serve/dev installed idle-memory
@@ -82,7 +82,7 @@ mutants: build ## plant known bugs in copies of the code, see which of them the 
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules dist archives packages/*/dist packages/*/node_modules $(GENERATED) tools/dist bench/dist bench/results node1 node2 node3
+	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules $(GENERATED) tools/dist bench/dist bench/results node1 node2 node3
 
 # With a pattern, make knows that one run of the generator writes all files.
 $(GENERATED:.ts=.%): $(NPM_STAMP) $(wildcard packages/proto/api/*.proto packages/proto/generator/*.ts)

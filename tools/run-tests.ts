@@ -4,7 +4,8 @@
  * Each compiled test file runs in its own process, unless its folder is listed in `SHARED`. Arguments restrict the run to files whose path
  * contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.
  *
- * Without `CI=true` or an argument, the files in `SLOW` are left out. The argument `.` matches all files.
+ * Without `CI=true` or an argument, the files in `SLOW` are left out. The argument `.` matches all files. The argument
+ * `--portable` stands for the files in `PORTABLE`.
  *
  * Without `CI=true`, long random tests run a third of their rounds (`FEWER_ROUNDS=false` runs all), and most members start from
  * precompiled code. In CI, property-based tests have a fixed seed; the simulator and the fuzzers also run fresh seeds.
@@ -53,6 +54,22 @@ const LONG = [
  * Leaving them out keeps `make test` within five minutes on two cores. CI and `make test-all` run them.
  */
 const SLOW = ['installed', '/deploy/', 'processes/upgrades', 'test/migrate/', 'little-memory'];
+
+/** Path fragments of the tests that CI runs on macOS and Windows. These tests need no shell, no /proc and no handler of a signal. */
+const PORTABLE = [
+  'packages/raft/',
+  'packages/proto/',
+  'packages/store/',
+  ...['core/', 'wal/', 'wire/', 'virtual/'].map((part) => `replica/dist/test/${part}`),
+  ...['faults.', 'history.', 'machine.'].map((part) => `simulator/dist/test/${part}`),
+  // These tests use real files, sockets and processes.
+  ...['member.', 'joining.', 'released-data.'].map((part) => `replica/dist/test/member/${part}`),
+  'replica/dist/test/adapters/system/system.',
+  'server/dist/test/http-api/http-api.',
+  'server/dist/test/etcd/services.',
+  'client/dist/test/kv.',
+  'api/dist/test/contract.',
+];
 
 /**
  * Maps each folder whose test files share processes to its number of processes. A subfolder without an entry shares its parent's.
@@ -116,6 +133,11 @@ function matches(file: string, part: string): boolean {
   return path.relative(ROOT, file).replaceAll(path.sep, '/').includes(part);
 }
 
+/** Whether an argument selects the file. The argument may also be an absolute path. */
+function isWanted(file: string, part: string): boolean {
+  return file === part || matches(file, part);
+}
+
 /** Returns the test file's position in LONG, the list of long-running tests. All unlisted files share the last position. */
 function rankOf(file: string): number {
   const rank = LONG.findIndex((part) => matches(file, part));
@@ -164,12 +186,12 @@ function entryOf(group: readonly string[], scratch: string): string {
   return entry;
 }
 
-const wanted = process.argv.slice(2);
+const wanted = process.argv.slice(2).flatMap((part) => (part === '--portable' ? PORTABLE : [part]));
 const folders = readdirSync(path.join(ROOT, 'packages')).map((name) => path.join(ROOT, 'packages', name));
 const chosen = [...folders, path.join(ROOT, 'bench')]
   .flatMap((folder) => testFiles(path.join(folder, 'dist', 'test')))
   .filter((file) => hasSource(file))
-  .filter((file) => wanted.length === 0 || wanted.some((part) => file.includes(part)))
+  .filter((file) => wanted.length === 0 || wanted.some((part) => isWanted(file, part)))
   .toSorted((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
 const files = chosen.filter((file) => IS_CI || wanted.length > 0 || !SLOW.some((part) => matches(file, part)));
 
@@ -185,7 +207,8 @@ delete process.env['NODE_EXTRA_CA_CERTS'];
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 let passed = 0;
 let failed = 0;
-let skipped = 0;
+/** Number of skipped tests and suites for each reason. */
+const skips = new Map<string, number>();
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
@@ -198,9 +221,10 @@ if (!IS_CI) {
 const entries = groupsOf(files).map((group) => entryOf(group, scratch));
 const stream = run({ files: entries, concurrency: FILES_AT_ONCE, timeout: FILE_TIMEOUT_MS });
 stream.on('test:pass', (data) => {
-  if (data.details.type === 'suite') return;
-  if (data.skip !== undefined && data.skip !== false) skipped += 1;
-  else passed += 1;
+  if (data.skip !== undefined && data.skip !== false) {
+    const [reason = ''] = (data.skip === true ? `no reason given for "${data.name}"` : data.skip).split('\n');
+    skips.set(reason, (skips.get(reason) ?? 0) + 1);
+  } else if (data.details.type !== 'suite') passed += 1;
 });
 stream.on('test:fail', (data) => {
   if (data.details.type !== 'suite') failed += 1;
@@ -208,8 +232,9 @@ stream.on('test:fail', (data) => {
 const report = stream.compose(new spec());
 report.pipe(process.stdout, { end: false });
 report.on('end', () => {
-  if (files.length === 0) {
-    console.error('no test file found');
+  // A renamed file must not silently drop out of a list such as PORTABLE.
+  for (const part of wanted.filter((one) => !files.some((file) => isWanted(file, one)))) {
+    console.error(`no test file has ${part} in its path`);
     failed += 1;
   }
   const [idleMs, allMs] = processorTimes();
@@ -217,6 +242,12 @@ report.on('end', () => {
   process.stdout.write(`\n${Math.round(performance.now() / 1000)} s, in which the processors were idle for ${idle} %`);
   const leftOut = chosen.length - files.length;
   if (leftOut > 0) process.stdout.write(`\n${leftOut} files of slow tests were left out: make test-all runs them too`);
+  let skipped = 0;
+  if (skips.size > 0) process.stdout.write('\nSkipped tests and suites:');
+  for (const [reason, count] of [...skips].toSorted((a, b) => b[1] - a[1])) {
+    process.stdout.write(`\n${String(count).padStart(5)}  ${reason}`);
+    skipped += count;
+  }
   process.stdout.write(`\n${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}\n`);
   process.exitCode = failed === 0 && passed > 0 ? 0 : 1;
 });

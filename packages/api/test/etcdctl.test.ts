@@ -1,12 +1,12 @@
 /** Tests that our locks and elections interoperate with etcdctl, which uses etcd's `concurrency` package. */
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { test } from 'node:test';
 import { QUORATE_ETCD } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import { openClients } from './stores.js';
 
-const hasEtcdctl = spawnSync('etcdctl', ['version']).status === 0;
-const skip = !hasEtcdctl && process.env['CI'] !== 'true' && 'etcdctl is not installed (tools/install-test-tools.sh)';
+const skip = skipWithout('etcdctl');
 
 /** Resolves with the first line that the program prints. */
 async function lineOf(child: ChildProcess): Promise<string> {

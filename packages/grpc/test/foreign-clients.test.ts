@@ -10,11 +10,11 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { createServer, type TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
+import { optionalTool } from '@quorate/testkit/common/tools';
 import { GrpcServer, GrpcStatus } from '../src/index.js';
 import { TEST_CERTIFICATE, TEST_KEY } from './support/certificate.js';
 import { type EchoServer, listening, startEchoServer } from './support/echo-server.js';
 import { message } from './support/raw-client.js';
-import { optionalTool } from './support/tools.js';
 import { until } from './support/until.js';
 
 const run = promisify(execFile);
@@ -112,7 +112,7 @@ describe('foreign clients', () => {
   });
 
   it('answers nghttp', async (t) => {
-    if (!(await optionalTool(t, 'nghttp'))) return;
+    if (!optionalTool(t, 'nghttp')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const { stdout } = await run('nghttp', [
       '-v',
@@ -133,7 +133,7 @@ describe('foreign clients', () => {
   });
 
   it('answers h2load, every call of thousands', async (t) => {
-    if (!(await optionalTool(t, 'h2load'))) return;
+    if (!optionalTool(t, 'h2load')) return;
     const url = `http://127.0.0.1:${server.port}/test.Echo/Unary`;
     const before = server.grpc.stats().callsStarted;
     const { stdout } = await run('h2load', [
@@ -157,7 +157,7 @@ describe('foreign clients', () => {
   });
 
   it('answers etcdctl, which is a client of grpc-go', async (t) => {
-    if (!(await optionalTool(t, 'etcdctl'))) return;
+    if (!optionalTool(t, 'etcdctl')) return;
     const grpc = new GrpcServer();
     // The hex string encodes RangeResponse { kvs: [{ key: "k", value: "v" }], count: 1 }.
     grpc.unary('/etcdserverpb.KV/Range', (call) => call.reply(Buffer.from('12060a016b2a01762001', 'hex')));

@@ -61,4 +61,5 @@ test('a seed is the same run in another process, on another Node.js', async (t) 
   const version = (await promisify(execFile)(program, ['--version'])).stdout.trim();
   assert.equal(version === process.version, !isThere);
   t.diagnostic(`${ELSEWHERE} runs are the same on ${process.version} and ${version}`);
+  if (!isThere) t.skip(`compared only with the same Node.js: ${other.missing}`);
 });

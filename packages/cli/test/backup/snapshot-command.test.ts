@@ -1,6 +1,6 @@
 /** Tests `quorate snapshot` with real members: saves a snapshot of a live cluster, verifies it, and restores it on three members. */
 import assert from 'node:assert/strict';
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   existsSync,
@@ -21,13 +21,12 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
 import { EtcdServers, skipWithoutEtcd } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import type { Ran } from '@quorate/testkit/servers/command-line';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type Mode, PROCESS_MODES } from '@quorate/testkit/servers/modes';
 
 const QUORATE = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
-const CI = process.env['CI'] === 'true';
-const etcdctlSkip = CI || spawnSync('etcdctl', ['version']).status === 0 ? false : 'etcdctl is not installed';
 
 for (const mode of PROCESS_MODES) describe(`quorate snapshot (${mode.name})`, () => suite(mode));
 
@@ -154,7 +153,7 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('takes the file that etcdctl saved', { skip: etcdctlSkip }, async () => {
+  test('takes the file that etcdctl saved', { skip: skipWithout('etcdctl') }, async () => {
     const file = path.join(folder, 'etcdctl.db');
     const login =
       mode.login === 'none' ? [] : ['--cacert', mode.env['QUORATE_CACERT'] ?? '', '--user', `root:${PASSWORD}`];

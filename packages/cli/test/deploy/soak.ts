@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 import { Pods } from './pods.js';
 import { Release, VALUES } from './release.js';
 import { runSequence } from './sequences.js';
-import { findTool, Tool } from './tools.js';
+import { Tool } from './tools.js';
 
 const { values } = parseArgs({
   options: {
@@ -20,7 +20,7 @@ const { values } = parseArgs({
 });
 const first = Number(values.seed);
 const begunMs = performance.now();
-const release = await Release.open(new Tool(findTool('helm') ?? 'helm'));
+const release = await Release.open(new Tool('helm'));
 await release.install(...VALUES[values.secure === true ? 'with TLS and users' : 'plain']);
 const pods = await Pods.start(release, {
   QUORATE_REMOVE_ABSENT_AFTER: '5s',

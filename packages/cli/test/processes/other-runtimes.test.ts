@@ -2,13 +2,10 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { it } from 'node:test';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import { expectStatus, serveCommand, startCluster } from './support.js';
 
 const [, ...SERVE] = serveCommand();
-
-function skipWithout(program: string): string | false {
-  return spawnSync(program, ['--version']).status === 0 ? false : `${program} is not installed`;
-}
 
 it('serves on Deno', { skip: skipWithout('deno') }, async () => {
   const cluster = await startCluster({ size: 1 }, () => ['deno', 'run', '--allow-all', ...SERVE]);

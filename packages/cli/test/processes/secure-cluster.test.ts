@@ -10,6 +10,7 @@ import { type ConnectionOptions, connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
 import { EtcdServers, freePorts, ProcessMember, QUORATE_ETCD, TestCa, waitUntil } from '@quorate/testkit';
+import { optionalTool, skipWithout } from '@quorate/testkit/common/tools';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Etcd3 } from 'etcd3';
 import { serveCommand } from './support.js';
@@ -56,13 +57,17 @@ test('clients with certificates are served without a failure while the members g
   for (const one of servers.members) one.start();
   await steady.kv.put('a', 'b', { deadlineMs: 30_000 });
 
-  const flags = ['--cacert', ca.caFile, '--cert', alice.certFile, '--key', alice.keyFile];
-  const printed = await promisify(execFile)('etcdctl', ['get', 'a', `--endpoints=${endpoints.join()}`, ...flags], {
-    env: { ...process.env, ETCDCTL_API: '3' },
+  await t.test('etcdctl', { skip: skipWithout('etcdctl') }, async () => {
+    const flags = ['--cacert', ca.caFile, '--cert', alice.certFile, '--key', alice.keyFile];
+    const printed = await promisify(execFile)('etcdctl', ['get', 'a', `--endpoints=${endpoints.join()}`, ...flags], {
+      env: { ...process.env, ETCDCTL_API: '3' },
+    });
+    assert.equal(printed.stdout, 'a\nb\n');
   });
-  assert.equal(printed.stdout, 'a\nb\n');
   const etcd3 = new Etcd3({
     hosts: [...endpoints],
+    // grpc-js would send the IP address as the TLS server name, which Node.js 26 refuses.
+    grpcOptions: { 'grpc.ssl_target_name_override': 'localhost' },
     credentials: {
       rootCertificate: Buffer.from(ca.pair.cert),
       privateKey: Buffer.from(alice.key),
@@ -102,6 +107,7 @@ test('clients with certificates are served without a failure while the members g
 });
 
 test('the list of members shows the URLs of ports that need TLS with https, and clients use them', async (t) => {
+  if (!optionalTool(t, 'etcdctl')) return;
   const workingFolder = mkdtempSync(path.join(tmpdir(), 'quorate-secure-'));
   const certificates = path.join(workingFolder, 'certificates');
   await quorate(['certificates', '--dir', certificates]);

@@ -11,10 +11,11 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { ClientStore } from '@quorate/client';
 import { type Issued, waitUntil } from '@quorate/testkit';
+import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { Etcd3 } from 'etcd3';
 import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
 import { ClientProgram, GO, JAVA, type Language, PYTHON } from './support/languages.js';
-import { isToolThere, newEtcdTool, optionalTool } from './support/tools.js';
+import { newEtcdTool } from './support/tools.js';
 
 /** The calls that every client makes, each with its expected answer. */
 const SCRIPT: readonly (readonly [call: string, answer: string])[] = [
@@ -40,7 +41,7 @@ interface Refusals {
 /** Installs and starts a client. Skips the test if the language is missing or the install fails; in CI, a failed install is an error. */
 async function program(t: TestContext, language: Language, caFile: string): Promise<ClientProgram | undefined> {
   for (const tool of language.tools) {
-    if (await isToolThere(tool)) continue;
+    if (findTool(tool) !== undefined) continue;
     t.skip(`${tool} is not installed`);
     return undefined;
   }
@@ -207,6 +208,8 @@ function etcd3({ endpoint, certificate, password }: Login, caFile: string): Etcd
   const pair = certificate && { certChain: Buffer.from(certificate.cert), privateKey: Buffer.from(certificate.key) };
   return new Etcd3({
     hosts: endpoint,
+    // grpc-js would send the IP address as the TLS server name, which Node.js 26 refuses.
+    grpcOptions: { 'grpc.ssl_target_name_override': 'localhost' },
     credentials: { rootCertificate: readFileSync(caFile), ...pair },
     ...(password && { auth: { username: 'worker', password } }),
   });
@@ -216,7 +219,7 @@ test('clients with certificates, passwords and both', async (t) => {
   const members = await guarded(t);
 
   await t.test('etcdctl', async (t) => {
-    if (await optionalTool(t, 'etcdctl')) await checkEtcdctl('etcdctl', members);
+    if (optionalTool(t, 'etcdctl')) await checkEtcdctl('etcdctl', members);
   });
 
   await t.test('etcdctl 3.7', async (t) => {

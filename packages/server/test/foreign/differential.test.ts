@@ -1,11 +1,11 @@
 /** Sends the same random requests to a real etcd and to Quorate, and checks that their answers match in every field. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { emptyRequestStatuses } from './differential/empty-requests.js';
 import { DifferentialSession } from './differential/session.js';
 import { GrpcClient } from './support/grpc-client.js';
 import { ForeignSystem } from './support/systems.js';
-import { isToolThere, optionalTool } from './support/tools.js';
 
 /** Number of requests in this test. Use differential/bin.ts for longer runs. */
 const REQUESTS = 800;
@@ -18,13 +18,13 @@ const SEED = 1;
 describe('beside a real etcd', () => {
   let systems: readonly ForeignSystem[] = [];
   before(async () => {
-    if (!(await isToolThere('etcd'))) return;
+    if (findTool('etcd') === undefined) return;
     systems = await Promise.all([ForeignSystem.start('etcd'), ForeignSystem.start('quorate')]);
   });
   after(() => Promise.all(systems.map((system) => system.stop())));
 
   it('answers random requests, and sends watches of them, exactly as etcd does', async (t) => {
-    if (!(await optionalTool(t, 'etcd'))) return;
+    if (!optionalTool(t, 'etcd')) return;
     const [etcd = '', quorate = ''] = systems.map(({ endpoints }) => endpoints);
     const result = await new DifferentialSession(etcd, quorate, { seed: SEED, requests: REQUESTS }).run();
     const replay = `node packages/server/dist/test/foreign/differential/bin.js --seed ${SEED} --requests ${REQUESTS}`;
@@ -34,7 +34,7 @@ describe('beside a real etcd', () => {
   });
 
   it('answers an empty request of every method as etcd does', async (t) => {
-    if (!(await optionalTool(t, 'etcd'))) return;
+    if (!optionalTool(t, 'etcd')) return;
     const clients = systems.map(({ endpoints }) => new GrpcClient(endpoints));
     try {
       const [etcd, quorate] = await Promise.all(clients.map(emptyRequestStatuses));

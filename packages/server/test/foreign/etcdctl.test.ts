@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
+import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { comparable, etcdctl, type Printed, RunningCommand } from './support/etcdctl.js';
 import { ForeignSystem } from './support/systems.js';
-import { isToolThere, optionalTool } from './support/tools.js';
 
 /** Command arguments, or a function that builds them for the server under test (etcd or Quorate). */
 type Arguments = readonly string[] | ((system: ForeignSystem) => readonly string[]);
@@ -41,8 +41,8 @@ function snapshotFile(system: ForeignSystem): string {
   return path.join(system.folder, 'snapshot.db');
 }
 
-async function tools(t: TestContext): Promise<boolean> {
-  return (await optionalTool(t, 'etcd')) && (await optionalTool(t, 'etcdctl'));
+function tools(t: TestContext): boolean {
+  return optionalTool(t, 'etcd') && optionalTool(t, 'etcdctl');
 }
 
 function shown(system: ForeignSystem, printed: Printed, isSorted = false): object {
@@ -69,7 +69,7 @@ describe('etcdctl', () => {
   let systems: readonly ForeignSystem[] = [];
 
   before(async () => {
-    if (!(await isToolThere('etcd')) || !(await isToolThere('etcdctl'))) return;
+    if (findTool('etcd') === undefined || findTool('etcdctl') === undefined) return;
     systems = await Promise.all([
       ForeignSystem.start('etcd', { size: 3 }),
       ForeignSystem.start('quorate', { size: 3 }),
@@ -100,7 +100,7 @@ describe('etcdctl', () => {
   }
 
   it('puts, gets and deletes', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     await sameLines([
       'put k1 one',
       'put k1 two --prev-kv',
@@ -136,7 +136,7 @@ describe('etcdctl', () => {
   });
 
   it('gets and watches many megabytes at once', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const value = 'x'.repeat(1_000_000);
     const from = revisionOf(await same(words('put large/0 first -w json')));
     for (let index = 1; index <= LARGE_VALUES; index += 1) {
@@ -155,7 +155,7 @@ describe('etcdctl', () => {
   });
 
   it('runs transactions', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     await same(
       txn('create("t1") = "0"', 'put t1 one\nget t1', 'get t1'),
       txn('create("t1") = "0"', 'put t1 two', 'get t1\nget none'),
@@ -168,7 +168,7 @@ describe('etcdctl', () => {
   });
 
   it('compacts', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     await sameLines([
       'put c 1',
       'put c 2',
@@ -183,7 +183,7 @@ describe('etcdctl', () => {
   });
 
   it('watches', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const watches: readonly (readonly string[])[] = [
       ['watch', 'w', '--prefix'],
       ['watch', 'w1', '--prev-kv'],
@@ -204,7 +204,7 @@ describe('etcdctl', () => {
   });
 
   it('watches interactively, and runs a command for each event', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const outputs = await Promise.all(
       systems.map(async (system) => {
         const watch = new RunningCommand(system, ['watch', '-i']);
@@ -221,7 +221,7 @@ describe('etcdctl', () => {
   });
 
   it('grants, renews, shows and revokes leases', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const leases = new Map<ForeignSystem, string>();
     // Send the commands to the leader, because an etcd 3.4 follower can give inconsistent answers. A follower lists leases from local
     // state, but asks the leader for the attached keys.
@@ -272,7 +272,7 @@ describe('etcdctl', () => {
   });
 
   it('locks: the second one waits for the first', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     await same(words('lock one echo held'), words('lock one sh -c exit'));
     const outputs = await Promise.all(
       systems.map(async (system) => {
@@ -295,7 +295,7 @@ describe('etcdctl', () => {
   });
 
   it('elects: observers see the leader, and the next candidate follows the first', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const outputs = await Promise.all(
       systems.map(async (system) => {
         const first = new RunningCommand(system, ['elect', 'post', 'first']);
@@ -319,7 +319,7 @@ describe('etcdctl', () => {
   });
 
   it('shows endpoints: status, health, hashes', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     for (const args of [
       ['endpoint', 'status'],
       ['endpoint', 'status', '-w', 'table'],
@@ -350,7 +350,7 @@ describe('etcdctl', () => {
   });
 
   it('saves a snapshot', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const outputs = await Promise.all(
       systems.map(async (system) => {
         const endpoints = system.members[0]?.endpoint ?? '';
@@ -363,12 +363,12 @@ describe('etcdctl', () => {
   });
 
   it('lists and disarms alarms, and defragments', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     await same(words('alarm list'), words('alarm disarm'), words('defrag'));
   });
 
   it('adds, updates, promotes and removes members', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const added = new Map<ForeignSystem, string>();
     const list: Step = { ...words('member list'), isSorted: true };
     await same(list, words('member add m1 --peer-urls=nonsense'));
@@ -412,7 +412,7 @@ describe('etcdctl', () => {
   });
 
   it('moves the leader', async (t) => {
-    if (!(await tools(t))) return;
+    if (!tools(t)) return;
     const outputs = await Promise.all(
       systems.map(async (system) => {
         const leader = await system.leader();

@@ -12,10 +12,11 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { optionalTool } from '@quorate/testkit/common/tools';
 import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/guarded-server';
 import { ROWS, type Row } from '@quorate/testkit/servers/permission-table';
 import { Etcd3 } from 'etcd3';
-import { newEtcdTool, optionalTool } from './support/tools.js';
+import { newEtcdTool } from './support/tools.js';
 
 function etcdctl(address: string, line: string): string {
   const args = ['--endpoints', address, '--dial-timeout=30s', '--command-timeout=30s', ...line.split(' ')];
@@ -33,7 +34,7 @@ describe('with passwords', () => {
   after(() => servers?.stop());
 
   it('etcdctl manages users, and works as one', async (t) => {
-    if (!(await optionalTool(t, 'etcdctl'))) return;
+    if (!optionalTool(t, 'etcdctl')) return;
     for (const line of ['user add root:r', 'user add anna:a', 'role add worker', 'user grant-role anna worker'])
       etcdctl(address, line);
     etcdctl(address, 'role grant-permission worker readwrite jobs/ --prefix=true');

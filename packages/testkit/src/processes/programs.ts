@@ -1,7 +1,7 @@
 /** Commands that tests use to start Quorate and etcd members. */
-import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { skipWithout } from '../common/tools.js';
 
 /** Node.js command for short-lived members. Disables V8's optimizing compiler, which would take a third of their CPU time. */
 export const SHORT_LIVED_NODE: readonly string[] = [process.execPath, '--no-opt'];
@@ -17,10 +17,7 @@ export function shortLived(name: 'quorate' | 'quorate-etcd'): readonly string[] 
 
 export const QUORATE_ETCD: readonly string[] = shortLived('quorate-etcd');
 
-let hasEtcd: boolean | undefined;
-
-/** Returns the `skip` option of node:test for a test that needs etcd. In CI the test is never skipped, so it fails if etcd is missing. */
+/** Returns the `skip` option of node:test for a test that needs etcd. */
 export function skipWithoutEtcd(): string | false {
-  hasEtcd ??= process.env['CI'] === 'true' || spawnSync('etcd', ['--version']).status === 0;
-  return !hasEtcd && 'etcd is not installed (tools/install-test-tools.sh)';
+  return skipWithout('etcd');
 }

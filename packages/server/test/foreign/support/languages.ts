@@ -8,8 +8,11 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { TOOLS } from '@quorate/testkit/common/tools';
 
 const SOURCES = fileURLToPath(new URL('../../../../test/foreign/clients/', import.meta.url));
+/** Directory for the downloads of Maven and Go, which would otherwise go to the home directory. */
+const CACHE = path.join(TOOLS, 'cache');
 const run = promisify(execFile);
 
 /** JVM flags for a fast start. The programs run for only seconds, so the optimizing compiler would cost more than it saves. */
@@ -32,7 +35,8 @@ export const PYTHON: Language = {
   tools: ['python3'],
   install: async (folder) => {
     const requirements = path.join(SOURCES, 'python', 'requirements.txt');
-    await run('python3', ['-m', 'pip', 'install', '-q', '--no-compile', '--target', folder, '-r', requirements]);
+    const options = ['-q', '--no-compile', '--no-cache-dir', '--disable-pip-version-check'];
+    await run('python3', ['-m', 'pip', 'install', ...options, '--target', folder, '-r', requirements]);
     return {
       command: ['python3', path.join(SOURCES, 'python', 'program.py')],
       // etcd3's generated messages are so old that current protobuf loads them only with its pure-Python backend.
@@ -45,7 +49,8 @@ export const JAVA: Language = {
   tools: ['java', 'javac', 'mvn'],
   install: async (folder) => {
     const pom = path.join(SOURCES, 'java', 'pom.xml');
-    await run('mvn', ['-q', '-B', '-f', pom, COPY_JARS, `-DoutputDirectory=${folder}`, '-DincludeScope=runtime'], {
+    const options = ['-q', '-B', `-Dmaven.repo.local=${path.join(CACHE, 'maven')}`];
+    await run('mvn', [...options, '-f', pom, COPY_JARS, `-DoutputDirectory=${folder}`, '-DincludeScope=runtime'], {
       env: { ...process.env, MAVEN_OPTS: QUICK_JAVA.join(' ') },
     });
     const program = path.join(SOURCES, 'java', 'Program.java');
@@ -59,10 +64,13 @@ export const GO: Language = {
     // Build in a copy of the source folder, because Go modifies the module files.
     await cp(path.join(SOURCES, 'go'), folder, { recursive: true });
     const program = path.join(folder, 'program');
-    await run('go', ['build', '-mod=mod', '-o', program, '-gcflags=all=-N -l', '-ldflags=-s -w', '.'], {
+    // tools/install-test-tools.sh builds etcd with the same caches, so most packages are compiled already.
+    const go = path.join(CACHE, 'go');
+    const caches = { GOPATH: go, GOMODCACHE: path.join(go, 'modules'), GOCACHE: path.join(go, 'build') };
+    await run('go', ['build', '-mod=mod', '-modcacherw', '-o', program, '-gcflags=all=-N -l', '-ldflags=-s -w', '.'], {
       cwd: folder,
       // CGO_ENABLED=0 and the flags above speed up the build, which otherwise takes 50% longer.
-      env: { ...process.env, CGO_ENABLED: '0' },
+      env: { ...process.env, ...caches, CGO_ENABLED: '0' },
     });
     return { command: [program] };
   },

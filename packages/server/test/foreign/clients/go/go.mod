@@ -2,4 +2,4 @@ module quorate.test/client
 
 go 1.26.0
 
-require go.etcd.io/etcd/client/v3 v3.7.4
+require go.etcd.io/etcd/client/v3 v3.7.5
