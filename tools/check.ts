@@ -6,7 +6,14 @@ import { checkLinks } from './links.js';
 
 const programs = ['packages', 'tools', 'bench'].flatMap(sources);
 const manual = filesOf('docs', '.md');
-const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...manual, ...filesOf('packages', 'README.md')];
+const pages = [
+  'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'SECURITY.md',
+  ...manual,
+  ...filesOf('packages', 'README.md'),
+];
 const problems = [
   ...layoutProblems(),
   ...checkCitedIds([...programs, ...manual], read),

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# build-image.sh NAME [OPTION...]: builds deploy/Dockerfile with these options of `docker build`, and checks that a member in the image
+# stores a key.
+set -euo pipefail
+image=$1
+shift
+
+docker build --tag "$image" --file deploy/Dockerfile "$@" .
+container=$(docker run --detach --env QUORATE_EXPECT=1 --env SERVICE_RAFT_NODE_ID=node1 \
+  --env QUORATE_ADVERTISE_ADDRESS=localhost:2379 --env QUORATE_RAFT_ADVERTISE_ADDRESS=localhost:2380 "$image")
+trap 'docker logs "$container"; docker rm --force --volumes "$container"' EXIT
+
+for _ in {1..30}; do
+  if docker exec "$container" quorate put greeting hello; then break; fi
+  sleep 1
+done
+[ "$(docker exec "$container" quorate get greeting)" = hello ]

@@ -1,0 +1,162 @@
+# Publishes the release of a tag such as v1.2.3 (docs/internals/releasing.md).
+#
+# Jobs that may publish never run the code of npm dependencies outside a container. npm comes after the image and the chart, because
+# npm never accepts a version twice.
+name: release
+
+on:
+  push:
+    tags: ['v*']
+
+permissions:
+  contents: read
+
+concurrency:
+  group: release
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    outputs:
+      version: ${{ steps.names.outputs.version }}
+      image: ${{ steps.names.outputs.image }}
+      charts: ${{ steps.names.outputs.charts }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - run: make package
+      - name: Check the tag against the package, the chart and the changelog
+        run: node tools/dist/release-notes.js "$GITHUB_REF_NAME" > archives/notes.md
+      # Registries take only lower case.
+      - id: names
+        run: |
+          {
+            echo "version=${GITHUB_REF_NAME#v}"
+            echo "image=ghcr.io/${GITHUB_REPOSITORY,,}"
+            echo "charts=oci://ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
+          } >> "$GITHUB_OUTPUT"
+      - name: Pack the chart, with the published image as its default
+        env:
+          IMAGE: ${{ steps.names.outputs.image }}
+        run: |
+          cp -r deploy/helm/quorate "$RUNNER_TEMP/chart"
+          sed -i "s|^  repository: quorate$|  repository: $IMAGE|" "$RUNNER_TEMP/chart/values.yaml"
+          helm template "$RUNNER_TEMP/chart" | grep -F "image: $IMAGE:${GITHUB_REF_NAME#v}"
+          helm package "$RUNNER_TEMP/chart" --destination archives/chart
+      - uses: actions/upload-artifact@v6
+        with:
+          name: archives
+          path: archives/
+          if-no-files-found: error
+
+  test:
+    needs: build
+    uses: ./.github/workflows/test.yml
+
+  # Each image is built and started on its own kind of CPU.
+  image:
+    needs: [build, test]
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04 }
+          - { arch: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    permissions:
+      contents: read
+      packages: write
+    env:
+      VERSION: ${{ needs.build.outputs.version }}
+      IMAGE: ${{ needs.build.outputs.image }}:${{ needs.build.outputs.version }}-${{ matrix.arch }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: |
+          .github/build-image.sh "$IMAGE" \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+            --label "org.opencontainers.image.revision=$GITHUB_SHA" \
+            --label "org.opencontainers.image.version=$VERSION"
+      - name: Push the image
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          docker push "$IMAGE"
+
+  image-and-chart:
+    needs: [build, image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      packages: write
+    env:
+      VERSION: ${{ needs.build.outputs.version }}
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: archives
+      - name: Join both images under one tag
+        env:
+          IMAGE: ${{ needs.build.outputs.image }}
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          docker buildx imagetools create --tag "$IMAGE:$VERSION" --tag "$IMAGE:latest" "$IMAGE:$VERSION-amd64" "$IMAGE:$VERSION-arm64"
+      - name: Push the chart
+        env:
+          CHARTS: ${{ needs.build.outputs.charts }}
+          TOKEN: ${{ github.token }}
+        run: |
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          helm push "chart/quorate-$VERSION.tgz" "$CHARTS"
+
+  npm:
+    needs: [build, image-and-chart]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    environment: npm
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: archives
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          registry-url: https://registry.npmjs.org
+          package-manager-cache: false
+      # Only the first release needs the token: npm lets only an existing package trust a workflow.
+      - run: npm publish "./quorate-$VERSION.tgz" --provenance --access public
+        env:
+          VERSION: ${{ needs.build.outputs.version }}
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+
+  announce:
+    needs: [build, npm]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          name: archives
+      - run: gh release create "v$VERSION" "quorate-$VERSION.tgz" --verify-tag --title "$VERSION" --notes-file notes.md
+        env:
+          VERSION: ${{ needs.build.outputs.version }}
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}

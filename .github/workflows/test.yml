@@ -1,0 +1,85 @@
+# Tests every pull request and every push to main. release.yml runs the same jobs before it publishes.
+name: test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: test-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  # GitHub sets CI=true, so `make test` runs the slow tests too, and a missing tool fails its test.
+  linux:
+    name: Linux, Node.js ${{ matrix.node }}
+    strategy:
+      fail-fast: false
+      matrix:
+        node: [20, 22, 24, 26]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: ${{ matrix.node }}
+      # Go builds etcd 3.7. Go, Python and Java run etcd's clients.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: '3.11'
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: '17'
+      - name: Get micromamba, with which `make test` installs its tools
+        run: |
+          "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/conda" --override-channels --channel conda-forge micromamba
+          mkdir "$RUNNER_TEMP/bin"
+          ln -s "$RUNNER_TEMP/conda/bin/micromamba" "$RUNNER_TEMP/bin/"
+          echo "$RUNNER_TEMP/bin" >> "$GITHUB_PATH"
+      - name: Allow user namespaces, which Chromium and the tests of mounts and networks need
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: make --no-print-directory test
+
+  # These systems need only Node.js: no make, no shell script and no other program.
+  portable:
+    name: ${{ matrix.system }}, Node.js ${{ matrix.node }}, portable tests
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-latest, windows-latest]
+        node: [22, 24, 26]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: ${{ matrix.node }}
+      - run: npm ci --ignore-scripts --no-audit --no-fund
+      - run: npm run build
+      - run: node tools/dist/run-tests.js --portable
+
+  image:
+    name: container image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: .github/build-image.sh quorate

@@ -1,0 +1,66 @@
+/** Checks the workflows in .github/, and the check of the tag that they run before they publish. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { ROOT, toolFor } from './tools.js';
+
+const CHART = 'deploy/helm/quorate/Chart.yaml';
+const RELEASE: Readonly<Record<string, string>> = {
+  'package.json': '{ "version": "1.2.3" }',
+  [CHART]: 'version: 1.2.3\nappVersion: "1.2.3"\n',
+  'CHANGELOG.md':
+    '# Changelog\n\n## 1.2.3\n\n### Fixed\n\n- [A](a.md#b), [C](https://c.example).\n\n## 1.2.2\n\nOld.\n',
+};
+
+function releaseNotes(t: TestContext, tag: string, changed: Readonly<Record<string, string>> = {}): unknown {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-release-'));
+  t.after(() => rmSync(cwd, { recursive: true }));
+  mkdirSync(path.join(cwd, path.dirname(CHART)), { recursive: true });
+  for (const [file, text] of Object.entries({ ...RELEASE, ...changed })) writeFileSync(path.join(cwd, file), text);
+  const env = { ...process.env, GITHUB_SERVER_URL: 'https://host.example', GITHUB_REPOSITORY: 'owner/repo' };
+  const program = path.join(ROOT, 'tools', 'dist', 'release-notes.js');
+  const { status, stdout, stderr } = spawnSync(process.execPath, [program, tag], { cwd, env, encoding: 'utf8' });
+  return [status, stdout, stderr];
+}
+
+test('actionlint finds nothing in the workflows', async (t) => {
+  // Without shellcheck, actionlint would silently leave out the workflows' scripts.
+  const shellcheck = toolFor(t, 'shellcheck');
+  if (shellcheck === undefined) return;
+  const folder = path.join(ROOT, '.github', 'workflows');
+  const workflows = readdirSync(folder).map((name) => path.join(folder, name));
+  await toolFor(t, 'actionlint')?.run('-shellcheck', shellcheck.file, ...workflows);
+});
+
+test('shellcheck finds nothing in the scripts', async (t) => {
+  const scripts = ['.ci/run', '.github/build-image.sh', 'tools/install-test-tools.sh'];
+  await toolFor(t, 'shellcheck')?.run(...scripts.map((file) => path.join(ROOT, file)));
+});
+
+test("the release notes are the changelog's first section, with links to the tagged files", (t) => {
+  const notes = '### Fixed\n\n- [A](https://host.example/owner/repo/blob/v1.2.3/a.md#b), [C](https://c.example).\n';
+  assert.deepEqual(releaseNotes(t, 'v1.2.3'), [0, notes, '']);
+});
+
+test('a release is refused with every version that differs from the tag', (t) => {
+  const changed = {
+    'package.json': '{ "version": "1.2.2" }',
+    [CHART]: 'version: 1.2.30\n',
+    'CHANGELOG.md': '# Changelog\n\n## Unreleased\n\n## 1.2.3\n\nNew.\n',
+  };
+  const problems = [
+    'package.json: version is 1.2.2, but the tag is v1.2.3',
+    `${CHART}: version is 1.2.30, but the tag is v1.2.3`,
+    `${CHART}: appVersion is missing, but the tag is v1.2.3`,
+    'CHANGELOG.md: the first section is Unreleased, but the tag is v1.2.3',
+    'CHANGELOG.md: the first section is empty',
+  ];
+  assert.deepEqual(releaseNotes(t, 'v1.2.3', changed), [1, '', `${problems.join('\n')}\n`]);
+});
+
+test('a prerelease is refused, because it would become `latest`', (t) => {
+  assert.deepEqual(releaseNotes(t, 'v1.2.3-rc.1'), [1, '', "the tag must have the form v1.2.3, not 'v1.2.3-rc.1'\n"]);
+});
