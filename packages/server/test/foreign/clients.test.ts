@@ -207,9 +207,8 @@ async function checkEtcdctl(file: string, members: Guarded): Promise<void> {
 function etcd3({ endpoint, certificate, password }: Login, caFile: string): Etcd3 {
   const pair = certificate && { certChain: Buffer.from(certificate.cert), privateKey: Buffer.from(certificate.key) };
   return new Etcd3({
-    hosts: endpoint,
-    // grpc-js would send the IP address as the TLS server name, which Node.js 26 refuses.
-    grpcOptions: { 'grpc.ssl_target_name_override': 'localhost' },
+    // grpc-js would send an IP address as the TLS server name, which Node.js 26 refuses.
+    hosts: endpoint.replace('127.0.0.1', 'localhost'),
     credentials: { rootCertificate: readFileSync(caFile), ...pair },
     ...(password && { auth: { username: 'worker', password } }),
   });
