@@ -14,7 +14,7 @@ interface Machine {
   readonly checkout: string;
   readonly home: string;
   /** Runs a command in the checkout, and returns its exit code and its output. */
-  run(command: readonly string[], ci?: string): readonly [code: number | null, output: string];
+  readonly run: (command: readonly string[], ci?: string) => readonly [code: number | null, output: string];
 }
 
 /** Makes a fresh checkout on a machine that has only basic commands and the given shell scripts. */
