@@ -5,7 +5,6 @@
  * just one key, and a Tree needs several times as much memory to hold a single key.
  */
 
-import { countBelow } from '../model/search.js';
 import type { Key } from '../model/types.js';
 import { lowerBound } from './tree.js';
 
@@ -82,6 +81,13 @@ export class SortedKeys {
   /** Index of the last block that begins at or before `key`; 0 if there is none. */
   #blockIndex(key: Key): number {
     const blocks = this.#blocks;
-    return countBelow(blocks.length - 1, (at) => ((blocks[at + 1] as Key[])[0] as Key) <= key);
+    let low = 0;
+    let high = blocks.length - 1;
+    while (low < high) {
+      const middle = (low + high + 1) >>> 1;
+      if (key < ((blocks[middle] as Key[])[0] as Key)) high = middle - 1;
+      else low = middle;
+    }
+    return low;
   }
 }
