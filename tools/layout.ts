@@ -15,6 +15,7 @@ const PACKAGE_SHARE_MAX = 0.3;
 
 /** Each package's source folders, in dependency order. `.` stands for `src/` itself. A subfolder that is not listed is part of its parent. */
 const ORDER: Readonly<Record<string, string>> = {
+  common: '.',
   raft: 'common config log tracking . testing',
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
@@ -33,8 +34,9 @@ const ORDER: Readonly<Record<string, string>> = {
   testkit: 'common contracts processes . servers',
 };
 
-/** Maps each folder that must be free of side effects to the packages that it may import. Node.js modules are never allowed. */
+/** Maps each folder that must be free of side effects to the packages that it may import besides common. Node.js modules are never allowed. */
 const PURE: Readonly<Record<string, readonly string[]>> = {
+  'packages/common/src': [],
   'packages/raft/src': [],
   'packages/proto/src': [],
   'packages/store/src': ['@quorate/proto'],
@@ -72,7 +74,7 @@ function importsOf(file: string): readonly Import[] {
 function* pureProblems(): Generator<string> {
   for (const [folder, allowed] of Object.entries(PURE)) {
     for (const { file, specifier, target, isType } of sources(folder).flatMap(importsOf)) {
-      if (!specifier.startsWith('.') && !allowed.includes(target))
+      if (!specifier.startsWith('.') && ![...allowed, '@quorate/common'].includes(target))
         yield `${file}: ${folder} may not import ${specifier}`;
       if (RAFT_TYPES_ONLY.includes(folder) && target === '@quorate/raft' && !isType) {
         yield `${file}: ${folder} may import only types from ${specifier}`;

@@ -4,7 +4,7 @@
  *
  * Keeping the state in one plain object lets invariants.ts check all of it. raft.ts handles input, and ready.ts collects output.
  */
-import { assert } from './common/assert.js';
+import { assert } from '@quorate/common/assert';
 import {
   type ConfigState,
   type HardState,

@@ -17,7 +17,7 @@
  *   forget the term, and win the same term again with other entries at the same positions.
  * - It wins only once its own vote is durable, so every leader is known to have its term on disk.
  */
-import { assert } from './common/assert.js';
+import { assert } from '@quorate/common/assert';
 import {
   type ConfigChange,
   type HardState,

@@ -1,5 +1,5 @@
 /** Follower-side handling of messages from the current term's leader (Raft paper 5.3, 7). */
-import { assert } from './common/assert.js';
+import { assert } from '@quorate/common/assert';
 import { LostEntriesError } from './common/lost-entries.js';
 import type {
   AppendMessage,

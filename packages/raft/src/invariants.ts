@@ -7,7 +7,7 @@
  *     S1 marks     S2 log      S3 role     S4 leader's progress     S5 configuration     S6 bytes     S7 nothing left over
  *     T1 term      T2 vote     T3 marks    T4 committed stays       T5 leader appends    T6 roles
  */
-import { assert, assertionFailed } from './common/assert.js';
+import { assert, assertionFailed } from '@quorate/common/assert';
 import { type ConfigState, type MemberId, NO_MEMBER, type Role } from './common/types.js';
 import { checkInvariants, configMembers } from './config/config-change.js';
 import type { Core } from './core.js';

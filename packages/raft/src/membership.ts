@@ -7,7 +7,7 @@
  *   still be committed later, and the quorums of the two configurations might not overlap [B11].
  * - No member campaigns before it has applied all committed changes [B12].
  */
-import { assert } from './common/assert.js';
+import { assert } from '@quorate/common/assert';
 import {
   type ConfigChange,
   type ConfigState,

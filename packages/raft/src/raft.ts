@@ -14,7 +14,7 @@
  *
  * core.ts and log.ts contain the state.
  */
-import { assert } from './common/assert.js';
+import { assert } from '@quorate/common/assert';
 import {
   type ConfigChange,
   type ConfigState,

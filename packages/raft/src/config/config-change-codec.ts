@@ -8,7 +8,9 @@
  * Each change has exactly one valid encoding, and the decoder rejects all others. This strictness matters because members that decoded an
  * entry differently would count votes differently.
  */
-import { assert } from '../common/assert.js';
+
+import { assert } from '@quorate/common/assert';
+import { ByteReader, type FormatErrors } from '@quorate/common/byte-reader';
 import type { ConfigChange, SingleChange } from '../common/types.js';
 import { CONFIG_CHANGES_MAX } from './config-change.js';
 
@@ -63,17 +65,18 @@ export function encodeConfigChange(change: ConfigChange): Uint8Array {
  * @throws ConfigChangeDecodeError if `bytes` is not a valid encoding.
  */
 export function decodeConfigChange(bytes: Uint8Array): ConfigChange {
-  const reader = new Reader(bytes);
+  const reader = new ByteReader(ERRORS, bytes);
   const version = reader.byte();
   if (version !== CONFIG_CHANGE_VERSION) reader.fail(`unknown version ${version}`);
-  const transition = reader.oneOf(TRANSITIONS, 'transition');
+  const transition = readName(reader, TRANSITIONS, 'transition');
   const count = reader.varint();
   if (count > CONFIG_CHANGES_MAX) reader.fail(`${count} changes, at most ${CONFIG_CHANGES_MAX}`);
   const changes: SingleChange[] = [];
   for (let i = 0; i < count; i++) {
-    changes.push({ type: reader.oneOf(CHANGE_TYPES, 'type of change'), member: reader.varint() });
+    changes.push({ type: readName(reader, CHANGE_TYPES, 'type of change'), member: reader.varint() });
   }
-  const context = reader.rest(reader.varint());
+  const context = reader.bytes().slice();
+  reader.finish();
   return { changes, transition, context };
 }
 
@@ -92,53 +95,12 @@ function pushVarint(bytes: number[], value: number): void {
   bytes.push(left);
 }
 
-/** Encoded length in bytes of the largest allowed value, 2^53-1. */
-const VARINT_BYTES_MAX = 8;
+const ERRORS: FormatErrors = {
+  malformed: (problem, position) => new ConfigChangeDecodeError(problem, position),
+  truncated: (_, position) => new ConfigChangeDecodeError('cut short', position),
+};
 
-class Reader {
-  readonly #bytes: Uint8Array;
-  #offset = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-  }
-
-  fail(message: string): never {
-    throw new ConfigChangeDecodeError(message, this.#offset);
-  }
-
-  byte(): number {
-    const byte = this.#bytes[this.#offset];
-    if (byte === undefined) return this.fail('cut short');
-    this.#offset++;
-    return byte;
-  }
-
-  oneOf<Name extends string>(names: readonly Name[], what: string): Name {
-    const code = this.byte();
-    return names[code] ?? this.fail(`unknown ${what} ${code}`);
-  }
-
-  varint(): number {
-    let value = 0;
-    let scale = 1;
-    for (let group = 0; group < VARINT_BYTES_MAX; group++) {
-      const byte = this.byte();
-      value += (byte & 0x7f) * scale;
-      scale *= 0x80;
-      if (byte >= 0x80) continue;
-      if (byte === 0 && group > 0) this.fail('number not in its shortest form');
-      if (!Number.isSafeInteger(value)) this.fail('number beyond 2^53-1');
-      return value;
-    }
-    return this.fail('number longer than 8 bytes');
-  }
-
-  /** Returns the remaining bytes. Throws unless exactly `length` bytes remain. */
-  rest(length: number): Uint8Array {
-    const left = this.#bytes.length - this.#offset;
-    if (length > left) this.fail(`context of ${length} bytes cut short to ${left}`);
-    if (length < left) this.fail(`${left - length} bytes too many`);
-    return new Uint8Array(this.#bytes.subarray(this.#offset));
-  }
+function readName<Name extends string>(reader: ByteReader, names: readonly Name[], what: string): Name {
+  const code = reader.byte();
+  return names[code] ?? reader.fail(`unknown ${what} ${code}`);
 }

@@ -13,7 +13,7 @@
  * Other stores had many bugs here [B13] [B14] [B15] [B16] [B17]. So all quorums are computed in this file, and the tests compare the
  * results with a brute-force search over all majorities.
  */
-import { assert } from '../common/assert.js';
+import { assert } from '@quorate/common/assert';
 import type { MemberId } from '../common/types.js';
 
 /** The voters. `votersOutgoing` is empty outside a joint configuration. Neither list contains duplicates. */

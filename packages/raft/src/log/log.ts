@@ -20,7 +20,7 @@
  * When an entry is applied, its slot at the front of that array is cleared. The cleared slots are removed only once they make up half of
  * the array, so each entry moves at most once on average.
  */
-import { assert, assertionFailed } from '../common/assert.js';
+import { assert, assertionFailed } from '@quorate/common/assert';
 import { LostEntriesError } from '../common/lost-entries.js';
 import type { Entry, EntryType, HardState, SnapshotMetadata } from '../common/types.js';
 import { PackedEntries } from './packed-entries.js';

@@ -13,7 +13,7 @@
  *
  * Positions never decrease, so every slab before the first entry's slab is free. Large data is not copied.
  */
-import { assert, assertionFailed } from '../common/assert.js';
+import { assert, assertionFailed } from '@quorate/common/assert';
 import type { Entry, EntryType } from '../common/types.js';
 
 const CHUNK_ENTRIES = 256;

@@ -8,7 +8,7 @@
  * of term 1 are being written. A second leader replaces them with entry 3 of term 2, and a third leader restores them. The first write now
  * matches the log again, but the pending second write will still remove entry 4 from disk. (See newStorageAppendRespMsg in etcd-io/raft.)
  */
-import { assert } from '../common/assert.js';
+import { assert } from '@quorate/common/assert';
 import type { HardState } from '../common/types.js';
 
 export interface Write {

@@ -10,7 +10,7 @@
  *     C4 state machine safety   all members apply the same entry at an index
  *     C5 linearizable reads     a read's index covers all entries that any member had committed when it was requested
  */
-import { assert } from '../common/assert.js';
+import { assert } from '@quorate/common/assert';
 import {
   type ConfigState,
   type MemberId,

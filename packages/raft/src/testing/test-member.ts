@@ -2,7 +2,7 @@
  * A test cluster member: a Raft core that sends, writes and applies one step at a time. A crash loses unfinished writes. The state
  * machine is simply the list of applied entries.
  */
-import { assert } from '../common/assert.js';
+import { assert } from '@quorate/common/assert';
 import type {
   Entry,
   HardState,

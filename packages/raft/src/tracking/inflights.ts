@@ -8,7 +8,7 @@
  *
  * The byte count must return to 0 when the ring is empty. A leftover count could stall replication to the follower forever [B57].
  */
-import { assert } from '../common/assert.js';
+import { assert } from '@quorate/common/assert';
 
 /** Initial capacity. The ring doubles when needed, so idle followers use little memory. */
 const SLOTS_MIN = 4;

@@ -24,7 +24,7 @@
  * If `match` were too high, the leader could commit entries without a quorum. So the caller must drop acknowledgements from other terms
  * or beyond the leader's last index [B21]. A delayed rejection never moves `next` back to `match` or below [B22] [B57].
  */
-import { assert } from '../common/assert.js';
+import { assert } from '@quorate/common/assert';
 import { Inflights } from './inflights.js';
 
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';

@@ -3,8 +3,10 @@
  *
  * The cluster id and member id are 0 until the member joins a cluster. After that, every log segment also records these two ids.
  */
+
+import { assert } from '@quorate/common/assert';
 import type { Disk, DiskDone, Platform } from '../seams/index.js';
-import { assert, WalError } from './format/errors.js';
+import { WalError } from './format/errors.js';
 import { FORMAT_VERSION } from './format/segment.js';
 import { inOrder } from './steps.js';
 

@@ -12,9 +12,10 @@
  *
  * docs/internals/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
  */
+
+import { assert, assertionFailed } from '@quorate/common/assert';
 import type { Entry, HardState } from '@quorate/raft';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
-import { assert, assertionFailed } from './format/errors.js';
 import { FRAME_HEADER_BYTES } from './format/frame.js';
 import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';

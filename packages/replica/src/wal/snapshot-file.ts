@@ -8,6 +8,8 @@
  * the newest snapshot is corrupt, because falling back to an older snapshot could leave a gap before the log [B65]. Older snapshots are
  * removed as soon as a newer snapshot is durable.
  */
+
+import { assert } from '@quorate/common/assert';
 import type { SnapshotMetadata } from '@quorate/raft';
 import type { Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
 import {
@@ -19,7 +21,7 @@ import {
   blockMatches,
   blockTotal,
 } from './format/blocks.js';
-import { assert, WalError } from './format/errors.js';
+import { WalError } from './format/errors.js';
 import {
   decodeSnapshotHeader,
   type FolderIds,

@@ -5,12 +5,14 @@
  * Log entries are long-lived, so their data is copied into one shared buffer per frame. All other byte ranges (forwarded commands and
  * replies, snapshot chunks) are views into the frame. Use copyBytes() to keep them.
  */
+
+import type { ByteReader } from '@quorate/common/byte-reader';
 import type { ConfigState, Entry, MemberId, SnapshotMetadata } from '@quorate/raft';
 import type { Platform } from '@quorate/store';
 import { ACK_STATUSES, ENTRY_CONFIG_BIT, ENTRY_TERM_BIT, FORWARD_STATUSES, PEER_CODES, RAFT_CODES } from './codes.js';
 import { WireError } from './error.js';
 import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
-import { ByteReader } from './reader.js';
+import { frameReader, readShortString } from './reader.js';
 
 const RAFT_TYPES: ReadonlyMap<number, WireMessage['type']> = new Map(
   Object.entries(RAFT_CODES).map(([type, code]) => [code, type as WireMessage['type']]),
@@ -28,14 +30,14 @@ export interface FrameParties {
 
 /** Decodes a frame. Throws a WireError unless the frame is valid output of encodePeerMessage(). */
 export function decodePeerMessage(platform: Platform, frame: Uint8Array, parties: FrameParties): PeerMessage {
-  const reader = new ByteReader(frame);
-  const code = reader.u8();
+  const reader = frameReader(frame);
+  const code = reader.byte();
   const type = RAFT_TYPES.get(code);
   const message: PeerMessage =
     type === undefined
       ? readPeer(platform, reader, code)
       : { kind: 'raft', message: readRaft(platform, reader, type, parties) };
-  reader.end();
+  reader.finish();
   return message;
 }
 
@@ -52,7 +54,7 @@ export function readConfigState(reader: ByteReader): ConfigState {
     learners: readMembers(reader),
     votersOutgoing: readMembers(reader),
     learnersNext: readMembers(reader),
-    autoLeave: reader.flag(),
+    autoLeave: reader.boolean(),
   };
 }
 
@@ -65,7 +67,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         kind: 'forward-reply',
         requestId: reader.varint(),
         status: readStatus(reader, FORWARD_STATUSES),
-        reason: reader.shortString(platform, REASON_CHARS_MAX, 'reason'),
+        reason: readShortString(reader, platform, REASON_CHARS_MAX, 'reason'),
         body: reader.rest(),
       };
     case PEER_CODES['snapshot-begin']:
@@ -81,7 +83,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         kind: 'snapshot-chunk',
         transferId: reader.varint(),
         offset: reader.varint(),
-        last: reader.flag(),
+        last: reader.boolean(),
         bytes: reader.rest(),
       };
     case PEER_CODES['snapshot-ack']:
@@ -118,7 +120,7 @@ function readRaft(
         to,
         term,
         index: reader.varint(),
-        rejected: reader.flag(),
+        rejected: reader.boolean(),
         hintIndex: reader.varint(),
         hintTerm: reader.varint(),
       };
@@ -135,11 +137,11 @@ function readRaft(
         term,
         lastIndex: reader.varint(),
         lastTerm: reader.varint(),
-        transfer: reader.flag(),
+        transfer: reader.boolean(),
       };
     case 'vote-response':
     case 'pre-vote-response':
-      return { type, from, to, term, granted: reader.flag() };
+      return { type, from, to, term, granted: reader.boolean() };
     case 'timeout-now':
       return { type, from, to, term };
     case 'transfer-leader':
@@ -167,7 +169,7 @@ function readEntries(
   let term = 0;
   let dataBytes = 0;
   for (let position = 0; position < count; position += 1) {
-    const bits = reader.u8();
+    const bits = reader.byte();
     if (bits > (ENTRY_CONFIG_BIT | ENTRY_TERM_BIT)) throw new WireError(`an entry's bits are ${bits}`);
     if ((bits & ENTRY_TERM_BIT) !== 0) {
       const termBefore = term;
@@ -178,7 +180,7 @@ function readEntries(
     const length = reader.varint();
     dataBytes += length;
     // Check the total length after each entry, not just at the end. Otherwise corrupt lengths could push the sum beyond 2^53.
-    if (dataBytes > reader.remainingBytes) throw new WireError(`entries are longer than their frame`);
+    if (dataBytes > reader.remaining) throw new WireError(`entries are longer than their frame`);
     const type = (bits & ENTRY_CONFIG_BIT) === 0 ? 'normal' : 'config';
     entries.push({ index: previousIndex + 1 + position, term, type, data: NO_BYTES });
     lengths.push(length);
@@ -212,7 +214,7 @@ function readMembers(reader: ByteReader): readonly MemberId[] {
 }
 
 function readStatus<Status>(reader: ByteReader, statuses: readonly Status[]): Status {
-  const code = reader.u8();
+  const code = reader.byte();
   const status = statuses[code];
   if (status === undefined) throw new WireError(`no status has the code ${code}`);
   return status;

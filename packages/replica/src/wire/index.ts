@@ -3,6 +3,6 @@ export { copyBytes, decodePeerMessage, type FrameParties, readConfigState } from
 export { encodePeerMessage, PeerEncoder, writeConfigState } from './encoder.js';
 export { WireError } from './error.js';
 export * from './messages.js';
-export { ByteReader } from './reader.js';
+export { frameReader, readShortString } from './reader.js';
 export * from './versions.js';
 export { ByteWriter } from './writer.js';

@@ -6,8 +6,8 @@
  * value is a bug in the caller.
  */
 
+import { VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
 import type { Platform } from '@quorate/store';
-import { VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/store/bytes/integers';
 
 /** Size of each shared output buffer (slab). A larger buffer is allocated if one frame's fields need more room. */
 const SLAB_BYTES = 16 * 1024;

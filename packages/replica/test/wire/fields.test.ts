@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import * as fc from 'fast-check';
-import { ByteReader, ByteWriter, WireError } from '../../src/wire/index.js';
+import { ByteWriter, frameReader, readShortString, WireError } from '../../src/wire/index.js';
 import { platform } from './platform.js';
 
 const safeInteger = fc.oneof(
@@ -12,7 +12,7 @@ const safeInteger = fc.oneof(
   fc.nat({ max: 53 }).map((bit) => 2 ** bit - 1),
 );
 
-const read = (bytes: readonly number[]): number => new ByteReader(Uint8Array.from(bytes)).varint();
+const read = (bytes: readonly number[]): number => frameReader(Uint8Array.from(bytes)).varint();
 
 describe('fields', () => {
   test('a safe integer reads back, and takes the bytes that seven bits a byte need', () => {
@@ -22,9 +22,9 @@ describe('fields', () => {
         writer.varint(value);
         const bytes = writer.take();
         assert.equal(bytes.length, Math.max(1, Math.ceil(value.toString(2).length / 7)));
-        const reader = new ByteReader(bytes);
+        const reader = frameReader(bytes);
         assert.equal(reader.varint(), value);
-        reader.end();
+        reader.finish();
       }),
     );
   });
@@ -53,11 +53,11 @@ describe('fields', () => {
             return writer.take();
           });
           for (const [position, record] of records.entries()) {
-            const reader = new ByteReader(taken[position] as Uint8Array);
+            const reader = frameReader(taken[position] as Uint8Array);
             assert.equal(reader.varint(), record.integer);
             assert.equal(reader.u32(), record.word);
-            assert.equal(reader.flag(), record.flag);
-            assert.equal(reader.shortString(platform, 40, 'text'), record.text);
+            assert.equal(reader.boolean(), record.flag);
+            assert.equal(readShortString(reader, platform, 40, 'text'), record.text);
             assert.deepEqual(Buffer.from(reader.rest()), Buffer.from(record.bytes));
           }
         },
@@ -82,7 +82,7 @@ describe('fields', () => {
   test('an impossible count is refused before it is used', () => {
     const writer = new ByteWriter(platform);
     writer.varint(Number.MAX_SAFE_INTEGER);
-    assert.throws(() => new ByteReader(writer.take()).count(1, 'things'), WireError);
+    assert.throws(() => frameReader(writer.take()).count(1, 'things'), WireError);
   });
 
   test('a value without an encoding is the programmer’s error and leaves no trace in the next frame', () => {

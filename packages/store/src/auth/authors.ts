@@ -13,8 +13,8 @@
  * user.
  */
 
-import { ByteReader, ByteWriter, StoreCodecError } from '../bytes/bytes.js';
-import { VARINT_BYTES_MAX } from '../bytes/integers.js';
+import { VARINT_BYTES_MAX } from '@quorate/common/integers';
+import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import { countBelow } from '../model/search.js';
@@ -160,7 +160,7 @@ interface Entries {
 }
 
 function entriesOf(platform: Platform, bytes: Uint8Array): Entries {
-  const reader = new ByteReader(platform, bytes, 0, bytes.length);
+  const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const starts: number[] = [];
   const numbers: number[] = [];
   const users: string[] = [];

@@ -5,18 +5,9 @@
  * The reader checks each length against the remaining input before it allocates memory.
  */
 
+import { ByteReader, type FormatErrors, view } from '@quorate/common/byte-reader';
+import { INT64_BYTES, writeInt64, writeU64, writeVarint } from '@quorate/common/integers';
 import type { Platform } from '../model/platform.js';
-import {
-  INT64_BYTES,
-  readInt64,
-  readU64,
-  readVarint,
-  VARINT_TRUNCATED,
-  varintBytes,
-  writeInt64,
-  writeU64,
-  writeVarint,
-} from './integers.js';
 
 /** Thrown if the bytes are invalid in this version of the format. Decoding throws no other kind of error. */
 export class StoreCodecError extends Error {
@@ -82,11 +73,6 @@ export function flagBit(name: string, option: boolean | undefined, bit: number):
 export function asCodecError(error: unknown): StoreCodecError {
   if (error instanceof StoreCodecError) return error;
   return new StoreCodecError(error instanceof Error ? error.message : 'it cannot be read', { cause: error });
-}
-
-/** Like subarray(), but faster. The result is a plain Uint8Array even if `bytes` is a Buffer. */
-export function view(bytes: Uint8Array, start: number, end: number): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
 
 /** Appends fields to an array of fixed size. */
@@ -167,37 +153,18 @@ export class ByteWriter {
   }
 }
 
-/** Reads the fields in [start, end) of an array. */
-export class ByteReader {
+const ERRORS: FormatErrors = {
+  malformed: (problem) => new StoreCodecError(problem),
+  truncated: (missingBytes) => new StoreTruncatedError(missingBytes),
+};
+
+/** Adds the fields that only the store's formats have. */
+export class FieldReader extends ByteReader {
   readonly platform: Platform;
-  readonly source: Uint8Array;
-  position: number;
-  readonly end: number;
 
   constructor(platform: Platform, source: Uint8Array, start: number, end: number) {
+    super(ERRORS, source, start, end);
     this.platform = platform;
-    this.source = source;
-    this.position = start;
-    this.end = end;
-  }
-
-  get remaining(): number {
-    return this.end - this.position;
-  }
-
-  byte(): number {
-    if (this.position >= this.end) throw new StoreTruncatedError(1);
-    return this.source[this.position++] ?? 0;
-  }
-
-  varint(): number {
-    const value = readVarint(this.source, this.position, this.end);
-    if (value < 0) {
-      if (value === VARINT_TRUNCATED) throw new StoreTruncatedError(1);
-      throw new StoreCodecError('a padded varint, or one of more than 53 bits');
-    }
-    this.position += varintBytes(value);
-    return value;
   }
 
   signed(): number {
@@ -214,63 +181,7 @@ export class ByteReader {
     return -magnitude;
   }
 
-  int64(): bigint {
-    this.need(INT64_BYTES);
-    const value = readInt64(this.source, this.position);
-    this.position += INT64_BYTES;
-    return value;
-  }
-
-  uint53(): number {
-    this.need(INT64_BYTES);
-    const value = readU64(this.source, this.position);
-    if (value > Number.MAX_SAFE_INTEGER) throw new StoreCodecError('an integer of more than 53 bits');
-    this.position += INT64_BYTES;
-    return value;
-  }
-
   latin1(): string {
-    const length = this.varint();
-    this.need(length);
-    const text = this.platform.latin1(this.source, this.position, this.position + length);
-    this.position += length;
-    return text;
-  }
-
-  /** Reads a length-prefixed byte array. Returns a view into the input, not a copy. */
-  bytes(): Uint8Array {
-    const length = this.varint();
-    this.need(length);
-    const value = view(this.source, this.position, this.position + length);
-    this.position += length;
-    return value;
-  }
-
-  /** Reads an item count. Throws if the remaining bytes cannot hold that many items, so the count is safe to use as an allocation size. */
-  count(itemBytesMin: number): number {
-    const count = this.varint();
-    if (count * itemBytesMin > this.remaining) throw new StoreCodecError(`${count} items in ${this.remaining} bytes`);
-    return count;
-  }
-
-  /** Reads `count` items. The caller has read the count, usually with count(). */
-  items<Item>(count: number, read: (reader: ByteReader) => Item): Item[] {
-    const items: Item[] = [];
-    for (let index = 0; index < count; index++) items.push(read(this));
-    return items;
-  }
-
-  boolean(): boolean {
-    const value = this.byte();
-    if (value > 1) throw new StoreCodecError(`${value} is not a boolean`);
-    return value === 1;
-  }
-
-  need(bytes: number): void {
-    if (bytes > this.remaining) throw new StoreTruncatedError(bytes - this.remaining);
-  }
-
-  finish(): void {
-    if (this.position !== this.end) throw new StoreCodecError(`${this.remaining} bytes too many`);
+    return this.platform.latin1(this.source, this.skip(this.varint()), this.position);
   }
 }

@@ -10,11 +10,11 @@
  * byte 0 if there is no range end. Users and roles are sorted by name.
  */
 
+import { VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { Authors } from '../auth/authors.js';
 import { comparePermissions } from '../auth/changes.js';
 import type { LoadedRights } from '../auth/rights.js';
-import { ByteReader, ByteWriter, codeOf, StoreCodecError, StoreTruncatedError, unreachable } from '../bytes/bytes.js';
-import { VARINT_BYTES_MAX } from '../bytes/integers.js';
+import { ByteWriter, codeOf, FieldReader, StoreCodecError, StoreTruncatedError, unreachable } from '../bytes/bytes.js';
 import type {
   AuthChange,
   AuthOperation,
@@ -55,7 +55,7 @@ export function writeAuthor(writer: ByteWriter, { user, revision }: NamedAuthor)
   writer.varint(revision);
 }
 
-export function readAuthor(reader: ByteReader): NamedAuthor {
+export function readAuthor(reader: FieldReader): NamedAuthor {
   return { user: reader.latin1(), revision: reader.varint() };
 }
 
@@ -105,7 +105,7 @@ export function writeChange(writer: ByteWriter, change: AuthChange): void {
   }
 }
 
-export function readChange(reader: ByteReader): AuthOperation {
+export function readChange(reader: FieldReader): AuthOperation {
   const kind = 'auth';
   const change = CHANGES[reader.byte()];
   switch (change) {
@@ -142,7 +142,7 @@ function writePermission(writer: ByteWriter, { type, key, rangeEnd }: Permission
   writeRangeEnd(writer, rangeEnd);
 }
 
-function readPermission(reader: ByteReader): Permission {
+function readPermission(reader: FieldReader): Permission {
   const type = TYPES[reader.byte()];
   if (type === undefined) throw new StoreCodecError('unknown type of a permission');
   return { type, key: reader.latin1(), rangeEnd: readRangeEnd(reader) };
@@ -153,7 +153,7 @@ function writeRangeEnd(writer: ByteWriter, rangeEnd: string | undefined): void {
   if (rangeEnd !== undefined) writer.latin1(rangeEnd);
 }
 
-function readRangeEnd(reader: ByteReader): string | undefined {
+function readRangeEnd(reader: FieldReader): string | undefined {
   return reader.boolean() ? reader.latin1() : undefined;
 }
 
@@ -191,7 +191,7 @@ function byName<Named extends { readonly name: string }>(all: ReadonlyMap<string
 }
 
 /** Reads a snapshot's auth section. `revision` is the store's revision in that snapshot. */
-export function readRights(reader: ByteReader, revision: number): LoadedRights {
+export function readRights(reader: FieldReader, revision: number): LoadedRights {
   const stateBytes = reader.bytes();
   const blocks = reader.items(reader.varint(), () => reader.bytes());
   const { platform } = reader;
@@ -205,7 +205,7 @@ export function readRights(reader: ByteReader, revision: number): LoadedRights {
 
 /** Decodes users and roles. Throws a StoreCodecError unless the bytes are valid output of encodeAuthState(). */
 export function decodeAuthState(platform: Platform, bytes: Uint8Array): AuthState {
-  const reader = new ByteReader(platform, bytes, 0, bytes.length);
+  const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const isEnabled = reader.boolean();
   const revision = reader.varint();
   const tokenKey = Uint8Array.from(reader.bytes());
@@ -229,7 +229,7 @@ export function decodeAuthState(platform: Platform, bytes: Uint8Array): AuthStat
 }
 
 function readNamed<Named extends { readonly name: string }>(
-  reader: ByteReader,
+  reader: FieldReader,
   read: () => Named,
 ): ReadonlyMap<string, Named> {
   const all = readSorted(reader, read, (one, other) => (one.name < other.name ? -1 : 1));
@@ -238,8 +238,8 @@ function readNamed<Named extends { readonly name: string }>(
 
 /** Reads a count and as many items, which must be in strictly ascending order. */
 function readSorted<Item>(
-  reader: ByteReader,
-  read: (reader: ByteReader) => Item,
+  reader: FieldReader,
+  read: (reader: FieldReader) => Item,
   compare: (one: Item, other: Item) => number,
 ): Item[] {
   const items = reader.items(reader.count(1), read);

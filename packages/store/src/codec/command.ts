@@ -17,8 +17,8 @@
  * member. An entry of an unknown version stops the member, because other members may be able to apply that entry.
  */
 
-import { asCodecError, ByteReader, ByteWriter, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
-import { INT64_BYTES, VARINT_BYTES_MAX } from '../bytes/integers.js';
+import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
+import { asCodecError, ByteWriter, FieldReader, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
 import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { Command, WriteLimits } from '../model/types.js';
@@ -98,7 +98,7 @@ function writeLimits(writer: ByteWriter, limits: WriteLimits): void {
   writer.varint(limits.keysMax);
 }
 
-function readLimits(reader: ByteReader): WriteLimits {
+function readLimits(reader: FieldReader): WriteLimits {
   return { keyBytesMax: reader.varint(), valueBytesMax: reader.varint(), keysMax: reader.varint() };
 }
 
@@ -162,7 +162,7 @@ function writeOperation(writer: ByteWriter, operation: Command['operation']): vo
   } else writeTopOperation(writer, operation);
 }
 
-function readOperation(reader: ByteReader): Command['operation'] {
+function readOperation(reader: FieldReader): Command['operation'] {
   const kind = reader.byte();
   if (kind === KIND_AUTH) return readChange(reader);
   if (kind === KIND_RAISE_REVISION) return { kind: 'raise-revision', revision: reader.varint() };
@@ -173,7 +173,7 @@ function readOperation(reader: ByteReader): Command['operation'] {
  * Decodes a command. Its values share memory with the input. Throws a StoreCodecError unless the input is valid output of encodeCommand().
  */
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
-  const reader = new ByteReader(platform, bytes, 0, bytes.length);
+  const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
   if (version < COMMAND_FORMAT_VERSION || version > FOURTH_VERSION)
     throw new StoreVersionError('a command of version', version);
@@ -192,7 +192,7 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   return command;
 }
 
-function readAnyAuthor(reader: ByteReader, flags: number): Author | undefined {
+function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {
   if ((flags & AUTHOR) === 0) return (flags & BY_SYSTEM) === 0 ? undefined : SYSTEM;
   if ((flags & BY_SYSTEM) !== 0) throw new StoreCodecError('a command with two authors');
   return readAuthor(reader);

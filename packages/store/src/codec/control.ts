@@ -11,8 +11,8 @@
  * without decoding it (stampTime). Key commands have a timestamp only if TIMED is set; it then follows the flags byte.
  */
 
-import { type ByteReader, type ByteWriter, codeOf, StoreCodecError, unreachable } from '../bytes/bytes.js';
-import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '../bytes/integers.js';
+import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
+import { type ByteWriter, codeOf, type FieldReader, StoreCodecError, unreachable } from '../bytes/bytes.js';
 import type { Alarm, AlarmKind, AlarmOperation, Command, LeaseId, LeaseOperation } from '../model/types.js';
 
 export type ControlOperation = LeaseOperation | AlarmOperation;
@@ -143,7 +143,7 @@ export function writeTime(writer: ByteWriter, timeMs: number): void {
   writer.uint53(timeMs);
 }
 
-export function readControl(reader: ByteReader, kind: number): ControlOperation {
+export function readControl(reader: FieldReader, kind: number): ControlOperation {
   switch (kind) {
     case KIND_LEASE_GRANT:
       return { kind: 'lease-grant', timeMs: readTime(reader), lease: reader.int64(), ttlSeconds: reader.signed() };
@@ -163,7 +163,7 @@ export function readControl(reader: ByteReader, kind: number): ControlOperation 
   }
 }
 
-export function readTime(reader: ByteReader): number {
+export function readTime(reader: FieldReader): number {
   const timeMs = reader.uint53();
   if (timeMs > TIME_MS_MAX) throw new StoreCodecError(`${timeMs} is not a time`);
   return timeMs;
@@ -173,7 +173,7 @@ export function writeLeases(writer: ByteWriter, leases: readonly LeaseId[]): voi
   writer.list(leases, (lease) => writer.int64(lease));
 }
 
-export function readLeases(reader: ByteReader): LeaseId[] {
+export function readLeases(reader: FieldReader): LeaseId[] {
   return reader.items(reader.count(INT64_BYTES), () => reader.int64());
 }
 
@@ -185,7 +185,7 @@ function writeAlarm(writer: ByteWriter, alarm: Alarm): void {
   writer.varint(alarm.member);
 }
 
-export function readAlarm(reader: ByteReader): Alarm {
+export function readAlarm(reader: FieldReader): Alarm {
   const number = reader.byte();
   const alarm = ALARM_KINDS[number - 1];
   if (alarm === undefined) throw new StoreCodecError(`unknown alarm ${number}`);

@@ -10,17 +10,18 @@
  *
  * Keys and values are a length (varint) and bytes. Decoded values are views into the bytes.
  */
+
+import { INT64_BYTES, VARINT_BYTES_MAX, varintBytes } from '@quorate/common/integers';
 import type { Computation } from '@quorate/proto/updates';
 import {
-  type ByteReader,
   type ByteWriter,
   codeOf,
+  type FieldReader,
   flagBit,
   isBytes,
   StoreCodecError,
   unreachable,
 } from '../bytes/bytes.js';
-import { INT64_BYTES, VARINT_BYTES_MAX, varintBytes } from '../bytes/integers.js';
 import { NO_BYTES } from '../keyspace/record.js';
 import {
   type Command,
@@ -73,7 +74,7 @@ const OPERATION_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX + 1 + 6 * (VARINT_BYTES_MAX
 const ITEM_BYTES_MIN = 2;
 
 export function readCommandOperation(
-  reader: ByteReader,
+  reader: FieldReader,
   kind: number,
 ): Exclude<Operation, RangeOperation> | CompactOperation {
   if (kind === KIND_COMPACT) return { kind: 'compact', revision: reader.signed() };
@@ -253,7 +254,7 @@ function writeCompare(writer: ByteWriter, compare: Compare): void {
   }
 }
 
-function readOperation(reader: ByteReader, kind: number, depth: number): Operation {
+function readOperation(reader: FieldReader, kind: number, depth: number): Operation {
   switch (kind) {
     case KIND_PUT:
       return readPut(reader);
@@ -270,13 +271,13 @@ function readOperation(reader: ByteReader, kind: number, depth: number): Operati
   }
 }
 
-export function readFlags(reader: ByteReader, known: number): number {
+export function readFlags(reader: FieldReader, known: number): number {
   const flags = reader.byte();
   if ((flags & ~known) !== 0) throw new StoreCodecError(`unknown flags ${flags}`);
   return flags;
 }
 
-function readPut(reader: ByteReader): PutOperation {
+function readPut(reader: FieldReader): PutOperation {
   const flags = readFlags(reader, RETURN_PREVIOUS | IGNORE_VALUE | IGNORE_LEASE | LEASE | UPDATE);
   const key = reader.latin1();
   const value = reader.bytes();
@@ -297,7 +298,7 @@ function readPut(reader: ByteReader): PutOperation {
   return (flags & UPDATE) === 0 ? operation : withUpdate(reader, operation);
 }
 
-function withUpdate(reader: ByteReader, operation: PutOperation): PutOperation {
+function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation {
   const code = reader.byte();
   const computation = COMPUTATIONS[code - 1];
   if (code > COMPUTATIONS.length) throw new StoreCodecError(`unknown computation ${code}`);
@@ -330,18 +331,18 @@ function widened(extent: Extent, operation: Operation): Extent {
   return extent === 'timed' || own === PLAIN ? extent : own;
 }
 
-function readRangeEnd(reader: ByteReader, flags: number): string | undefined {
+function readRangeEnd(reader: FieldReader, flags: number): string | undefined {
   return (flags & RANGE_END) === 0 ? undefined : reader.latin1();
 }
 
-function readDelete(reader: ByteReader): DeleteOperation {
+function readDelete(reader: FieldReader): DeleteOperation {
   const flags = readFlags(reader, RETURN_PREVIOUS | RANGE_END);
   const key = reader.latin1();
   const rangeEnd = readRangeEnd(reader, flags);
   return { kind: 'delete', key, rangeEnd, returnPrevious: (flags & RETURN_PREVIOUS) !== 0 };
 }
 
-function readRange(reader: ByteReader): RangeOperation {
+function readRange(reader: FieldReader): RangeOperation {
   const flags = readFlags(reader, RANGE_END | KEYS_ONLY | COUNT_ONLY | BOUNDS);
   const key = reader.latin1();
   const rangeEnd = readRangeEnd(reader, flags);
@@ -372,7 +373,7 @@ function readRange(reader: ByteReader): RangeOperation {
   return operation;
 }
 
-function readTxn(reader: ByteReader, depth: number): TxnOperation {
+function readTxn(reader: FieldReader, depth: number): TxnOperation {
   checkDepth(depth);
   const compareCount = reader.count(ITEM_BYTES_MIN);
   const successCount = reader.count(ITEM_BYTES_MIN);
@@ -386,7 +387,7 @@ function readTxn(reader: ByteReader, depth: number): TxnOperation {
   };
 }
 
-function readCompare(reader: ByteReader): Compare {
+function readCompare(reader: FieldReader): Compare {
   const flags = reader.byte();
   const result = COMPARE_RESULTS[flags & 3];
   const target = COMPARE_TARGETS[Math.floor(flags / COMPARE_TARGET_FACTOR)];

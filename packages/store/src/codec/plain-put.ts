@@ -1,5 +1,5 @@
 /** In-place parser for the most common log entry, a put command that has no options. See codec/command.ts for the format. */
-import { readVarint, varintBytes } from '../bytes/integers.js';
+import { readVarint, varintBytes } from '@quorate/common/integers';
 import { NO_BYTES } from '../keyspace/record.js';
 import type { NamedAuthor } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';

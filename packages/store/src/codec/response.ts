@@ -15,8 +15,16 @@
  *     key-value  key | value | createRevision | modRevision | version | 0, or 1 and the lease int64
  */
 
-import { asCodecError, ByteReader, ByteWriter, codeOf, flagBit, StoreCodecError, unreachable } from '../bytes/bytes.js';
-import { INT64_BYTES, VARINT_BYTES_MAX } from '../bytes/integers.js';
+import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
+import {
+  asCodecError,
+  ByteWriter,
+  codeOf,
+  FieldReader,
+  flagBit,
+  StoreCodecError,
+  unreachable,
+} from '../bytes/bytes.js';
 import type { Platform } from '../model/platform.js';
 import { type KeyValue, NO_LEASE, type Response, type StoreErrorCode } from '../model/types.js';
 import { ALARM_BYTES_MIN, alarmsBytesMax, readAlarm, readLeases, writeAlarms, writeLeases } from './control.js';
@@ -104,7 +112,7 @@ export function encodeResponse(platform: Platform, response: Response): Uint8Arr
  * Decodes a response. The values in the result share memory with `bytes`. Throws a StoreCodecError if the input is not a valid encoding.
  */
 export function decodeResponse(platform: Platform, bytes: Uint8Array): Response {
-  const reader = new ByteReader(platform, bytes, 0, bytes.length);
+  const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
   if (version !== RESPONSE_FORMAT_VERSION) {
     throw new StoreCodecError(`response format ${version}, known is ${RESPONSE_FORMAT_VERSION}`);
@@ -211,7 +219,7 @@ function checkDepth(depth: number): void {
   if (depth >= RESPONSE_DEPTH_MAX) throw new StoreCodecError(`responses nested more than ${RESPONSE_DEPTH_MAX} deep`);
 }
 
-function readKeyValue(reader: ByteReader): KeyValue {
+function readKeyValue(reader: FieldReader): KeyValue {
   const key = reader.latin1();
   const value = reader.bytes();
   const createRevision = reader.varint();
@@ -222,11 +230,11 @@ function readKeyValue(reader: ByteReader): KeyValue {
   return { key, value, createRevision, modRevision, version, lease: lease ?? NO_LEASE };
 }
 
-function readKeyValues(reader: ByteReader): KeyValue[] {
+function readKeyValues(reader: FieldReader): KeyValue[] {
   return reader.items(reader.count(KEY_VALUE_BYTES_MIN), readKeyValue);
 }
 
-function readResponse(reader: ByteReader, depth: number): Response {
+function readResponse(reader: FieldReader, depth: number): Response {
   const code = reader.byte();
   const kind = KINDS[code - 1];
   if (kind === undefined) throw new StoreCodecError(`unknown kind of response ${code}`);
@@ -266,7 +274,7 @@ function readResponse(reader: ByteReader, depth: number): Response {
   }
 }
 
-function readErrorCode(reader: ByteReader): StoreErrorCode {
+function readErrorCode(reader: FieldReader): StoreErrorCode {
   const number = reader.byte();
   const code = ERROR_CODES.get(number);
   if (code === undefined) throw new StoreCodecError(`unknown error number ${number}`);

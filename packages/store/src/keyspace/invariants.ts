@@ -1,5 +1,5 @@
 /** Invariants of a keyspace between two commands. Tests and the simulator check them. */
-import { check } from '../model/assert.js';
+import { assert } from '@quorate/common/assert';
 import { type Key, type LeaseId, NO_LEASE } from '../model/types.js';
 import type { KeyHandle } from './key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from './keyspace.js';
@@ -26,7 +26,7 @@ export function checkKeyspace(
   indexedRevision: number,
   removed: readonly Version[],
 ): void {
-  check(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
+  assert(revision >= 1 && compactRevision >= 0 && compactRevision <= revision, 'revisions');
   const { versions } = keyspace;
   const record = new RecordReader(versions);
   const account: Account = { bytes: 0, historyBytes: 0, liveBytes: new Map(), record, versions: [] };
@@ -43,15 +43,15 @@ export function checkKeyspace(
     checkLease(key, head, attached, account.record);
     gatherChanges(key, head, indexedRevision, changes, account.record);
   });
-  check(attached.size === 0, 'no lease holds a key that does not name it');
+  assert(attached.size === 0, 'no lease holds a key that does not name it');
   keyspace.leases.check();
   // Skip this check while lazy deletions are pending. Reading the change index would write their tombstones, which modifies the tree.
   if (marked.length === 0) checkChanges(keyspace, indexedRevision, changes);
   for (const tombstone of removed) checkChain(versions.key(tombstone), tombstone, revision, compactRevision, account);
-  check(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= account.historyBytes, 'only history is pinned');
-  check(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
-  check(account.bytes === keyspace.bytes, `bytes are ${account.bytes}, on the account ${keyspace.bytes}`);
-  check(
+  assert(keyspace.pins.bytes >= 0 && keyspace.pins.bytes <= account.historyBytes, 'only history is pinned');
+  assert(keyspace.keys.holdsExactly(keys), 'the key table holds the keys of the tree and the waiting keys');
+  assert(account.bytes === keyspace.bytes, `bytes are ${account.bytes}, on the account ${keyspace.bytes}`);
+  assert(
     account.historyBytes === keyspace.historyBytes,
     `history bytes are ${account.historyBytes}, on the account ${keyspace.historyBytes}`,
   );
@@ -71,41 +71,41 @@ function checkNode(
   marked: Node[],
   visit: (key: Key, head: Version) => void,
 ): number {
-  check(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
+  assert(node.items <= NODE_ITEMS_MAX, `a node of ${node.items} items`);
   if (node.mark !== undefined) {
     const { source } = node.mark;
     marked.push(node);
-    check(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
+    assert(node.live >= 0 && node.live < source.live, 'live keys of a node that loses some keys');
     return checkNode(source, versions, low, high, marked, visit);
   }
   let before: Key | undefined;
   const keys = node.children === undefined ? node.versions.map((version) => versions.key(version)) : node.separators;
   for (const key of keys) {
-    check(before === undefined || before < key, 'keys of a node are in order');
-    check((low === undefined || key >= low) && (high === undefined || key < high), 'keys are within their separators');
+    assert(before === undefined || before < key, 'keys of a node are in order');
+    assert((low === undefined || key >= low) && (high === undefined || key < high), 'keys are within their separators');
     before = key;
   }
   if (node.children === undefined) {
     keys.forEach((key, index) => visit(key, node.versions[index] as Version));
-    check(node.live === node.versions.filter((version) => !isTombstone(version)).length, 'live keys of a leaf');
+    assert(node.live === node.versions.filter((version) => !isTombstone(version)).length, 'live keys of a leaf');
     return 0;
   }
-  check(node.children.length === keys.length + 1, 'an inner node has a separator between each two children');
+  assert(node.children.length === keys.length + 1, 'an inner node has a separator between each two children');
   let live = 0;
   const heights = new Set<number>();
   node.children.forEach((child, index) => {
-    check(child.items > 0, 'no node below the root is empty');
+    assert(child.items > 0, 'no node below the root is empty');
     heights.add(checkNode(child, versions, keys[index - 1] ?? low, keys[index] ?? high, marked, visit));
     live += child.live;
   });
-  check(node.live === live, 'live keys of an inner node');
-  check(heights.size === 1, 'all leaves are at one depth');
+  assert(node.live === live, 'live keys of an inner node');
+  assert(heights.size === 1, 'all leaves are at one depth');
   return 1 + Math.max(...heights);
 }
 
 function checkChain(key: Key, head: Version, revision: number, compactRevision: number, account: Account): void {
   const { versions } = account.record;
-  check(versions.modRevision(head) <= revision, 'no version is of the future');
+  assert(versions.modRevision(head) <= revision, 'no version is of the future');
   const keyBytes = KEY_OVERHEAD_BYTES + key.length;
   account.bytes += keyBytes;
   account.historyBytes += isTombstone(head) ? keyBytes + VERSION_OVERHEAD_BYTES : 0;
@@ -116,9 +116,9 @@ function checkChain(key: Key, head: Version, revision: number, compactRevision: 
     // The sweep may have left a gap between two compacted versions.
     const mayHaveGap = versions.modRevision(version) < compactRevision;
     const inTurns = mayHaveGap || isTombstone(newer) !== isTombstone(version);
-    check(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');
-    check(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
-    check(inTurns || !isTombstone(version), 'what is deleted is not deleted again');
+    assert(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');
+    assert(versions.keyHandle(version) === versions.keyHandle(head), 'the versions of a key share that key');
+    assert(inTurns || !isTombstone(version), 'what is deleted is not deleted again');
     charge(version, account);
     account.historyBytes += versionBytes(version, account);
     newer = version;
@@ -136,7 +136,7 @@ function leaseOf(version: Version, record: RecordReader): LeaseId {
  */
 function checkLease(key: Key, head: Version, attached: Map<Key, LeaseId>, record: RecordReader): void {
   record.read(head);
-  check(
+  assert(
     (attached.get(key) ?? NO_LEASE) === record.lease,
     'a key is attached to the lease that its newest version names',
   );
@@ -177,11 +177,11 @@ function checkChanges(keyspace: Keyspace, compactRevision: number, changes: Chan
     if (isCurrentAt(keyspace.tree, keyspace.versions, cursor, compactRevision)) {
       const { value: change } = expected.next();
       const isEqual = version === change?.version && cursor.revision === change.revision;
-      check(isEqual, 'the index of changes follows the chains');
+      assert(isEqual, 'the index of changes follows the chains');
     }
   }
-  check(expected.next().done === true, 'the index of changes has all of them');
-  check(
+  assert(expected.next().done === true, 'the index of changes has all of them');
+  assert(
     keyspace.changes.bytes === (count + keyspace.changes.deletions) * CHANGE_BYTES,
     'memory of the index of changes',
   );
@@ -205,7 +205,7 @@ function charge(version: Version, account: Account): void {
   if (!isTombstone(version)) {
     const { versions } = account.record;
     const slab = versions.slab(version);
-    check(
+    assert(
       versions.offset(version) + account.record.recordBytes <= slab.usedBytes,
       'a record lies in the used part of its slab',
     );
@@ -218,13 +218,13 @@ function checkSlabs(keyspace: Keyspace, account: Account): void {
   let liveBytes = 0;
   const known = new Set<Slab>(keyspace.slabs.all());
   keyspace.slabs.all().forEach((slab) => {
-    check(keyspace.slabs.byNumber[slab.number] === slab, 'a slab knows its number');
-    check(slab.liveBytes === (account.liveBytes.get(slab) ?? 0), 'live bytes of a slab');
-    check(slab.liveBytes <= slab.usedBytes && slab.usedBytes <= slab.bytes.length, 'a slab is not overfull');
+    assert(keyspace.slabs.byNumber[slab.number] === slab, 'a slab knows its number');
+    assert(slab.liveBytes === (account.liveBytes.get(slab) ?? 0), 'live bytes of a slab');
+    assert(slab.liveBytes <= slab.usedBytes && slab.usedBytes <= slab.bytes.length, 'a slab is not overfull');
     allocatedBytes += slab.bytes.length;
     liveBytes += slab.liveBytes;
   });
-  for (const slab of account.liveBytes.keys()) check(known.has(slab), 'a slab in use is on the list');
-  check(keyspace.slabs.allocatedBytes === allocatedBytes, 'memory of all slabs');
-  check(keyspace.slabs.liveBytes === liveBytes, 'live bytes of all slabs');
+  for (const slab of account.liveBytes.keys()) assert(known.has(slab), 'a slab in use is on the list');
+  assert(keyspace.slabs.allocatedBytes === allocatedBytes, 'memory of all slabs');
+  assert(keyspace.slabs.liveBytes === liveBytes, 'live bytes of all slabs');
 }

@@ -8,7 +8,7 @@
  * Snapshots omit each lease's set of keys. The loader rebuilds the sets from the keys, whose newest version names their lease. At run time,
  * keyspace.ts updates the sets with every change.
  */
-import { check } from '../model/assert.js';
+import { assert } from '@quorate/common/assert';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from '../model/types.js';
 import { NO_LEASE } from '../model/types.js';
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
@@ -291,14 +291,14 @@ export class Leases {
     this.#heap.forEach((lease, position) => {
       const { lease: id, deadlineMs, ttlMs } = lease.info;
       const parent = this.#heap[(position - 1) >>> 1] ?? lease;
-      check(lease.position === position && this.#byId.get(id) === lease, 'a lease knows its position');
-      check(parent.info.deadlineMs <= deadlineMs, 'no lease is below one that ends later');
-      check(this.#abandoned.has(id) === (ttlMs !== undefined && lease.keys.size === 0), 'abandoned leases are listed');
+      assert(lease.position === position && this.#byId.get(id) === lease, 'a lease knows its position');
+      assert(parent.info.deadlineMs <= deadlineMs, 'no lease is below one that ends later');
+      assert(this.#abandoned.has(id) === (ttlMs !== undefined && lease.keys.size === 0), 'abandoned leases are listed');
     });
-    for (const id of this.#abandoned) check(this.#byId.has(id), 'an abandoned lease exists');
+    for (const id of this.#abandoned) assert(this.#byId.has(id), 'an abandoned lease exists');
     const grants = this.#order.freeze();
-    for (const info of grants) check(this.get(info.lease) === info, 'the order of grants is up to date');
-    check(grants.size === this.size && this.#byId.size === this.size, 'every index has all leases');
+    for (const info of grants) assert(this.get(info.lease) === info, 'the order of grants is up to date');
+    assert(grants.size === this.size && this.#byId.size === this.size, 'every index has all leases');
   }
 
   /** Maps each leased key to its lease. Used by tests. */
@@ -307,13 +307,13 @@ export class Leases {
     let copiedBytes = 0;
     for (const { info, keys } of this.#byId.values()) {
       for (const key of keys) {
-        check(!attached.has(key), 'a key is attached to one lease');
+        assert(!attached.has(key), 'a key is attached to one lease');
         attached.set(key, info.lease);
         copiedBytes += copiedBytesOf(key);
       }
     }
-    check(attached.size === this.#attachments, `${attached.size} attachments, ${this.#attachments} on the account`);
-    check(copiedBytes === this.copiedBytes, `${copiedBytes} bytes of keys, ${this.copiedBytes} on the account`);
+    assert(attached.size === this.#attachments, `${attached.size} attachments, ${this.#attachments} on the account`);
+    assert(copiedBytes === this.copiedBytes, `${copiedBytes} bytes of keys, ${this.copiedBytes} on the account`);
     return attached;
   }
 }

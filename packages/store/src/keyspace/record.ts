@@ -9,8 +9,7 @@
  * revision and determines the order of events.
  */
 
-import { view } from '../bytes/bytes.js';
-import { Copier } from '../bytes/copier.js';
+import { view } from '@quorate/common/byte-reader';
 import {
   INT64_BYTES,
   readInt64,
@@ -19,7 +18,8 @@ import {
   varintBytes,
   writeInt64,
   writeVarint,
-} from '../bytes/integers.js';
+} from '@quorate/common/integers';
+import { Copier } from '../bytes/copier.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { isTombstone, type Version, type Versions } from './versions.js';
 

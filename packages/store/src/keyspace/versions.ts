@@ -26,7 +26,7 @@
  * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a registered
  * reader can read (readers.ts), of those in the change index, and of the version at which a sweep has paused.
  */
-import { check } from '../model/assert.js';
+import { assert } from '@quorate/common/assert';
 import type { Key } from '../model/types.js';
 import type { KeyHandle, KeyTable } from './key-table.js';
 import { LeafHints } from './leaf-hints.js';
@@ -281,26 +281,26 @@ export class Versions {
     const rows = new Set<number>();
     for (const version of versions) {
       const row = version >>> 1;
-      check(this.#isUsed(version), 'a version that is reached is in use');
-      check(!rows.has(row), 'a version is reached once');
+      assert(this.#isUsed(version), 'a version that is reached is in use');
+      assert(!rows.has(row), 'a version is reached once');
       rows.add(row);
     }
     let used = 0;
     this.#pages.forEach((page, number) => {
       if (page !== NO_PAGE) {
-        check(page.number === number && !this.#freeNumbers.includes(number), 'a page knows its number');
-        check(page.used + countFree(page) === page.fresh, 'the chain of free rows has all of them');
-        check(page.used > 0 || page === this.#current, 'an empty page is given back');
+        assert(page.number === number && !this.#freeNumbers.includes(number), 'a page knows its number');
+        assert(page.used + countFree(page) === page.fresh, 'the chain of free rows has all of them');
+        assert(page.used > 0 || page === this.#current, 'an empty page is given back');
         const isRoomy = page !== this.#current && page.used < PAGE_ROWS;
-        check(
+        assert(
           isRoomy ? this.#roomy[page.roomyIndex] === page : page.roomyIndex < 0,
           'the pages with room are on the list',
         );
         used += page.used;
       }
     });
-    check(used === this.count, 'the rows in use are counted');
-    check(used === rows.size, `${used} versions are in use, ${rows.size} are reached`);
+    assert(used === this.count, 'the rows in use are counted');
+    assert(used === rows.size, `${used} versions are in use, ${rows.size} are reached`);
   }
 
   #intsOf(version: Version): Int32Array {
@@ -367,7 +367,7 @@ function countFree({ ints, free }: Page): number {
   let count = 0;
   for (let row = free; row !== NO_ROW && count <= PAGE_ROWS; row = ints[row * ROW_INTS + PREVIOUS] as number) {
     const start = row * ROW_INTS;
-    check(ints[start + REVISION] === 0, 'a free row is marked as such');
+    assert(ints[start + REVISION] === 0, 'a free row is marked as such');
     count++;
   }
   return count;

@@ -21,8 +21,9 @@
  * A chunk may end after any key or version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
  */
 
-import { ByteWriter, view } from '../bytes/bytes.js';
-import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '../bytes/integers.js';
+import { view } from '@quorate/common/byte-reader';
+import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
+import { ByteWriter } from '../bytes/bytes.js';
 import { encodeAuthState } from '../codec/auth.js';
 import { alarmsBytesMax, writeAlarms } from '../codec/control.js';
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';

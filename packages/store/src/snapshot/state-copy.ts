@@ -3,7 +3,7 @@
  * need little memory, even for a large state.
  */
 
-import { view } from '../bytes/bytes.js';
+import { view } from '@quorate/common/byte-reader';
 import { RECORD_MORE } from '../keyspace/record.js';
 import { NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';

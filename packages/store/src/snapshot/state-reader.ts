@@ -5,9 +5,10 @@
  * StoreCodecError and cannot be used any more.
  */
 
+import { view } from '@quorate/common/byte-reader';
+import { readU32, readVarint, varintBytes } from '@quorate/common/integers';
 import type { LoadedRights } from '../auth/rights.js';
-import { ByteReader, StoreCodecError, StoreTruncatedError, StoreVersionError, view } from '../bytes/bytes.js';
-import { readU32, readVarint, varintBytes } from '../bytes/integers.js';
+import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
 import { readRights } from '../codec/auth.js';
 import { isTime, readAlarm } from '../codec/control.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
@@ -163,7 +164,7 @@ export class StateReader {
 
   /** Parses the complete items in bytes[0, end). Returns the offset of the first incomplete item. */
   #parse(bytes: Uint8Array, end: number): number {
-    const reader = new ByteReader(this.#platform, bytes, 0, end);
+    const reader = new FieldReader(this.#platform, bytes, 0, end);
     let parsed = 0;
     let summed = 0;
     try {
@@ -211,7 +212,7 @@ export class StateReader {
   }
 
   /** Parses one item. If the item is incomplete, throws a StoreTruncatedError without changing any state. */
-  #item(reader: ByteReader): void {
+  #item(reader: FieldReader): void {
     switch (this.#expected) {
       case 'header':
         this.#header(reader);
@@ -234,7 +235,7 @@ export class StateReader {
     }
   }
 
-  #header(reader: ByteReader): void {
+  #header(reader: FieldReader): void {
     const start = reader.position;
     for (const byte of SNAPSHOT_MAGIC) {
       if (reader.byte() !== byte) throw new StoreCodecError('not a snapshot of a store');
@@ -278,7 +279,7 @@ export class StateReader {
     this.#expected = leases > 0 ? 'lease' : 'key';
   }
 
-  #lease(reader: ByteReader): void {
+  #lease(reader: FieldReader): void {
     const start = reader.position;
     const lease = reader.int64();
     const wholeSeconds = reader.varint();
@@ -300,7 +301,7 @@ export class StateReader {
   }
 
   /** Parses a key and its newest version as one item, so that a sink can copy many entries in one piece. */
-  #entry(reader: ByteReader): void {
+  #entry(reader: FieldReader): void {
     const from = reader.position;
     const key = reader.latin1();
     if (key <= this.#key) throw new StoreCodecError('the keys of the snapshot are not in order');
@@ -346,7 +347,7 @@ export class StateReader {
     return valueEnd;
   }
 
-  #trailer(reader: ByteReader): void {
+  #trailer(reader: FieldReader): void {
     const start = reader.position;
     reader.byte();
     const entries = reader.varint();
@@ -368,7 +369,7 @@ export class StateReader {
   }
 
   /** Parses a version of `key`. The item that the sink receives begins at offset `from`. */
-  #version(reader: ByteReader, from: number, key: Key, isNewest: boolean): void {
+  #version(reader: FieldReader, from: number, key: Key, isNewest: boolean): void {
     const modRevision = reader.varint();
     const start = reader.position;
     const flags = reader.byte();

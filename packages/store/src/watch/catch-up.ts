@@ -21,9 +21,10 @@
  * - A history read stops at the frontier (the last published revision), so it never includes unpublished events.
  * - A watcher enters the synced set only once it has caught up to the frontier, and nothing can be published during that move.
  */
+
+import { assert } from '@quorate/common/assert';
 import type { HeldHistory } from '../history/held-history.js';
 import { historyScan } from '../history/history-scan.js';
-import { assert } from '../model/assert.js';
 import type { Key } from '../model/types.js';
 import type { Store } from '../store.js';
 import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';

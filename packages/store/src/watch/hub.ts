@@ -14,9 +14,9 @@
  * whose events have not been published yet.
  */
 
+import { assert } from '@quorate/common/assert';
 import type { HeldHistory } from '../history/held-history.js';
 import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
-import { assert } from '../model/assert.js';
 import type { KeyRange, StoreEvent } from '../model/types.js';
 import type { Store } from '../store.js';
 import { CatchUp } from './catch-up.js';

@@ -3,7 +3,7 @@
  * so subtrees that end before the key are skipped. Insert and remove take O(log n); a search takes O(log n) per range found.
  */
 
-import { assert } from '../model/assert.js';
+import { assert } from '@quorate/common/assert';
 import type { Key } from '../model/types.js';
 
 /** The keys in [start, end). Without `end`, all keys from `start` on. */

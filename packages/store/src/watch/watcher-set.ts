@@ -9,8 +9,9 @@
  * A watcher's position is `max(watcher.next, set.position)`. A watcher is ahead of its set if it has a later start revision. It is also
  * ahead if it has just received events that the other watchers are still waiting for.
  */
+
+import { assert } from '@quorate/common/assert';
 import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
-import { assert } from '../model/assert.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { EventSelection, filterOf } from './event-selection.js';
 import { RangeIndex } from './range-index.js';

@@ -6,8 +6,8 @@
  * inside a host. A wrong CRC closes the connection, because the rest of the stream cannot be trusted.
  */
 
+import { readU32, writeU32 } from '@quorate/common/integers';
 import type { Platform } from '@quorate/store';
-import { readU32, writeU32 } from '@quorate/store/bytes/integers';
 import type { QueuedFrame } from './frame-queue.js';
 
 export const FRAME_HEADER_BYTES = 8;

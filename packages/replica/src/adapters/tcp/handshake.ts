@@ -14,14 +14,15 @@
  * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
  */
 
+import type { ByteReader } from '@quorate/common/byte-reader';
+import { readU32 } from '@quorate/common/integers';
 import type { Platform } from '@quorate/store';
-import { readU32 } from '@quorate/store/bytes/integers';
 import type { RestoredMark } from '../../core/members/restores.js';
 import type { Channel } from '../../seams/network.js';
 import { CHANNELS } from '../../seams/network.js';
 import { WireError } from '../../wire/error.js';
 import { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
-import { ByteReader } from '../../wire/reader.js';
+import { frameReader, readShortString } from '../../wire/reader.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../../wire/versions.js';
 import { ByteWriter } from '../../wire/writer.js';
 import { asciiHost } from './ascii-host.js';
@@ -129,16 +130,16 @@ export function decodeHello(
   body: Uint8Array,
   own: Versions,
 ): Hello | { readonly speaks: Versions } {
-  const reader = new ByteReader(body);
+  const reader = frameReader(body);
   const speaks = readVersions(reader);
   if (commonVersion(own, speaks) === undefined) return { speaks };
   const clusterId = reader.varint();
   const from = reader.varint();
   const to = reader.varint();
   if (from === 0) throw new WireError('member 0 says hello');
-  const channel = CHANNELS[reader.u8()];
+  const channel = CHANNELS[reader.byte()];
   if (channel === undefined) throw new WireError('no such channel');
-  const address = reader.shortString(platform, ADDRESS_CHARS_MAX, 'address');
+  const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
   const restored = speaks.highest >= RESTORED_VERSION ? readRestored(reader) : [];
   endOf(reader, speaks);
   return { speaks, clusterId, from, to, channel, address, ...(restored.length > 0 && { restored }) };
@@ -167,10 +168,10 @@ export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {
 
 /** Throws a WireError if the body is malformed. */
 export function decodeAnswer(body: Uint8Array): Answer {
-  const reader = new ByteReader(body);
+  const reader = frameReader(body);
   const speaks = readVersions(reader);
   const from = reader.varint();
-  const code = reader.u8();
+  const code = reader.byte();
   if (code >= REFUSALS.length) throw new WireError(`no refusal has the code ${code}`);
   endOf(reader, speaks);
   return { speaks, from, refusal: REFUSALS[code] };
@@ -178,7 +179,7 @@ export function decodeAnswer(body: Uint8Array): Answer {
 
 /** Returns the versions that the body of a hello or an answer offers. Throws a WireError if the body is malformed. */
 export function offerOf(body: Uint8Array): Versions {
-  return readVersions(new ByteReader(body));
+  return readVersions(frameReader(body));
 }
 
 function writeVersions(writer: ByteWriter, { lowest, highest }: Versions): void {
@@ -199,7 +200,7 @@ function readVersions(reader: ByteReader): Versions {
  * this member does not know, so their trailing bytes are ignored.
  */
 function endOf(reader: ByteReader, { highest }: Versions): void {
-  if (highest <= FIRST_VERSION.highest) reader.end();
+  if (highest <= FIRST_VERSION.highest) reader.finish();
 }
 
 /** Encodes a membership query. `about` is the sender's prospective member id, or 0 if unknown. */
@@ -212,10 +213,10 @@ export function encodeQuery(platform: Platform, about: number): Uint8Array {
 
 /** Returns the member id in a query, or undefined if the query's version is unsupported. Throws a WireError if malformed. */
 export function decodeQuery(body: Uint8Array): number | undefined {
-  const reader = new ByteReader(body);
+  const reader = frameReader(body);
   if (reader.varint() !== QUERY_VERSION) return undefined;
   const about = reader.varint();
-  reader.end();
+  reader.finish();
   return about;
 }
 
@@ -232,7 +233,7 @@ export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
  * the response is malformed.
  */
 export function decodeView(body: Uint8Array): Uint8Array | undefined {
-  const reader = new ByteReader(body);
+  const reader = frameReader(body);
   return reader.varint() === QUERY_VERSION ? reader.rest() : undefined;
 }
 

@@ -1,5 +1,5 @@
 /** All limits of a replica, with their units. Relations between them are asserted when this module is loaded. */
-import { assert } from './assert.js';
+import { assert } from '@quorate/common/assert';
 
 const KiB = 1024;
 const MiB = 1024 * KiB;

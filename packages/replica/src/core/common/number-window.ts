@@ -9,7 +9,7 @@
  * Measured with a Map at 20,000 puts/s, each young-generation collection copied about 3 MB of finished requests
  * (docs/internals/decisions/0011-garbage-collector.md).
  */
-import { assertionFailed } from './assert.js';
+import { assertionFailed } from '@quorate/common/assert';
 
 /** Initial capacity. The capacity is always a power of two. */
 const SLOTS_MIN = 16;

@@ -31,7 +31,7 @@
  * - null: unknown
  */
 import type { Platform } from '../../seams/index.js';
-import { ByteReader, ByteWriter, type Forward, type ForwardReply } from '../../wire/index.js';
+import { ByteWriter, type Forward, type ForwardReply, frameReader } from '../../wire/index.js';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
 /**
@@ -100,9 +100,9 @@ export class ReplyBodies {
 }
 
 export function readPosition({ body }: ForwardReply): LogPosition {
-  const reader = new ByteReader(body);
+  const reader = frameReader(body);
   const position = { index: reader.varint(), term: reader.varint() };
-  reader.end();
+  reader.finish();
   return position;
 }
 
@@ -118,6 +118,6 @@ export function partsOf(body: Uint8Array): readonly Uint8Array[] {
 
 /** Decodes an `applied` reply. The returned `response` is a view into the network frame, not a copy. */
 export function readApplied({ body }: ForwardReply): { readonly index: number; readonly response: Uint8Array } {
-  const reader = new ByteReader(body);
+  const reader = frameReader(body);
   return { index: reader.varint(), response: reader.rest() };
 }

@@ -12,9 +12,10 @@
  * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the request timed
  * out. The member then answers "outcome unknown" and never proposes the request again.
  */
+
+import { assertionFailed } from '@quorate/common/assert';
 import type { MemberId } from '@quorate/raft';
 import type { LongAnswer, Response } from '@quorate/store';
-import { assertionFailed } from '../common/assert.js';
 import { type Failure, failure, noLeader, outcomeUnknown, type Result, success } from '../common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 import { NumberWindow } from '../common/number-window.js';

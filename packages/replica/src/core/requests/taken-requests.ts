@@ -6,8 +6,9 @@
  * Each time a member starts, it picks a random first request id and counts up from there (see Requests). Ids from different runs of the
  * member's process are unrelated, so the leader keeps a separate ring buffer of recent requests for each run.
  */
+
+import { assert } from '@quorate/common/assert';
 import type { MemberId } from '@quorate/raft';
-import { assert } from '../common/assert.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 
 /** Ring buffer size: a power of two above WAITING_REQUESTS_MAX, so that all of a member's pending requests fit. */

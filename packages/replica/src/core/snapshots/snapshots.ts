@@ -2,12 +2,13 @@
  * Manages a member's snapshots: takes local ones, sends them to lagging followers, and receives them from the leader. Only the newest
  * snapshot file is kept.
  */
+
+import { assert } from '@quorate/common/assert';
 import type { InstallSnapshotMessage, MemberId, Raft } from '@quorate/raft';
 import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '../../seams/index.js';
 import type { SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal } from '../../wal/wal.js';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
-import { assert } from '../common/assert.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { StateMachine } from '../state/state-machine.js';

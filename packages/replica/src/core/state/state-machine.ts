@@ -4,6 +4,8 @@
  * It is deterministic: members that have applied the same entries have the same state. It tracks the last applied entry, and refuses to
  * apply an entry twice or to skip one [B19] [B41] [B58].
  */
+
+import { assertionFailed } from '@quorate/common/assert';
 import {
   applyConfigChange,
   type ConfigState,
@@ -15,7 +17,6 @@ import {
 import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, type StoreOptions } from '@quorate/store';
 import type { Platform } from '../../seams/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
-import { assertionFailed } from '../common/assert.js';
 import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
 import { raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';

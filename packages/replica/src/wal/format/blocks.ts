@@ -8,7 +8,7 @@
  * A block of length 0 ends the sequence. This end block also stores the sum of all block lengths as a u64, to detect missing blocks.
  */
 
-import { readU32, readU64, writeU32, writeU64 } from '@quorate/store/bytes/integers';
+import { readU32, readU64, writeU32, writeU64 } from '@quorate/common/integers';
 import type { Platform } from '../../seams/index.js';
 
 export const BLOCK_HEADER_BYTES = 8;

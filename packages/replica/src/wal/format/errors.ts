@@ -23,13 +23,3 @@ export class WalError extends Error {
     this.offset = offset;
   }
 }
-
-/** Throws if a caller has violated one of the log's preconditions. These assertions are enabled in production too. */
-export function assert(condition: boolean, message: string): asserts condition {
-  if (!condition) assertionFailed(message);
-}
-
-/** Throws an assertion error. Hot paths test the condition themselves and then call this, so they build the message only on failure. */
-export function assertionFailed(message: string): never {
-  throw new Error(`assertion failed: ${message}`);
-}

@@ -1,7 +1,8 @@
 /** Encodes one write to the log: records into frames, and frames into sectors. Each frame is chained to the one before. */
+
+import { assert } from '@quorate/common/assert';
 import type { Entry, HardState } from '@quorate/raft';
 import type { Platform } from '../../seams/index.js';
-import { assert } from './errors.js';
 import { encodeFrameHeader, FRAME_END, FRAME_HEADER_BYTES, frameScratch } from './frame.js';
 import { HARD_STATE_BYTES, putEntry, putHardState, putReset } from './record.js';
 import { SectorWriter } from './sectors.js';

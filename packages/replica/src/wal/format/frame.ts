@@ -14,7 +14,7 @@
  * had been synced, so damage there means that the disk has lost acknowledged data.
  */
 
-import { readU32, writeU32, writeU64 } from '@quorate/store/bytes/integers';
+import { readU32, writeU32, writeU64 } from '@quorate/common/integers';
 import type { Platform } from '../../seams/index.js';
 
 export const FRAME_HEADER_BYTES = 20;

@@ -1,6 +1,7 @@
 /** The record types in a log frame's payload: hard state, entry and reset. A reset record restarts the log after a snapshot. */
+
+import { readU32, readU64, writeU32, writeU64 } from '@quorate/common/integers';
 import type { Entry, HardState } from '@quorate/raft';
-import { readU32, readU64, writeU32, writeU64 } from '@quorate/store/bytes/integers';
 import type { SectorWriter } from './sectors.js';
 
 /** Maximum size of an entry's data: far larger than any request, but small enough to fit in memory. */

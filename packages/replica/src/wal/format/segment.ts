@@ -1,8 +1,9 @@
 /** Segment files of the log: their names and headers. */
 
-import { readU32, readU64, writeU32, writeU64 } from '@quorate/store/bytes/integers';
+import { assert } from '@quorate/common/assert';
+import { readU32, readU64, writeU32, writeU64 } from '@quorate/common/integers';
 import type { Platform } from '../../seams/index.js';
-import { assert, WalError } from './errors.js';
+import { WalError } from './errors.js';
 import { SECTOR_DATA_BYTES } from './sectors.js';
 
 export const WAL_DIRECTORY = 'wal';

@@ -1,8 +1,10 @@
 /** The header of a snapshot file: format, cluster, member, and the metadata of the state. */
+
+import { assert } from '@quorate/common/assert';
+import { readU32, readU64, writeU32, writeU64 } from '@quorate/common/integers';
 import type { ConfigState, SnapshotMetadata } from '@quorate/raft';
-import { readU32, readU64, writeU32, writeU64 } from '@quorate/store/bytes/integers';
 import type { Platform } from '../../seams/index.js';
-import { assert, WalError } from './errors.js';
+import { WalError } from './errors.js';
 import { FORMAT_VERSION } from './segment.js';
 
 export interface FolderIds {

@@ -1,7 +1,8 @@
 /** The header of every answer: cluster, member, revision and term. */
+
+import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { ResponseHeader } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { varintBytes, writeVarint } from '@quorate/store/bytes/integers';
 
 /** Creates response headers. Caches the cluster id and member id as 64-bit integers. */
 export class Headers {

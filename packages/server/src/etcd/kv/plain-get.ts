@@ -11,9 +11,9 @@
  * has at least REFERENCED_BYTES_MIN bytes. Tests compare the fast path with the general codec.
  */
 
+import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { nodePlatform } from '@quorate/replica/adapters/system/platform';
 import type { KeyValue, RangeOperation, RangeResponse } from '@quorate/store';
-import { varintBytes, writeVarint } from '@quorate/store/bytes/integers';
 import type { Headers } from '../common/header.js';
 import { type DirectCall, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { rangeMessage } from '../common/translate.js';

@@ -5,11 +5,12 @@
  * Requests fall back to the ordinary path if they have a lease, a flag, an empty key, unknown or reordered fields, non-minimal varints or
  * malformed bytes. Tests compare both paths.
  */
+
+import { readVarint, varintBytes } from '@quorate/common/integers';
 import type { PutWaiter } from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/adapters/system/platform';
 import type { Result } from '@quorate/replica/core/common/failure';
 import { PLAIN_PUT_HEAD, type Response } from '@quorate/store';
-import { readVarint, varintBytes } from '@quorate/store/bytes/integers';
 import { storeFailure, writeFailure } from '../common/errors.js';
 import type { Headers } from '../common/header.js';
 import type { DirectCall } from '../common/service.js';

@@ -1,4 +1,6 @@
 /** Lays out the protobuf encoding of an answer whose key-values are still to be read, once their encoded size is known. */
+
+import { varintBytes, writeVarint } from '@quorate/common/integers';
 import {
   DeleteRangeResponse,
   type MessageInit,
@@ -8,7 +10,6 @@ import {
   Writer,
 } from '@quorate/proto';
 import { isUnread, type RangeWalk, type Response } from '@quorate/store';
-import { varintBytes, writeVarint } from '@quorate/store/bytes/integers';
 import { type List, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { responseOp } from '../common/translate.js';
 import { KVS, PREV_KVS } from './key-value-writer.js';

@@ -2,8 +2,9 @@
  * Encodes the results of a range as a repeated field of key-values, directly from the store's memory. This bypasses the generic
  * protobuf codec, which would account for half of the time and most of the memory of a large range request.
  */
+
+import { varintBytes, writeVarint } from '@quorate/common/integers';
 import type { RangeWalk } from '@quorate/store';
-import { varintBytes, writeVarint } from '@quorate/store/bytes/integers';
 
 /** Tags of RangeResponse.kvs and DeleteRangeResponse.prev_kvs. */
 export const KVS = 0x12;
