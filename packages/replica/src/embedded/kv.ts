@@ -48,6 +48,7 @@ function hasAny(names: readonly string[], options: unknown): boolean {
   return typeof options === 'object' && options !== null && names.some((name) => Object.hasOwn(options, name));
 }
 
+/** The `kv` of an embedded member. It has every method of a store's `kv`, and its writes also take `limits`. */
 export class MemberKv extends Kv {
   readonly #calls: MemberKvCalls;
   readonly #backend: Backend;

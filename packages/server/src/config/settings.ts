@@ -1,6 +1,6 @@
 /**
  * Defines every server setting. Flags, `--help`, `--print-config`, error messages and the table in docs/reference/settings.md are generated from
- * these entries. To regenerate the table, run `REWRITE=1 node --test packages/cli/dist/test/package/readme.test.js`.
+ * these entries. To regenerate the table, run `make reference`.
  */
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';

@@ -16,6 +16,7 @@ import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterCalls } from './cluster-calls.js';
 import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
+import { ROUTES } from './routes.js';
 import { rotateTokenKey } from './token-key.js';
 
 export interface HttpApiOptions {
@@ -41,13 +42,9 @@ const SLASH = 0x2f;
 type Answer = Promise<HttpResponse> | HttpResponse;
 
 /** Paths whose POST requests have a body. The only other request with a body is `PUT /key/{key}`. */
-const POSTS_WITH_BODY: ReadonlySet<string> = new Set([
-  KEY_PATH,
-  '/register-follower',
-  '/cluster/members',
-  '/cluster/raise-revision',
-  '/cluster/transfer-leadership',
-]);
+const POSTS_WITH_BODY: ReadonlySet<string> = new Set(
+  ROUTES.filter(([method, , body]) => method === 'POST' && body !== undefined).map(([, path]) => path),
+);
 
 function pathOf(target: string): string {
   const mark = target.indexOf('?');

@@ -66,7 +66,7 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'etcd_mvcc_db_total_size_in_use_in_bytes',
     'gauge',
-    'The same: history counts as in use, and compaction frees memory by itself.',
+    'The same as etcd_mvcc_db_total_size_in_bytes: history counts as in use, and compaction frees memory by itself.',
     ({ status: s }) => s.storeBytes,
   ],
   ['quorate_history_size_bytes', 'gauge', 'Memory that only history takes.', ({ status: s }) => s.historyBytes],

@@ -17,8 +17,8 @@ interface Reading {
 
 const ROWS: readonly MetricRow<ProcessReader>[] = [
   ['go_memstats_alloc_bytes', 'gauge', 'Bytes in use, in the heap and in arrays outside of it.', usedBytes],
-  ['go_memstats_heap_alloc_bytes', 'gauge', 'The same.', usedBytes],
-  ['go_memstats_heap_inuse_bytes', 'gauge', 'The same.', usedBytes],
+  ['go_memstats_heap_alloc_bytes', 'gauge', 'The same as go_memstats_alloc_bytes.', usedBytes],
+  ['go_memstats_heap_inuse_bytes', 'gauge', 'The same as go_memstats_alloc_bytes.', usedBytes],
   [
     'go_memstats_heap_idle_bytes',
     'gauge',

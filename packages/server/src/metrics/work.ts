@@ -61,7 +61,12 @@ export const WORK_ROWS: readonly MetricRow<WorkMetrics>[] = [
     (w) => w.walWriteSeconds,
   ],
   ['etcd_disk_backend_commit_duration_seconds', 'histogram', 'How long applying took, by turn.', (w) => w.batchSeconds],
-  ['etcd_debugging_disk_backend_commit_write_duration_seconds', 'histogram', 'The same.', (w) => w.batchSeconds],
+  [
+    'etcd_debugging_disk_backend_commit_write_duration_seconds',
+    'histogram',
+    'The same as etcd_disk_backend_commit_duration_seconds.',
+    (w) => w.batchSeconds,
+  ],
   ['etcd_debugging_lease_ttl_total', 'histogram', 'Times to live of granted leases.', (w) => w.leaseSeconds],
   [
     'etcd_debugging_snap_save_marshalling_duration_seconds',
@@ -92,7 +97,7 @@ export const WORK_ROWS: readonly MetricRow<WorkMetrics>[] = [
   [
     'etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds',
     'histogram',
-    'The same per event.',
+    'Time to send the events of one batch to watchers, per event.',
     (w) => w.watchEventSeconds,
   ],
   [
@@ -104,7 +109,7 @@ export const WORK_ROWS: readonly MetricRow<WorkMetrics>[] = [
   [
     'etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds',
     'histogram',
-    'The same.',
+    'The same as etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds.',
     (w) => inMilliseconds(withoutFirst(w.sweepSliceSeconds)),
   ],
   [

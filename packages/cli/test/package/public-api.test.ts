@@ -1,0 +1,120 @@
+/**
+ * Checks that the names of earlier releases still exist, and that a running cluster has the routes and metrics of the API report.
+ * `make check` makes sure that the report in api-report/ matches the code.
+ */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { after, before, describe, it } from 'node:test';
+import { ProcessCluster } from '@quorate/testkit';
+import { serveCommand } from '../processes/support.js';
+
+const ROOT = new URL('../../../../../', import.meta.url);
+const REPORT = new URL('api-report/', ROOT);
+
+function linesOf(file: string): readonly string[] {
+  const lines = readFileSync(new URL(file, REPORT), 'utf8').split(/\r?\n/);
+  return lines.filter((line) => line !== '' && !line.startsWith('#'));
+}
+
+/** Returns the descriptions in a file of the report, by name. */
+function reported(file: string): ReadonlyMap<string, string> {
+  return new Map(linesOf(file).map((line) => line.split(/\??: /, 2) as [string, string]));
+}
+
+/** Returns the names of a release, by section. */
+function released(file: string): ReadonlyMap<string, readonly string[]> {
+  const sections = new Map<string, string[]>();
+  let names: string[] = [];
+  for (const line of linesOf(`released/${file}`)) {
+    if (line.startsWith('[')) sections.set(line.slice(1, -1), (names = []));
+    else names.push(line);
+  }
+  return sections;
+}
+
+const RELEASES = readdirSync(new URL('released/', REPORT));
+
+for (const release of RELEASES) {
+  describe(`every name in api-report/released/${release} still exists`, () => {
+    for (const [section, names] of released(release)) {
+      if (!/\.(txt|js)$/.test(section)) continue;
+      it(section, async () => {
+        const bundle = new URL(`packages/server/dist/programs/${section}`, ROOT);
+        const today = section.endsWith('.js')
+          ? new Set(Object.keys((await import(bundle.href)) as object))
+          : reported(section);
+        assert.deepEqual(
+          names.filter((name) => !today.has(name)),
+          [],
+        );
+      });
+    }
+  });
+}
+
+describe('a running cluster', () => {
+  let cluster: ProcessCluster;
+  let url: string;
+  before(async () => {
+    const env = { QUORATE_AUDIT_LOG: 'stderr', QUORATE_ADDRESS_REQUESTS_PER_SECOND: '10000' };
+    cluster = await ProcessCluster.start({ size: 2, command: serveCommand, env });
+    url = `http://${(await cluster.leader()).address}`;
+  });
+  after(() => cluster.stop());
+
+  async function send(method: string, path: string, body?: string): Promise<{ status: number; text: string }> {
+    const response = await fetch(url + path, { method, body: body ?? null });
+    return { status: response.status, text: await response.text() };
+  }
+
+  it('has the reported metrics, with their types and labels, and no others', async () => {
+    const key = '{"key":"YQ=="}';
+    for (const path of ['/v3/kv/put', '/v3/kv/range']) assert.equal((await send('POST', path, key)).status, 200);
+    await send('GET', '/readyz');
+    const { text } = await send('GET', '/metrics');
+    const types = new Map([...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = '', type]) => [name, type]));
+    const metrics = reported('metrics.txt');
+    // Only a member with certificates has the metrics of TLS.
+    assert.deepEqual(
+      [...metrics.keys()].filter((name) => !types.has(name) && !name.startsWith('quorate_tls_')),
+      [],
+    );
+    for (const [name, type] of types) {
+      if (!metrics.has(name) && /^(process|nodejs)_/.test(name)) continue;
+      const [sample] = new RegExp(`^${name}(_count)?[{ ].*`, 'm').exec(text) ?? [];
+      const labels = [...(sample?.matchAll(/(\w+)="/g) ?? [])]
+        .map(([, label = '']) => label)
+        .filter((label) => label !== 'quantile');
+      if (sample === undefined) assert.equal(metrics.get(name)?.split(' ')[0], type, name);
+      else assert.equal(metrics.get(name), [type, ...labels.toSorted()].join(' '), name);
+    }
+    if (process.platform !== 'linux') return;
+    const ofLibrary = RELEASES.flatMap((release) => released(release).get('prom-client on Linux') ?? []);
+    assert.deepEqual(
+      ofLibrary.filter((name) => !types.has(name)),
+      [],
+    );
+  });
+
+  it('serves every reported route of HTTP', async () => {
+    const unknown = await Promise.all(['/nothing', '/cluster/nothing', '/v3/nothing'].map((path) => send('GET', path)));
+    assert.deepEqual(
+      unknown.map(({ status }) => status),
+      [404, 404, 404],
+    );
+    for (const [route, description] of reported('routes.txt')) {
+      const [method = '', pattern = ''] = route.split(' ');
+      if (method === 'gRPC') continue;
+      const path = pattern.replace('{check}', 'serializable_read').replace(/\{\w+\}/, 'absent');
+      if (description === 'HTTP API') {
+        // The body is malformed, so that no request changes the membership.
+        const { status, text } = await send(method, path, method === 'GET' || method === 'DELETE' ? undefined : '{');
+        if (status === 404) assert.match(text, /key not found|member-not-found/, route);
+        assert.notEqual(status, 405, route);
+      } else {
+        // etcd's gateway responds with 501 to a wrong method on a known path.
+        assert.equal((await send('GET', path)).status, 501, route);
+      }
+    }
+  });
+});

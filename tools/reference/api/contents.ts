@@ -1,0 +1,147 @@
+/**
+ * The pages of docs/reference/api/ and their sections. A section lists exports (`open`) and members (`AnyStore.lock`). The types that
+ * these mention follow in the same section, unless an earlier section has them or some section lists them.
+ */
+
+export interface Page {
+  /** File name without `.md`. */
+  readonly name: string;
+  /** The entry point whose exports the sections list. `browser:connect` names an export of another entry point. */
+  readonly entry: string;
+  readonly sections: Readonly<Record<string, readonly string[]>>;
+  /** Whether the page explains only what its sections list, and not the types that these mention. */
+  readonly isBrief?: true;
+  /** Title of a last section, which lists the entry point's remaining exports with one line each. */
+  readonly rest?: string;
+}
+
+/** Types that programs pass on without looking inside. Their fields are left out. */
+export const OPAQUE: readonly string[] = ['client:Condition', 'client:Operation'];
+
+export const PAGES: readonly Page[] = [
+  {
+    name: 'store',
+    entry: 'client',
+    sections: {
+      'The store': ['AnyStore'],
+      Keys: ['AnyStore.kv'],
+      Transactions: ['AnyStore.txn', 'index:Txn', 'index:when', 'index:op', 'Condition', 'Operation'],
+      Watches: ['AnyStore.watch'],
+      Leases: ['AnyStore.leases'],
+    },
+  },
+  {
+    name: 'recipes',
+    entry: 'client',
+    sections: {
+      'Typed values': ['AnyStore.value'],
+      Locks: ['AnyStore.lock', 'AnyStore.semaphore', 'AnyStore.barrier'],
+      Elections: ['AnyStore.lead', 'AnyStore.leader'],
+      Queues: ['AnyStore.queue'],
+      Schedules: ['AnyStore.schedule'],
+      'Rate limits': ['AnyStore.rateLimit'],
+      Caches: ['AnyStore.cache'],
+    },
+  },
+  {
+    name: 'errors',
+    entry: 'client',
+    sections: {
+      'Every store': ['StoreError', 'ErrorKind', 'Outcome'],
+      'Embedded members': ['index:QuorateError', 'index:ErrorCode'],
+      Clients: ['ClientError'],
+    },
+  },
+  {
+    name: 'open',
+    entry: 'index',
+    sections: {
+      'Opening a member': ['open', 'openStandalone'],
+      'The member': ['MemberStore', 'MemberKv'],
+      Membership: ['MemberStore.cluster', 'staticIds'],
+      'Users and roles': ['MemberStore.auth'],
+      Metrics: ['MemberStore.metrics'],
+      Restoring: ['restore', 'inspectSnapshot'],
+    },
+  },
+  {
+    name: 'connect',
+    entry: 'client',
+    sections: { 'In Node.js': ['connect', 'ClientStore'], 'In a browser': ['browser:connect', 'browser:BrowserStore'] },
+  },
+  {
+    name: 'client',
+    entry: 'client',
+    sections: {
+      'The client': ['Client'],
+      Membership: ['Client.cluster'],
+      Maintenance: ['Client.maintenance'],
+      'Users and roles': ['Client.auth'],
+      'Keys and transactions': ['Client.kv'],
+      Watches: ['Client.watch'],
+      Leases: ['Client.leases'],
+      'Raw requests': ['Client.call', 'Client.stream'],
+    },
+    rest: 'Other exports',
+  },
+  { name: 'testing', entry: 'testing', sections: { 'Test stores': ['testStore', 'TestStore'] }, rest: 'Other exports' },
+  {
+    name: 'server',
+    entry: 'index',
+    sections: {
+      'Running a server': [
+        'parseConfig',
+        'ConfigSources',
+        'ConfigResult',
+        'createLog',
+        'LogOptions',
+        'startServer',
+        'ServerModules',
+        'RunningServer',
+      ],
+      'Running a command': ['runCli', 'CliIo'],
+      'Serving a protocol of your own': [
+        'MemberDoor',
+        'StateSnapshot',
+        'directDoor',
+        'Command',
+        'Operation',
+        'MemberKv.execute',
+        'Kv',
+      ],
+    },
+    isBrief: true,
+    rest: 'Other exports',
+  },
+  {
+    name: 'raft',
+    entry: 'raft',
+    sections: { 'The core': ['Raft', 'RaftConfig', 'InitialState', 'Ready', 'Entry', 'HardState', 'ProposeResult'] },
+    isBrief: true,
+    rest: 'Other exports',
+  },
+  {
+    name: 'simulator',
+    entry: 'simulator',
+    sections: {
+      'Your own state machine': ['simulate', 'SimulateOptions', 'MachineUnderTest', 'Machine', 'Caller', 'Simulated'],
+      "Quorate's clusters": ['run', 'RunOptions', 'RunResult'],
+    },
+    isBrief: true,
+    rest: 'Other exports',
+  },
+  {
+    name: 'proto',
+    entry: 'proto',
+    sections: { 'Codecs and methods': ['Codec', 'Method', 'Writer'] },
+    isBrief: true,
+    rest: 'Other exports',
+  },
+  {
+    name: 'grpc',
+    entry: 'grpc',
+    sections: { 'The server': ['GrpcServer', 'GrpcServerOptions', 'UnaryCall', 'StreamCall'] },
+    isBrief: true,
+    rest: 'Other exports',
+  },
+];

@@ -1,0 +1,229 @@
+/** Writes the pages of the API reference. */
+import { anchorOf, code, codeBlock, paragraphs, table } from '../markdown.js';
+import { PAGES, type Page } from './contents.js';
+import { type Declaration, type EntryPoint, type Export, type Member, oneLine, type Signature } from './model.js';
+import { Placement, type Section, type Topic } from './placement.js';
+import { briefRow, commentedValues, docsOf, headFacts, wrapped } from './signatures.js';
+import { simplify } from './simplify.js';
+
+/** Rows of the longest table that a page repeats for a similar type. */
+const REPEATED_ROWS_MAX = 20;
+
+/** Returns the generated block of each page, and the index of all exports. */
+export function apiBlocks(entries: readonly EntryPoint[]): ReadonlyMap<string, string> {
+  const pages = new Pages(new Placement(entries));
+  return new Map([
+    ...PAGES.map((page) => [`api/${page.name}`, pages.page(page)] as const),
+    ['api/index', paragraphs(...entries.map((entry) => pages.index(entry)))],
+  ]);
+}
+
+interface Place {
+  readonly page: Page;
+  readonly title: string;
+  readonly anchor: string;
+}
+
+class Pages {
+  readonly #placement: Placement;
+  readonly #places = new Map<Declaration | Member, Place>();
+  /** The page that is being written, for relative links. */
+  #page: Page | undefined;
+  /** The declarations with long tables on that page, so far. */
+  #longTables: Declaration[] = [];
+
+  constructor(placement: Placement) {
+    this.#placement = placement;
+    for (const page of PAGES) {
+      const taken = new Set(Object.keys(page.sections).map(anchorOf));
+      const place = (what: Declaration | Member, title: string): void => {
+        let anchor = anchorOf(title);
+        // The suffix differs from GitHub's own for repeated headings, which is `-1`.
+        for (let count = 2; taken.has(anchor); count += 1) anchor = `${anchorOf(title)}_${count}`;
+        taken.add(anchor);
+        this.#places.set(what, { page, title, anchor });
+      };
+      for (const { declaration, member } of this.#sectionsOf(page).flatMap(({ topics }) => topics)) {
+        const name = this.#nameOf(declaration);
+        if (member === undefined) place(declaration, declaration.kind === 'function' ? `${name}()` : name);
+        const members =
+          member === undefined ? placement.membersOf(declaration).filter((one) => isCall(declaration, one)) : [member];
+        for (const one of members) place(one, titleOf(name, declaration, one));
+      }
+      if (page.rest === undefined) continue;
+      const rest = { page, title: page.rest, anchor: anchorOf(page.rest) };
+      for (const { declaration } of placement.restOf(page))
+        if (!this.#places.has(declaration)) this.#places.set(declaration, rest);
+    }
+  }
+
+  page(page: Page): string {
+    this.#page = page;
+    this.#longTables = [];
+    const sections = this.#sectionsOf(page);
+    const contents = sections.map(({ title, topics }) => {
+      const calls = topics.flatMap((topic) => this.#contentsOf(topic));
+      return `- [${title}](#${anchorOf(title)})${calls.length === 0 ? '' : `: ${calls.join(', ')}`}`;
+    });
+    const texts = sections.map(({ title, topics }) =>
+      paragraphs(`## ${title}`, ...topics.map((topic) => this.#topic(topic))),
+    );
+    return paragraphs(contents.join('\n'), ...texts, this.#rest(page));
+  }
+
+  /** Lists the public exports of an entry point. Throws if no page has one of them. */
+  index({ specifier, exports }: EntryPoint): string {
+    this.#page = undefined;
+    const listed = exports.filter(({ isInternal }) => !isInternal);
+    const lost = listed.find(({ declaration }) => !this.#places.has(declaration));
+    if (lost !== undefined)
+      throw new Error(`tools/reference/api/contents.ts: no section has ${lost.name} of ${specifier}`);
+    const links = listed.filter((one) => !isMessage(one)).map(({ name, declaration }) => this.#link(name, declaration));
+    return paragraphs(`### ${specifier}`, links.join(', '));
+  }
+
+  #sectionsOf(page: Page): readonly Section[] {
+    return this.#placement.sections.filter((section) => section.page === page);
+  }
+
+  #nameOf(declaration: Declaration): string {
+    return this.#placement.exportsOf(declaration)[0]?.name ?? declaration.name;
+  }
+
+  /** Returns links to what a topic lets users call. */
+  #contentsOf({ declaration, member }: Topic): string[] {
+    const isListed = declaration.kind === 'function';
+    const members =
+      member === undefined ? this.#placement.membersOf(declaration) : [member].filter(({ kind }) => kind === 'method');
+    return [...(isListed ? [declaration] : []), ...members].flatMap((what) => {
+      const title = this.#places.get(what)?.title;
+      return title === undefined || /^new |\[/.test(title) ? [] : this.#link(title, what);
+    });
+  }
+
+  #link(label: string, to: Declaration | Member, text: string = code(label)): string {
+    const place = this.#places.get(to);
+    if (place === undefined) return text;
+    return `[${text}](${place.page === this.#page ? '' : `${place.page.name}.md`}#${place.anchor})`;
+  }
+
+  #heading(level: string, what: Declaration | Member): string {
+    const { title = '', anchor = '' } = this.#places.get(what) ?? {};
+    return paragraphs(anchor === anchorOf(title) ? '' : `<a id="${anchor}"></a>`, `${level} ${title}`);
+  }
+
+  #topic({ declaration, member }: Topic): string {
+    if (member !== undefined) return this.#member('###', member);
+    const { signatures, hasFixedMembers, base } = declaration;
+    const members = this.#placement.membersOf(declaration);
+    const { fields, like } = this.#fieldsOf(declaration);
+    const values = commentedValues(signatures);
+    const head = hasFixedMembers || values.length > 0 ? docsOf(signatures) : this.#code(signatures, '');
+    const types = hasFixedMembers ? '' : this.#types(signatures, declaration);
+    const specifiers = new Set(
+      this.#placement.exportsOf(declaration).map(({ specifier }) => code(specifier.replace(/ .*/, ''))),
+    );
+    const facts = [
+      types,
+      hasFixedMembers ? headFacts(signatures) : '',
+      base !== undefined && this.#places.has(base) ? `Extends ${this.#link(this.#nameOf(base), base)}.` : '',
+      specifiers.size > 0 ? `Import from ${[...specifiers].join(' or ')}.` : '',
+    ];
+    return paragraphs(
+      this.#heading('###', declaration),
+      head,
+      facts.filter((fact) => fact !== '').join(' '),
+      table(
+        ['field', 'type', 'description'],
+        fields.map((field) => this.#row(field)),
+      ),
+      like === undefined ? '' : `The other fields are as in ${this.#link(this.#nameOf(like), like)}.`,
+      table(['value', 'description'], values),
+      ...members.filter((one) => isCall(declaration, one)).map((one) => this.#member('####', one)),
+    );
+  }
+
+  /** Returns the rows of a declaration's table. Leaves out the rows of an earlier long table, if the declaration has all its fields. */
+  #fieldsOf(declaration: Declaration): { readonly fields: readonly Member[]; readonly like?: Declaration } {
+    const fields = this.#placement.membersOf(declaration).filter((one) => !isCall(declaration, one));
+    const like = this.#longTables.find(({ members }) =>
+      members.every(({ name }) => fields.some((one) => one.name === name)),
+    );
+    if (like !== undefined) {
+      return {
+        fields: fields.filter(
+          (one) => !like.members.some(({ name, owner }) => name === one.name && owner === one.owner),
+        ),
+        like,
+      };
+    }
+    if (fields.length > REPEATED_ROWS_MAX) this.#longTables.push(declaration);
+    return { fields };
+  }
+
+  #member(level: string, member: Member): string {
+    const { name, kind, isOptional, signatures } = member;
+    const start = `${name}${isOptional ? '?' : ''}${kind === 'property' ? ': ' : ''}`;
+    return paragraphs(this.#heading(level, member), this.#code(signatures, start), this.#types(signatures));
+  }
+
+  #code(signatures: readonly Signature[], start: string): string {
+    const lines = new Set(signatures.map(({ text }) => wrapped(start + simplify(text))));
+    return paragraphs(codeBlock('ts', [...lines].join('\n')), docsOf(signatures));
+  }
+
+  /** Links the types of a block of code, which cannot contain links itself. */
+  #types(signatures: readonly Signature[], self?: Declaration): string {
+    const links = this.#linksOf(signatures, self);
+    return links.length === 0 ? '' : `Types: ${links.join(', ')}.`;
+  }
+
+  #linksOf(signatures: readonly Signature[], self?: Declaration): string[] {
+    const mentioned = new Map(signatures.flatMap((signature) => [...this.#placement.mentionedIn(signature)]));
+    return [...mentioned]
+      .filter(([, to]) => to !== self && this.#places.has(to))
+      .map(([name, to]) => this.#link(name, to));
+  }
+
+  #row({ name, isOptional, signatures }: Member): readonly string[] {
+    const text = signatures.map((one) => simplify(oneLine(one.text))).join('; ');
+    const type = code(isOptional ? text.replace(/ \| undefined$/, '') : text);
+    const links = this.#linksOf(signatures);
+    // A type that mentions one other type is itself the link.
+    const linked =
+      links.length === 1 ? links.join('').replace(/^\[.*\]/, () => `[${type}]`) : `${type} (${links.join(', ')})`;
+    return [code(`${name}${isOptional ? '?' : ''}`), links.length === 0 ? type : linked, docsOf(signatures)];
+  }
+
+  #rest(page: Page): string {
+    const rest = page.rest === undefined ? [] : this.#placement.restOf(page);
+    if (rest.length === 0) return '';
+    const rows = rest.filter((one) => !isMessage(one)).map(briefRow);
+    const messages = rest.filter(isMessage).map(({ name }) => code(name));
+    return paragraphs(
+      `## ${page.rest}`,
+      table(['export', 'description'], rows),
+      messages.length === 0 ? '' : `## Messages\n\n${messages.join(', ')}`,
+    );
+  }
+}
+
+/** Whether an export is a message of etcd's API: a type and a codec with the same name. */
+function isMessage({ declaration }: Export): boolean {
+  return declaration.signatures.some(({ text }) => /^const (\w+): Codec<\1>$/.test(text));
+}
+
+/** Whether a member gets a heading of its own, and not a row in a table. The members of `op` and `when` are functions. */
+function isCall(owner: Declaration, { kind }: Member): boolean {
+  return kind !== 'property' || (owner.kind === 'const' && /^[a-z]+$/.test(owner.name));
+}
+
+/** Returns a member's heading in the form in which programs use the member: `kv.get()`, `new Client()`. */
+function titleOf(ownerName: string, owner: Declaration, member: Member): string {
+  if (member.kind === 'constructor') return `new ${ownerName}()`;
+  // Programs call an instance of AnyStore `store`.
+  const receiver = member.isStatic
+    ? ownerName
+    : ownerName.replace(/^Any/, '').replace(/^./, (first) => first.toLowerCase());
+  return `${receiver}${member.name.startsWith('[') ? '' : '.'}${member.name}${isCall(owner, member) ? '()' : ''}`;
+}

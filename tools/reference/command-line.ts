@@ -1,0 +1,115 @@
+/** Writes docs/reference/command-line.md, and the report of all commands and flags. */
+import { flagName, settings } from '@quorate/server/config/settings';
+import type { Argument, Command, Option } from 'commander';
+import type { CommandHelp } from './commands.js';
+import { etcdFlagLines } from './etcd-flags.js';
+import { anchorOf, code, codeBlock, paragraphs, prose, table } from './markdown.js';
+import { reportOf } from './report.js';
+
+const SETTING_FLAGS: ReadonlySet<string | undefined> = new Set(
+  Object.values(settings).map(({ name }) => `--${flagName(name)}`),
+);
+
+export function commandLineBlock([program, ...all]: readonly CommandHelp[]): string {
+  if (program === undefined) return '';
+  const commands = all.filter(({ command }) => command.commands.length === 0);
+  // The options of more than a third of the commands are explained once.
+  const lines = commands.flatMap(({ command }) => linesOf(command));
+  const common = [...new Set(lines)].filter((line) => lines.filter((one) => one === line).length > commands.length / 3);
+  const sections = commands.map((help) => {
+    const own = linesOf(help.command);
+    return sectionOf(help, common.every((line) => own.includes(line)) ? common : []);
+  });
+  return paragraphs(
+    table(
+      ['command', 'description'],
+      commands.map(({ path, command }) => [`[${code(path)}](#${anchorOf(path)})`, summaryOf(command)]),
+    ),
+    '## Global options',
+    table(
+      HEAD,
+      program.command
+        .createHelp()
+        .visibleOptions(program.command)
+        .map((option) => rowOf(program.command, option)),
+    ),
+    epilogueOf(program.epilogue),
+    '## Common options',
+    table(
+      HEAD,
+      common.map((line) => line.split('\t')),
+    ),
+    ...sections,
+  );
+}
+
+const HEAD = ['argument or option', 'description'];
+
+/** Returns the rows of a command's options, each as one string so that rows can be compared. */
+function linesOf(command: Command): readonly string[] {
+  return command.options.map((option) => rowOf(command, option).join('\t'));
+}
+
+function summaryOf(command: Command): string {
+  return prose(command.description().replace(/(?<=\.)\s+[A-Z][^]*/, ''));
+}
+
+function rowOf(command: Command, option: Option): readonly string[] {
+  const text = `${command.createHelp().optionDescription(option)}${option.mandatory ? ' (required)' : ''}`;
+  return [
+    code(option.flags),
+    prose(text).replaceAll(
+      /\[([A-Z_, ]+)\]/g,
+      (_, names: string) => `(environment: ${names.split(', ').map(code).join(', ')})`,
+    ),
+  ];
+}
+
+function termOf(argument: Argument): string {
+  const name = `${argument.name()}${argument.variadic ? '...' : ''}`;
+  return argument.required ? `<${name}>` : `[${name}]`;
+}
+
+function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: readonly string[]): string {
+  if (ownHelp !== '') return paragraphs(`## ${path}`, codeBlock('text', ownHelp));
+  const hasSettings = command.options.some(({ long }) => SETTING_FLAGS.has(long));
+  const described = command.registeredArguments.map((one) => [
+    code(termOf(one)),
+    prose(command.createHelp().argumentDescription(one)),
+  ]);
+  const options = command.options
+    .filter(({ long }) => !SETTING_FLAGS.has(long))
+    .map((option) => rowOf(command, option));
+  return paragraphs(
+    `## ${path}`,
+    codeBlock('text', `${path} ${command.usage()}`),
+    prose(command.description()),
+    table(HEAD, [
+      ...described.filter(([, text]) => text !== ''),
+      ...options.filter((row) => !common.includes(row.join('\t'))),
+    ]),
+    common.length === 0 ? '' : 'Takes the [common options](#common-options).',
+    hasSettings ? 'Takes a flag for each [setting](settings.md).' : '',
+    epilogueOf(epilogue),
+  );
+}
+
+/** Turns indented lines into code, and leaves the other lines as prose. */
+function epilogueOf(epilogue: string): string {
+  const parts = epilogue.split(/((?:^ {2}.*\n?)+)/m).map((part, at) => {
+    if (at % 2 === 0) return prose(part.replace(/^Examples?:$/m, '').trim());
+    return codeBlock('sh', part.replaceAll(/^ {2}/gm, '').trimEnd());
+  });
+  return paragraphs(...parts);
+}
+
+export function flagsReport(commands: readonly CommandHelp[]): string {
+  const lines = commands.flatMap(({ path, command, ownHelp }) => [
+    `${path}: ${['command', ...command.registeredArguments.map(termOf)].join(' ')}`,
+    ...command.options.flatMap(({ short, long, flags }) =>
+      [short, long].flatMap((flag) => (flag === undefined ? [] : `${path} ${flag}: ${flags}`)),
+    ),
+    ...[...ownHelp.matchAll(/^ {2}(--[\w-]+)(?: \S+)?/gm)].map(([all, flag]) => `${path} ${flag}: ${all.trim()}`),
+  ]);
+  return reportOf('Commands and flags', [...lines, ...etcdFlagLines()]);
+}

@@ -1,0 +1,29 @@
+/** Writes the tables of etcd's flags in docs/operating/replacing-etcd.md. */
+import { etcdFlags } from '@quorate/cli/etcd-command/flags';
+import { code, prose, table } from './markdown.js';
+
+export function etcdFlagBlocks(): ReadonlyMap<string, string> {
+  const supported = etcdFlags.filter(({ standing }) => standing === 'supported');
+  const rows = supported.map((flag) => [code(`--${flag.name}`), code(flag.default), prose(flag.remark)]);
+  return new Map([
+    ['supported-flags', table(['supported flag', "etcd's default", 'in Quorate'], rows)],
+    ['refused-flags', byReason('refused')],
+    ['ignored-flags', byReason('ignored')],
+  ]);
+}
+
+function byReason(treatment: 'refused' | 'ignored'): string {
+  const flags = etcdFlags.filter(({ standing }) => standing === treatment);
+  const rows = [...new Set(flags.map(({ remark }) => remark))].map((reason) => {
+    const names = flags.filter(({ remark }) => remark === reason).map(({ name }) => code(`--${name}`));
+    return [prose(reason), names.join(' ')];
+  });
+  return table(['reason', `${treatment} flags`], rows);
+}
+
+export function etcdFlagLines(): readonly string[] {
+  return etcdFlags.map(
+    (flag) =>
+      `quorate-etcd --${flag.name}: ${flag.kind}, ${flag.standing}${flag.default === '' ? '' : `, default ${flag.default}`}`,
+  );
+}

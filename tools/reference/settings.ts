@@ -1,0 +1,63 @@
+/** Writes the tables of docs/reference/settings.md, and the report of all environment variables. */
+import { etcdFlags } from '@quorate/cli/etcd-command/flags';
+import { type Setting, settings } from '@quorate/server/config/settings';
+import { read, sources } from '../files.js';
+import { code, paragraphs, prose, table } from './markdown.js';
+import { reportOf } from './report.js';
+
+const SETTINGS = Object.values(settings) as readonly Setting<unknown>[];
+
+/** The page's sections, with the names of their settings. A setting that matches no pattern belongs to the first section. */
+const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
+  ['Member and cluster', /^$/],
+  ['Storage', /STORE_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
+  ['HTTP', /_HTTP_|^ROUTER_|^SERVICE_(KEY|VAL|MAX)_/],
+  ['TLS', /^QUORATE_TLS_/],
+  ['Security between members', /_PEER_TLS_|_JOIN_TOKEN/],
+  ['Users and rate limits', /_(ROOT|AUTH|PASSWORD|USER)_|_PER_SECOND/],
+  ['Logging', /^QUORATE_LOG_|AUDIT/],
+];
+
+export function settingsBlock(): string {
+  const sectionOf = ({ name }: Setting<unknown>): number =>
+    Math.max(
+      0,
+      SECTIONS.findIndex(([, names]) => names.test(name)),
+    );
+  const sections = SECTIONS.map(([title], at) => {
+    const rows = SETTINGS.filter((setting) => sectionOf(setting) === at).map((setting) => {
+      const { name, doc, kind, required } = setting;
+      return [code(name), prose(doc), required === 'no' ? code(defaultOf(setting)) : 'required', prose(kind.allowed)];
+    });
+    return paragraphs(`## ${title}`, table(['setting', 'description', 'default', 'allowed values'], rows));
+  });
+  return paragraphs(...sections);
+}
+
+function defaultOf({ kind, default: value }: Setting<unknown>): string {
+  return value === undefined ? '' : kind.format(value);
+}
+
+/** Matches the variables that the programs read without the table of settings, such as `env['QUORATE_USER']`. */
+const VARIABLE = /(?<=\benv\[')\w+(?=')|(?<=')QUORATE_\w+(?=')/g;
+
+export function variablesReport(): string {
+  const lines = new Map<string, string>();
+  for (const file of sources('packages/cli/src')) {
+    for (const [name] of read(file).matchAll(VARIABLE)) lines.set(name, 'read directly');
+  }
+  for (const setting of SETTINGS) {
+    const value = defaultOf(setting);
+    lines.set(
+      setting.name,
+      `setting${setting.required === 'no' ? '' : ', required'}${value === '' ? '' : `, default ${value}`}`,
+    );
+    if (setting.secret) lines.set(`${setting.name}_FILE`, 'file with a secret');
+  }
+  for (const { name } of etcdFlags)
+    lines.set(`ETCD_${name.toUpperCase().replaceAll('-', '_')}`, 'flag of quorate-etcd');
+  return reportOf(
+    'Environment variables',
+    [...lines].map(([name, text]) => `${name}: ${text}`),
+  );
+}
