@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 clients check format build build-in-turn package image simulate calls bench bench-etcd mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 clients check reference format build build-in-turn package image simulate calls bench bench-etcd mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -47,6 +47,10 @@ check: build ## formatting, lint and the repository's own rules
 	@$(BIN)/biome ci --colors=off .
 	@$(BIN)/oxlint --type-aware --deny-warnings
 	@node tools/dist/check.js
+	@node tools/dist/reference/main.js --check
+
+reference: build ## generate the references in docs/ and the API report from the code
+	@node tools/dist/reference/main.js
 
 format: $(NPM_STAMP) ## format every file
 	@$(BIN)/biome check --write .

@@ -11,6 +11,7 @@ const pages = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'SECURITY.md',
+  'api-report/README.md',
   ...manual,
   ...filesOf('packages', 'README.md'),
 ];
