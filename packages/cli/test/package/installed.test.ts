@@ -155,6 +155,11 @@ test('three members serve the client of the same package', async () => {
   }
 });
 
+/** Splits a program at white space, and leaves out comments and addresses. */
+function wordsOf(code: string): readonly string[] {
+  return code.replaceAll(/\/\/.*|localhost:\d+/g, '').match(/\S+/g) ?? [];
+}
+
 test('quorate dev prints lines that work as they are, and leaves nothing behind', async () => {
   const at = path.join(folder, 'user');
   const member = spawn(process.execPath, [program('user', 'quorate'), 'dev', '--port', '0'], {
@@ -172,7 +177,6 @@ test('quorate dev prints lines that work as they are, and leaves nothing behind'
   writeFileSync(path.join(at, file), library);
   assert.equal(await run(process.execPath, ['request.mjs'], at), '201\n', shown);
   assert.equal(await run(process.execPath, [file], at), 'hello\n', shown);
-  const wordsOf = (code: string): string[] => code.replaceAll(/\/\/.*|localhost:\d+/g, '').match(/\S+/g) ?? [];
   const taught = readFileSync(path.join(ROOT, 'examples', 'connect.mjs'), 'utf8');
   assert.deepEqual(wordsOf(library), wordsOf(taught), 'the guide teaches another program');
   const ended = new Promise((resolve) => member.once('exit', resolve));
