@@ -10,7 +10,7 @@
  *     <row>.txt                   the CPU time of each code area, and the call tree
  *     <row>-<member>.svg          the call tree as a flame chart
  *     <row>-<member>.cpuprofile   V8's profile, for the developer tools of browsers
- *     rooms.json, rooms.md        the CPU time of each code area in all benchmarks; also printed
+ *     areas.json, areas.md        the CPU time of each code area in all benchmarks; also printed
  *
  * Each thread's total CPU time comes from the kernel. V8's samples are used only to split the main thread's total among the code areas.
  * Sampling makes calls a few percent slower than in `make bench-etcd`.
@@ -22,7 +22,7 @@ import { parseArgs } from 'node:util';
 import { machine, requireTools } from './etcd/cluster.js';
 import type { System, SystemMember } from './etcd/systems.js';
 import { type Row, type Run, rowsOf, warmUp, withRow } from './etcd/throughput.js';
-import { type CallTree, callTree, ROOMS, type Room, roomShares } from './profile/call-tree.js';
+import { AREAS, type Area, areaShares, type CallTree, callTree } from './profile/call-tree.js';
 import { flameChart, textChart } from './profile/flame-chart.js';
 import { SAMPLER, type Sampled, Sampling } from './profile/sampling.js';
 
@@ -44,7 +44,7 @@ interface Profiled {
   readonly role: 'leader' | 'follower';
   readonly perSecond: number;
   readonly totalMicros: number;
-  readonly roomMicros: Readonly<Record<Room, number>>;
+  readonly areaMicros: Readonly<Record<Area, number>>;
   readonly diskThreadsMicros: number;
   readonly otherThreadsMicros: number;
   /** Percentage of samples in which the main thread waited for events. */
@@ -68,7 +68,7 @@ async function profileRow({ name }: Row, run: Run, system: System, leader: Syste
     const file = fileOf(`${name} ${role}`);
     writeFileSync(`${file}.cpuprofile`, JSON.stringify(one.profile));
     writeFileSync(`${file}.svg`, flameChart(tree.root, mainMicros, `${name}: ${role}`));
-    return `${name}: ${role}\n\n${roomTable(profiled)}\n\n${textChart(tree.root, mainMicros)}`;
+    return `${name}: ${role}\n\n${areaTable(profiled)}\n\n${textChart(tree.root, mainMicros)}`;
   });
   writeFileSync(`${fileOf(name)}.txt`, texts.join('\n'));
   console.error(`${name}: ${Math.round(result.perSecond)}/s`);
@@ -84,12 +84,12 @@ function summarised(
   tree: CallTree,
   calls: number,
 ): Profiled {
-  const shares = roomShares(tree);
-  const roomMicros = Object.fromEntries(ROOMS.map((room) => [room, ((shares.get(room) ?? 0) * mainMicros) / calls]));
+  const shares = areaShares(tree);
+  const areaMicros = Object.fromEntries(AREAS.map((area) => [area, ((shares.get(area) ?? 0) * mainMicros) / calls]));
   return {
     ...about,
     totalMicros: (mainMicros + diskMicros + otherMicros) / calls,
-    roomMicros: roomMicros as Record<Room, number>,
+    areaMicros: areaMicros as Record<Area, number>,
     diskThreadsMicros: diskMicros / calls,
     otherThreadsMicros: otherMicros / calls,
     idlePercent: (100 * tree.idle) / Math.max(1, tree.idle + tree.root.total),
@@ -98,7 +98,7 @@ function summarised(
 
 const COLUMNS: readonly (readonly [string, (one: Profiled) => number])[] = [
   ['all', ({ totalMicros }) => totalMicros],
-  ...ROOMS.map((room) => [room, ({ roomMicros }: Profiled) => roomMicros[room]] as const),
+  ...AREAS.map((area) => [area, ({ areaMicros }: Profiled) => areaMicros[area]] as const),
   ['disk threads', ({ diskThreadsMicros }) => diskThreadsMicros],
   ['other threads', ({ otherThreadsMicros }) => otherThreadsMicros],
 ];
@@ -107,10 +107,10 @@ function shown(micros: number): string {
   return micros >= 100 ? micros.toFixed(0) : micros.toFixed(micros >= 10 ? 1 : 2);
 }
 
-function roomTable(one: Profiled): string {
-  const lines = COLUMNS.map(([room, micros]) => {
+function areaTable(one: Profiled): string {
+  const lines = COLUMNS.map(([area, micros]) => {
     const percent = (100 * micros(one)) / one.totalMicros;
-    return `${room.padEnd(16)}${shown(micros(one)).padStart(9)} µs${percent.toFixed(1).padStart(8)} %`;
+    return `${area.padEnd(16)}${shown(micros(one)).padStart(9)} µs${percent.toFixed(1).padStart(8)} %`;
   });
   return [`CPU for one call; the main thread is idle for ${one.idlePercent.toFixed(0)} % of the time`, ...lines].join(
     '\n',
@@ -118,7 +118,7 @@ function roomTable(one: Profiled): string {
 }
 
 function table(): string {
-  const head = ['row', 'member', 'idle', ...COLUMNS.map(([room]) => room)];
+  const head = ['row', 'member', 'idle', ...COLUMNS.map(([area]) => area)];
   const lines = all.map((one) => {
     const cells = [one.row, one.role, `${one.idlePercent.toFixed(0)} %`];
     return `| ${[...cells, ...COLUMNS.map(([, micros]) => shown(micros(one)))].join(' | ')} |`;
@@ -131,6 +131,6 @@ mkdirSync(values.out, { recursive: true });
 for (const row of rowsOf(values.rows))
   await withRow('quorate', row, { preload: SAMPLER }, (run, system, leader) => profileRow(row, run, system, leader));
 const about = { date: new Date().toISOString(), machine: machine(), node: process.version, seconds };
-writeFileSync(path.join(values.out, 'rooms.json'), `${JSON.stringify({ about, rows: all }, undefined, 1)}\n`);
-writeFileSync(path.join(values.out, 'rooms.md'), `${table()}\n`);
+writeFileSync(path.join(values.out, 'areas.json'), `${JSON.stringify({ about, rows: all }, undefined, 1)}\n`);
+writeFileSync(path.join(values.out, 'areas.md'), `${table()}\n`);
 console.log(`CPU µs per request\n\n${table()}`);

@@ -43,7 +43,7 @@ class Counter implements WatchSink {
 
 let counted = 0;
 
-class Room {
+class Fixture {
   readonly store = new Store(platform, { collectEvents: false });
   readonly hub = new WatchHub(() => this.store, {
     requestTurn: () => undefined,
@@ -65,13 +65,18 @@ class Room {
   }
 }
 
-function measurePut(what: string, watch: (room: Room) => void, puts: number, key: (index: number) => string): void {
-  const room = new Room();
-  watch(room);
-  for (let index = 0; index < puts / 4; index++) room.put(key(index));
+function measurePut(
+  what: string,
+  watch: (fixture: Fixture) => void,
+  puts: number,
+  key: (index: number) => string,
+): void {
+  const fixture = new Fixture();
+  watch(fixture);
+  for (let index = 0; index < puts / 4; index++) fixture.put(key(index));
   counted = 0;
   const began = performance.now();
-  for (let index = 0; index < puts; index++) room.put(key(index));
+  for (let index = 0; index < puts; index++) fixture.put(key(index));
   const ms = performance.now() - began;
   row(`apply and publish a put, ${what}`, `${us(ms / puts)}, ${(counted / puts).toFixed(0)} events`);
 }
@@ -80,24 +85,34 @@ const prefix = (index: number): { key: string; rangeEnd: string } => ({ key: `p$
 const spread = (index: number): string => `k${index % WATCHERS}`;
 
 measurePut('no watcher', () => undefined, 200_000, spread);
-measurePut('1 watcher elsewhere', (room) => room.watch(1, () => ({ key: 'other' })), 200_000, spread);
-measurePut('10,000 watchers on one prefix elsewhere', (room) => room.watch(WATCHERS, () => prefix(0)), 200_000, spread);
-measurePut('10,000 watchers on distinct prefixes elsewhere', (room) => room.watch(WATCHERS, prefix), 200_000, spread);
+measurePut('1 watcher elsewhere', (fixture) => fixture.watch(1, () => ({ key: 'other' })), 200_000, spread);
+measurePut(
+  '10,000 watchers on one prefix elsewhere',
+  (fixture) => fixture.watch(WATCHERS, () => prefix(0)),
+  200_000,
+  spread,
+);
+measurePut(
+  '10,000 watchers on distinct prefixes elsewhere',
+  (fixture) => fixture.watch(WATCHERS, prefix),
+  200_000,
+  spread,
+);
 measurePut(
   '10,000 watchers on distinct keys, one hit',
-  (room) => room.watch(WATCHERS, (index) => ({ key: `k${index}` })),
+  (fixture) => fixture.watch(WATCHERS, (index) => ({ key: `k${index}` })),
   200_000,
   spread,
 );
 measurePut(
   '10,000 watchers on distinct prefixes, one hit',
-  (room) => room.watch(WATCHERS, prefix),
+  (fixture) => fixture.watch(WATCHERS, prefix),
   200_000,
   (index) => `p${index % WATCHERS}/x`,
 );
 measurePut(
   '10,000 watchers on that key',
-  (room) => room.watch(WATCHERS, () => ({ key: 'k' })),
+  (fixture) => fixture.watch(WATCHERS, () => ({ key: 'k' })),
   500,
   () => 'k',
 );
@@ -108,10 +123,10 @@ function measureCatchUp(
   count: number,
   key: (index: number) => string,
 ): void {
-  const room = new Room();
-  for (let index = 0; index < HISTORY; index++) room.put(key(index));
+  const fixture = new Fixture();
+  for (let index = 0; index < HISTORY; index++) fixture.put(key(index));
   const before = memory();
-  room.watch(count, options);
+  fixture.watch(count, options);
   const opened = memory();
   counted = 0;
   let longestMs = 0;
@@ -120,7 +135,7 @@ function measureCatchUp(
   const began = performance.now();
   for (let more = true; more; turns++) {
     const at = performance.now();
-    more = room.hub.poll(POLL_STEPS);
+    more = fixture.hub.poll(POLL_STEPS);
     longestMs = Math.max(longestMs, performance.now() - at);
     if (turns % 256 === 0) highest = Math.max(highest, process.memoryUsage().heapUsed / 1e6);
   }

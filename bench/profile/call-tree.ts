@@ -1,5 +1,5 @@
 /**
- * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area (type Room) is a package, a folder, or a part
+ * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area is a package, a folder, or a part
  * of Node.js.
  *
  * CPU time is estimated from the number of samples, not from the intervals between samples. Those intervals would overstate the CPU time,
@@ -8,7 +8,7 @@
 import type { Profiler } from 'node:inspector';
 
 /** The code areas to which a profile attributes CPU time, in the order in which a request passes through them. */
-export const ROOMS = [
+export const AREAS = [
   'grpc',
   'proto',
   'server',
@@ -25,13 +25,13 @@ export const ROOMS = [
   'collection',
   'kernel, libuv',
 ] as const;
-export type Room = (typeof ROOMS)[number];
+export type Area = (typeof AREAS)[number];
 
 /**
  * Patterns that assign each source file to a code area. The first match wins. An adapter counts towards the area that uses it: for example,
  * adapters/disk counts as `wal`.
  */
-const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
+const AREA_OF_FILE: readonly (readonly [RegExp, Area])[] = [
   [/\/grpc\/dist\//, 'grpc'],
   [/\/proto\/dist\//, 'proto'],
   [/\/server\/dist\//, 'server'],
@@ -46,7 +46,7 @@ const ROOM_OF_FILE: readonly (readonly [RegExp, Room])[] = [
 ];
 
 /** Code areas for V8's pseudo-functions, such as garbage collection. */
-const NO_FUNCTION: Readonly<Record<string, Room>> = {
+const NO_FUNCTION: Readonly<Record<string, Area>> = {
   '(garbage collector)': 'collection',
   '(program)': 'kernel, libuv',
 };
@@ -57,7 +57,7 @@ export interface Call {
   readonly name: string;
   /** File and line; empty for native functions. */
   readonly place: string;
-  readonly room: Room;
+  readonly area: Area;
   /** Number of samples taken in the function itself. */
   readonly self: number;
   /** Number of samples taken in the function and its callees. */
@@ -78,7 +78,7 @@ export function callTree(profile: Profiler.Profile): CallTree {
   let idle = 0;
   const read = (
     node: Profiler.ProfileNode,
-    caller: { readonly room: Room; readonly url: string },
+    caller: { readonly area: Area; readonly url: string },
   ): Call | undefined => {
     const { functionName, lineNumber } = node.callFrame;
     const self = node.hitCount ?? 0;
@@ -88,26 +88,26 @@ export function callTree(profile: Profiler.Profile): CallTree {
     }
     const isNative = node.callFrame.url === '';
     const url = isNative ? caller.url : node.callFrame.url;
-    const room = NO_FUNCTION[functionName] ?? (isNative ? nativeRoom(caller) : roomOf(url));
+    const area = NO_FUNCTION[functionName] ?? (isNative ? nativeArea(caller) : areaOf(url));
     const calls = (node.children ?? [])
-      .flatMap((id) => read(nodes.get(id) as Profiler.ProfileNode, { room, url }) ?? [])
+      .flatMap((id) => read(nodes.get(id) as Profiler.ProfileNode, { area, url }) ?? [])
       .toSorted((a, b) => b.total - a.total);
     const total = calls.reduce((sum, call) => sum + call.total, self);
     const place = isNative ? '' : `${shortened(url)}:${lineNumber + 1}`;
-    return { name: functionName === '' ? ANONYMOUS : functionName, place, room, self, total, calls };
+    return { name: functionName === '' ? ANONYMOUS : functionName, place, area, self, total, calls };
   };
-  const root = read(profile.nodes[0] as Profiler.ProfileNode, { room: 'node', url: '' });
+  const root = read(profile.nodes[0] as Profiler.ProfileNode, { area: 'node', url: '' });
   if (root === undefined) throw new Error('a profile begins with its root');
   return { root: { ...root, name: '(all but idle)' }, idle };
 }
 
-function roomOf(url: string): Room {
-  return ROOM_OF_FILE.find(([file]) => file.test(url))?.[1] ?? 'node';
+function areaOf(url: string): Area {
+  return AREA_OF_FILE.find(([file]) => file.test(url))?.[1] ?? 'node';
 }
 
 /** Returns the code area of a native function, which is its caller's area. The exception is socket writes, which have their own area. */
-function nativeRoom(caller: { readonly room: Room; readonly url: string }): Room {
-  return caller.url === 'node:internal/stream_base_commons' ? 'socket writes' : caller.room;
+function nativeArea(caller: { readonly area: Area; readonly url: string }): Area {
+  return caller.url === 'node:internal/stream_base_commons' ? 'socket writes' : caller.area;
 }
 
 function shortened(url: string): string {
@@ -115,12 +115,12 @@ function shortened(url: string): string {
 }
 
 /** Returns each code area's share of the non-idle samples. The shares add up to 1. */
-export function roomShares({ root }: CallTree): ReadonlyMap<Room, number> {
-  const samples = new Map<Room, number>(ROOMS.map((room) => [room, 0]));
+export function areaShares({ root }: CallTree): ReadonlyMap<Area, number> {
+  const samples = new Map<Area, number>(AREAS.map((area) => [area, 0]));
   const add = (call: Call): void => {
-    samples.set(call.room, (samples.get(call.room) ?? 0) + call.self);
+    samples.set(call.area, (samples.get(call.area) ?? 0) + call.self);
     for (const one of call.calls) add(one);
   };
   add(root);
-  return new Map([...samples].map(([room, count]) => [room, count / Math.max(1, root.total)]));
+  return new Map([...samples].map(([area, count]) => [area, count / Math.max(1, root.total)]));
 }

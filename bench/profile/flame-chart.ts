@@ -2,7 +2,7 @@
  * Draws a call tree as an SVG flame chart with tooltips, or as indented text. In the chart, each function is a bar below its caller, and
  * the bar's width shows the CPU time of the function and its callees.
  */
-import { ANONYMOUS, type Call, ROOMS, type Room } from './call-tree.js';
+import { ANONYMOUS, AREAS, type Area, type Call } from './call-tree.js';
 
 const WIDTH = 1400;
 const TOP = 52;
@@ -12,9 +12,9 @@ const FONT_WIDTH = 6.4;
 const BAR_MIN = 0.6;
 const LEGEND_COLUMN = 92;
 
-/** Returns a code area's colour. Areas that are adjacent in ROOMS get clearly different hues. */
-function colour(room: Room): string {
-  return `hsl(${(ROOMS.indexOf(room) * 137) % 360} 62% 74%)`;
+/** Returns a code area's colour. Areas that are adjacent in AREAS get clearly different hues. */
+function colour(area: Area): string {
+  return `hsl(${(AREAS.indexOf(area) * 137) % 360} 62% 74%)`;
 }
 
 /** Returns the function's name, or its file and line if it is anonymous. */
@@ -36,9 +36,9 @@ export function flameChart(root: Call, micros: number, title: string): string {
     depthMax = Math.max(depthMax, depth);
     const y = TOP + depth * ROW_HEIGHT;
     const label = escaped(labelOf(call).slice(0, Math.max(0, Math.floor((width - 4) / FONT_WIDTH))));
-    const about = `${call.name} ${call.place}\n${call.room}; ${figures(call, root, micros)}, itself ${percent(call.self / root.total)}`;
+    const about = `${call.name} ${call.place}\n${call.area}; ${figures(call, root, micros)}, itself ${percent(call.self / root.total)}`;
     bars.push(
-      `<g><title>${escaped(about)}</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(BAR_MIN, width - 0.4).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${colour(call.room)}"/>` +
+      `<g><title>${escaped(about)}</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(BAR_MIN, width - 0.4).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${colour(call.area)}"/>` +
         `${label.length > 1 ? `<text x="${(x + 2).toFixed(1)}" y="${y + 12}">${label}</text>` : ''}</g>`,
     );
     let at = x;
@@ -49,9 +49,9 @@ export function flameChart(root: Call, micros: number, title: string): string {
   };
   draw(root, 0, 0);
   const height = TOP + (depthMax + 1) * ROW_HEIGHT + 6;
-  const legend = ROOMS.map((room, i) => {
+  const legend = AREAS.map((area, i) => {
     const x = 4 + i * LEGEND_COLUMN;
-    return `<rect x="${x}" y="28" width="10" height="10" fill="${colour(room)}"/><text x="${x + 13}" y="37">${room}</text>`;
+    return `<rect x="${x}" y="28" width="10" height="10" fill="${colour(area)}"/><text x="${x + 13}" y="37">${area}</text>`;
   });
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" font-family="sans-serif" font-size="11">
 <rect width="100%" height="100%" fill="#fff"/>

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import type { Profiler } from 'node:inspector';
 import { test } from 'node:test';
-import { type CallTree, callTree, roomShares } from '../profile/call-tree.js';
+import { areaShares, type CallTree, callTree } from '../profile/call-tree.js';
 import { flameChart, textChart } from '../profile/flame-chart.js';
 
 /** Builds a profile from lines of "name url samples". Callees are indented below their caller, and "-" marks native code. */
@@ -43,8 +43,8 @@ test('idle time is counted apart', () => {
   assert.equal(TREE.root.total, 100);
 });
 
-test('samples count for the room of their file, native ones for their caller, socket calls for themselves', () => {
-  const shares = [...roomShares(TREE)].filter(([, share]) => share > 0);
+test('samples count for the area of their file, native ones for their caller, socket calls for themselves', () => {
+  const shares = [...areaShares(TREE)].filter(([, share]) => share > 0);
   assert.deepEqual(Object.fromEntries(shares), {
     grpc: 0.03,
     replica: 0.03,

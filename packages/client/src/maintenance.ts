@@ -110,8 +110,8 @@ export class Maintenance {
   /** Clears the given alarm, or all alarms if `alarm` is omitted. */
   async disarm(alarm?: MemberAlarm, options?: CallOptions): Promise<void> {
     const taken = optionsOf('disarm', options, CALL);
-    const standing = alarm === undefined ? await this.#alarms(taken) : [alarmOf(alarm)];
-    for (const { memberId: memberID, alarm: kind } of standing) {
+    const active = alarm === undefined ? await this.#alarms(taken) : [alarmOf(alarm)];
+    for (const { memberId: memberID, alarm: kind } of active) {
       await this.#calls.call(METHODS.Alarm, { action: 'DEACTIVATE', memberID, alarm: kind }, taken);
     }
   }

@@ -96,8 +96,8 @@ export class Connections implements ConnectionOwner {
     this.#onHandlerError(error);
   }
 
-  scheduleRoom(connection: Connection): void {
-    setImmediate(() => connection.serveRoom());
+  scheduleResume(connection: Connection): void {
+    setImmediate(() => connection.resumeBlocked());
   }
 
   close(graceMs: number): Promise<void> {
@@ -148,7 +148,7 @@ export class Connections implements ConnectionOwner {
   /** Ends stalled calls, the longest stalled first, until the queued responses fit in `serverQueueBytesMax`. */
   #endUnread(): void {
     const stalled = [...this.#connections].flatMap((connection) =>
-      connection.sender.room.stalled().map((call) => ({ call, connection })),
+      connection.sender.backpressure.stalled().map((call) => ({ call, connection })),
     );
     stalled.sort((a, b) => b.call.stalledTicks - a.call.stalledTicks);
     for (const { call, connection } of stalled) {

@@ -1,7 +1,7 @@
 /**
  * What must hold of a member at any time (checkState) and between two times with one input in between (checkTransition).
  *
- * Tests and the simulator call these after every step. They look from outside at what the rooms keep up from inside, so
+ * Tests and the simulator call these after every step. They look from outside at what the modules maintain from inside, so
  * they say it again in other words: a mistake has to be made twice to stay hidden. Ids are cited by tests and documents.
  *
  *     S1 marks     S2 log      S3 role     S4 leader's progress     S5 configuration     S6 bytes     S7 nothing left over

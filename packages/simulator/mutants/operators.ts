@@ -12,16 +12,16 @@ export const operators: readonly Mutant[] = [
   {
     bug: 'own',
     name: 'one-word-stops-a-member',
-    planted: 'standing: a member stops as soon as one other calls it removed, though it has a quorum',
+    planted: 'stop conditions: a member stops as soon as one other calls it removed, though it has a quorum',
     kind: 'liveness',
     edits: [
       inReplica(
-        'core/maintenance/standing',
+        'core/maintenance/stop-conditions',
         "return voteResult(config, (id) => !reporters.has(id)) === 'lost';",
         'return reporters.size > 0;',
       ),
     ],
-    test: replicaTest('core/maintenance/standing'),
+    test: replicaTest('core/maintenance/stop-conditions'),
   },
   {
     bug: 'own',
@@ -88,20 +88,20 @@ export const operators: readonly Mutant[] = [
     planted: 'driver: a process that stood still goes on at once, though another one may have taken its data folder',
     kind: 'safety',
     edits: [
-      inReplica('core/driver', 'if (this.#tenure?.isDoubtful === true)', 'if (false)'),
-      inReplica('core/driver', 'if (!tenure.isDoubtful)', 'if (true)'),
+      inReplica('core/driver', 'if (this.#ownership?.isDoubtful === true)', 'if (false)'),
+      inReplica('core/driver', 'if (!ownership.isDoubtful)', 'if (true)'),
     ],
   },
   {
     bug: 'own',
     name: 'folder-taken-from-the-living',
-    planted: 'vigil: another machine takes a data folder at once, whether its holder shows signs of life or not',
+    planted: 'takeover: another machine takes a data folder at once, whether its holder shows signs of life or not',
     kind: 'safety',
     edits: [
-      inReplica('core/ownership/vigil', 'nowMs + stillMs', 'nowMs'),
-      inReplica('core/ownership/vigil', 'if (last === sign)', 'if (true)'),
+      inReplica('core/ownership/takeover', 'nowMs + stillMs', 'nowMs'),
+      inReplica('core/ownership/takeover', 'if (last === sign)', 'if (true)'),
     ],
-    test: replicaTest('core/ownership/tenure'),
+    test: replicaTest('core/ownership/ownership'),
   },
   {
     ...foundInDeployments,

@@ -80,7 +80,7 @@ export const storage: readonly Mutant[] = [
         'else if (!isPublished || known.instance === "")',
       ),
       inReplica(
-        'core/maintenance/standing',
+        'core/maintenance/stop-conditions',
         "if (taken === '' || taken === folderOfGivenId)",
         'if (taken !== undefined)',
       ),
@@ -108,16 +108,16 @@ export const storage: readonly Mutant[] = [
         'if (this.#halted)',
       ),
     ],
-    test: replicaTest('core/maintenance/standing'),
+    test: replicaTest('core/maintenance/stop-conditions'),
   },
   {
     bug: 'B35',
     name: 'stray-stays-alone',
     planted:
-      'standing: whoever has founded a cluster alone, and again with an empty folder, goes on beside those added since',
+      'stop conditions: whoever has founded a cluster alone, and again with an empty folder, goes on beside those added since',
     kind: 'liveness',
-    edits: [inReplica('core/maintenance/standing', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
-    test: replicaTest('core/maintenance/standing'),
+    edits: [inReplica('core/maintenance/stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
+    test: replicaTest('core/maintenance/stop-conditions'),
   },
   {
     bug: 'B35',

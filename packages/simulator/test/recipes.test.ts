@@ -1,8 +1,8 @@
 /** Tests the recipes on simulated clusters. `quorate simulate --recipe all` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { lockWithoutFence } from '../src/recipes/holds.js';
 import { RECIPE_NAMES, runCrew, runRecipe } from '../src/recipes/run.js';
-import { lockWithoutFence } from '../src/recipes/turns.js';
 
 for (const name of RECIPE_NAMES) {
   test(`${name}: seed 1 breaks no rule`, async () => {

@@ -13,30 +13,30 @@ import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
-import { abandon, lineOf, patiently, TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
+import { abandon, acquire, HOLD, type Hold, type HoldOptions, patiently, queueOf } from './wait-queue.js';
 
-export interface BarrierOptions extends TurnOptions {
+export interface BarrierOptions extends HoldOptions {
   /** Number of processes that must have arrived. */
   readonly count: number;
 }
 
-const BARRIER: Table<BarrierOptions> = { ...TURN, count: checks.integer(1) };
+const BARRIER: Table<BarrierOptions> = { ...HOLD, count: checks.integer(1) };
 const MISSING = 'others have not arrived';
 
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
-export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<Turn> {
-  const { count, ...turn } = checks.optionsOf('barrier', options, BARRIER);
+export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<Hold> {
+  const { count, ...holdOptions } = checks.optionsOf('barrier', options, BARRIER);
   const round = {
     count: BARRIER.count('count', count),
-    isPatient: turn.waitMs !== 0,
+    isPatient: holdOptions.waitMs !== 0,
   };
-  return await patiently(store, checks.name('name', name), turn, async (signal, waits) => {
+  return await patiently(store, checks.name('name', name), holdOptions, async (signal, waits) => {
     // Mark this process as waiting before its first request. If `waitMs` runs out, the error is then `conflict` even if the store has not
     // responded yet.
-    if (turn.deadlineMs === undefined) waits(MISSING);
+    if (holdOptions.deadlineMs === undefined) waits(MISSING);
     for (;;) {
-      const arrival = { ...turn, waitMs: Infinity, deadlineMs: Infinity, signal };
-      const arrived = await takeTurn(store, name, arrival, { holdersMax: Infinity });
+      const arrival = { ...holdOptions, waitMs: Infinity, deadlineMs: Infinity, signal };
+      const arrived = await acquire(store, name, arrival, { holdersMax: Infinity });
       waits(MISSING);
       if (await pass(store, arrived, round, signal)) return arrived;
     }
@@ -53,14 +53,14 @@ interface Round {
  *
  * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
-async function pass(store: BasicStore, arrived: Turn, round: Round, signal: AbortSignal): Promise<boolean> {
+async function pass(store: BasicStore, arrived: Hold, round: Round, signal: AbortSignal): Promise<boolean> {
   const { name } = arrived;
   let isOpen = false;
   try {
     // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the barrier may have
     // opened meanwhile, and some processes may already have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: arrived.revision })) {
-      const arrivals = lineOf(name, state.values());
+      const arrivals = queueOf(name, state.values());
       if (!arrivals.some(({ createRevision }) => createRevision === arrived.revision)) return false;
       isOpen = arrivals.length >= round.count;
       if (isOpen) return true;

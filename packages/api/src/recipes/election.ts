@@ -16,9 +16,12 @@ import type { BasicStore } from '../store/basic-store.js';
 import { deadlineOf } from './deadline.js';
 import { follow } from './follow.js';
 import { isPassingSomeDay, persist } from './retry.js';
-import { lineOf, TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
+import { acquire, HOLD, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
-export interface LeadOptions extends Omit<TurnOptions, 'waitMs'> {
+/** The hold on the leadership of an election. */
+type Turn = Hold;
+
+export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {
   /** Name by which others see this process. Default: its host and process ID. */
   readonly as?: string;
   /** Timeout in milliseconds for joining the election initially. It does not limit the wait to become leader. Default: no limit. */
@@ -44,7 +47,7 @@ export interface Leader {
   readonly revision: number;
 }
 
-const LEAD: Table<LeadOptions> = { ttlMs: TURN.ttlMs, ...CALL, as: checks.text };
+const LEAD: Table<LeadOptions> = { ttlMs: HOLD.ttlMs, ...CALL, as: checks.text };
 const LEADER: Table<LeaderOptions> = CALL;
 
 /** Maximum number of `cause` links to follow when inspecting an error. */
@@ -57,15 +60,15 @@ const CAUSES_MAX = 8;
  * If `work` throws, the call rejects with that error. Errors after an abort or a loss of leadership are ignored.
  */
 export async function lead(store: BasicStore, name: string, work: LeaderWork, options?: LeadOptions): Promise<void> {
-  const { signal, deadlineMs, as = store.processName, ...turn } = checks.optionsOf('lead', options, LEAD);
+  const { signal, deadlineMs, as = store.processName, ...holdOptions } = checks.optionsOf('lead', options, LEAD);
   const run = checks.callback<LeaderWork>()('work', work);
   checks.name('name', name);
   const ends = linked(signal, store.closing);
   const deadline = deadlineOf(store, name, ends, deadlineMs);
   try {
     for (;;) {
-      const candidacy = { ...turn, signal: ends.signal };
-      const campaign = (): Promise<Turn> => takeTurn(store, name, candidacy, { value: as, joined: deadline.clear });
+      const candidacy = { ...holdOptions, signal: ends.signal };
+      const campaign = (): Promise<Hold> => acquire(store, name, candidacy, { value: as, joined: deadline.clear });
       const leadership = await persist(store, ends.signal, campaign, isPassingSomeDay);
       if (leadership === undefined || (await leadOnce(store, leadership, run, ends.signal))) break;
     }
@@ -79,7 +82,7 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
 }
 
 /** Runs `work` for one period of leadership. Returns false if leadership was lost and the caller should campaign again. */
-async function leadOnce(store: BasicStore, leadership: Turn, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
+async function leadOnce(store: BasicStore, leadership: Hold, work: LeaderWork, signal: AbortSignal): Promise<boolean> {
   const ends = linked(leadership.signal, signal);
   try {
     // Do not start `work` if the signal is already aborted. The signal would fire no further `abort` event, so `work` could wait forever
@@ -107,7 +110,7 @@ function isLockLost(error: unknown, depth = 0): boolean {
 }
 
 /** Asks the store whether the leader's key still exists. Returns false once the signal is aborted. */
-async function isHeld(store: BasicStore, { key, revision }: Turn, signal: AbortSignal): Promise<boolean> {
+async function isHeld(store: BasicStore, { key, revision }: Hold, signal: AbortSignal): Promise<boolean> {
   const found = await persist(store, signal, () => store.kv.get(key, { signal }));
   return found?.createRevision === revision;
 }
@@ -136,7 +139,7 @@ async function* leaders(
   try {
     for await (const { state } of follow(store, { prefix }, { signal: ends.signal, left })) {
       deadline.clear();
-      const [first] = lineOf(name, state.values());
+      const [first] = queueOf(name, state.values());
       if (!isFirst && first?.modRevision === last?.modRevision) continue;
       isFirst = false;
       last = first;

@@ -14,7 +14,7 @@ import { linked } from '../common/signals.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { deadlineOf } from './deadline.js';
 import { isPassingSomeDay, persist, warn } from './retry.js';
-import { type Turn, takeTurn } from './turns.js';
+import { acquire, type Hold } from './wait-queue.js';
 
 export interface ScheduleOptions {
   /** Time zone of the cron pattern, such as `Europe/Berlin`. Default: UTC, because the processes may be in different time zones. */
@@ -33,7 +33,7 @@ export interface ScheduleOptions {
  * One scheduled run, which also acts as a lock. Pass the run as the `fence` option of writes, and stop working when its `signal` is
  * aborted.
  */
-export interface Run extends Turn {
+export interface Run extends Hold {
   /** The run's scheduled start time. */
   readonly plannedAt: Date;
 }
@@ -131,20 +131,20 @@ async function runOnce(
     return false;
   };
   if (await isDone()) return {};
-  const turn = await takeTurn(store, `${PREFIX}${name}/run`, options, { value: store.processName });
-  const ends = linked(turn.signal, options.signal);
+  const hold = await acquire(store, `${PREFIX}${name}/run`, options, { value: store.processName });
+  const ends = linked(hold.signal, options.signal);
   try {
     if ((await isDone()) || ends.signal.aborted) return {};
     let ended: { readonly error?: unknown } = {};
     try {
-      await work({ ...turn, signal: ends.signal, plannedAt });
+      await work({ ...hold, signal: ends.signal, plannedAt });
     } catch (error) {
       // If the run lost its lock or was aborted, do not record it as done. Another process then repeats the run.
       if (ends.signal.aborted) return {};
       ended = { error };
     }
     // Record the run even if it failed. Otherwise each of the other processes would repeat the run and hit the same error.
-    const keep = (): Promise<unknown> => store.kv.put(record, plannedAt.toISOString(), { fence: turn });
+    const keep = (): Promise<unknown> => store.kv.put(record, plannedAt.toISOString(), { fence: hold });
     await persist(store, store.closed, keep, isPassingSomeDay);
     return ended;
   } catch (error) {
@@ -154,6 +154,6 @@ async function runOnce(
     return {};
   } finally {
     ends.end();
-    await turn.release();
+    await hold.release();
   }
 }

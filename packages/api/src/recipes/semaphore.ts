@@ -3,16 +3,16 @@
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
-import { TURN, type Turn, type TurnOptions, takeTurn } from './turns.js';
+import { acquire, HOLD, type Hold, type HoldOptions } from './wait-queue.js';
 
-export interface SemaphoreOptions extends TurnOptions {
+export interface SemaphoreOptions extends HoldOptions {
   /** Maximum number of concurrent holders. All processes must pass the same value. */
   readonly count: number;
 }
 
-const SEMAPHORE: Table<SemaphoreOptions> = { ...TURN, count: checks.integer(1) };
+const SEMAPHORE: Table<SemaphoreOptions> = { ...HOLD, count: checks.integer(1) };
 
-export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Turn> {
-  const { count, ...turn } = checks.optionsOf('semaphore', options, SEMAPHORE);
-  return await takeTurn(store, checks.name('name', name), turn, { holdersMax: SEMAPHORE.count('count', count) });
+export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Hold> {
+  const { count, ...holdOptions } = checks.optionsOf('semaphore', options, SEMAPHORE);
+  return await acquire(store, checks.name('name', name), holdOptions, { holdersMax: SEMAPHORE.count('count', count) });
 }

@@ -17,7 +17,7 @@ import type { RequestHead } from './request-head.js';
 const PREFIX_BYTES = 5;
 
 /** Backpressure: decides when a handler may produce more responses. */
-export interface CallRoom {
+export interface CallBackpressure {
   isLong(call: ServerCall): boolean;
   isFull(call: ServerCall): boolean;
   mayRespond(call: ServerCall): boolean;
@@ -25,7 +25,7 @@ export interface CallRoom {
 
 /** Sends a handler's messages, metadata and status. */
 export interface CallSender {
-  readonly room: CallRoom;
+  readonly backpressure: CallBackpressure;
   reply(call: ServerCall, message: Uint8Array, trailers: MetadataFields | undefined): void;
   replyParts(call: ServerCall, parts: readonly Uint8Array[], trailers: MetadataFields | undefined): void;
   replyBegin(call: ServerCall, bytes: number): void;
@@ -89,7 +89,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Set when the send queue exceeds `callQueueBytesHigh`. Incoming messages are then paused until the queue drains to half that limit. */
   isQueueLong = false;
   /** True while the handler is waiting for backpressure to ease. */
-  awaitsRoom = false;
+  isBlocked = false;
   /** Number of connection ticks (one per `tickMs`) for which this call has had data queued but has sent none of it. */
   stalledTicks = 0;
   isReady = false;
@@ -124,7 +124,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private messageHandler: ((message: Uint8Array) => void) | undefined = undefined;
   private halfCloseHandler: (() => void) | undefined = undefined;
   /** Called when backpressure eases. A unary call uses this callback once; a stream keeps it registered. */
-  private roomHandler: (() => void) | undefined = undefined;
+  private resumeHandler: (() => void) | undefined = undefined;
 
   constructor(owner: CallOwner, id: number, head: RequestHead, nowMs: number) {
     if (id > STREAM_ID_MAX) throw new Error('a stream id has 31 bits');
@@ -181,8 +181,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   whenRoom(fn: () => void): void {
-    if (this.isCancelled || this.owner.sender.room.mayRespond(this)) this.run(fn, undefined);
-    else this.roomHandler = fn;
+    if (this.isCancelled || this.owner.sender.backpressure.mayRespond(this)) this.run(fn, undefined);
+    else this.resumeHandler = fn;
   }
 
   fail(code: GrpcStatus, message: string, trailers?: MetadataFields): void {
@@ -199,18 +199,18 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (this.isCancelled) return false;
     this.mustBeOpen();
     this.owner.sender.send(this, message, head);
-    return !this.owner.sender.room.isLong(this);
+    return !this.owner.sender.backpressure.isLong(this);
   }
 
   sendParts(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
     if (this.isCancelled) return false;
     this.mustBeOpen();
     this.owner.sender.sendParts(this, parts, head);
-    return !this.owner.sender.room.isLong(this);
+    return !this.owner.sender.backpressure.isLong(this);
   }
 
   get isFull(): boolean {
-    return this.isCancelled || this.owner.sender.room.isFull(this);
+    return this.isCancelled || this.owner.sender.backpressure.isFull(this);
   }
 
   sendMetadata(metadata: MetadataFields): void {
@@ -236,7 +236,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   onDrain(fn: () => void): void {
-    this.roomHandler = fn;
+    this.resumeHandler = fn;
   }
 
   pause(): void {
@@ -343,10 +343,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (!this.isEnding) this.drainInbox();
   }
 
-  runRoomHandler(): void {
-    const handler = this.roomHandler;
+  runResumeHandler(): void {
+    const handler = this.resumeHandler;
     if (handler === undefined || this.isEnding) return;
-    if (this.head.method?.kind === 'unary') this.roomHandler = undefined;
+    if (this.head.method?.kind === 'unary') this.resumeHandler = undefined;
     this.run(handler, undefined);
   }
 
@@ -360,7 +360,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.cancelReason = reason;
     if (this.cancelHandler !== undefined) this.run(this.cancelHandler, reason);
     // Wake a handler that is waiting in whenRoom(), so that it notices the cancellation.
-    if (this.head.method?.kind === 'unary' && this.roomHandler !== undefined) this.run(this.roomHandler, undefined);
+    if (this.head.method?.kind === 'unary' && this.resumeHandler !== undefined) this.run(this.resumeHandler, undefined);
   }
 
   /** Runs a handler. If the handler throws, only this call fails. */

@@ -56,8 +56,8 @@ export interface ConnectionOwner {
   handlerFailed(error: unknown): void;
   /** Milliseconds between two calls of tick(). */
   readonly tickMs: number;
-  /** Schedules serveRoom() for a later event-loop turn. */
-  scheduleRoom(connection: Connection): void;
+  /** Schedules resumeBlocked() for a later event-loop turn. */
+  scheduleResume(connection: Connection): void;
 }
 
 /**
@@ -368,7 +368,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (ending !== Ending.resetByPeer && this.#resetsDue < this.limits.callsPerConnectionMax) this.#resetsDue += 1;
     if (call.isLocalClosed) this.#lingering.delete(call);
     if (call.deadlineSlot >= 0) this.#owner.deadlines.remove(call);
-    if (call.bytesQueued > 0 || call.awaitsRoom) this.sender.drop(call);
+    if (call.bytesQueued > 0 || call.isBlocked) this.sender.drop(call);
     if (call.reservedBytes > 0) call.release();
     if (this.#isDrainAnnounced && this.calls.size === 0) this.#finish();
   }
@@ -382,7 +382,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Writes the buffered output to the socket. Stops reading from a client that is not reading its responses. */
   flush(): void {
     this.#output.flush();
-    this.serveRoom();
+    this.resumeBlocked();
     this.#owner.counters.bytesWritten += this.#output.bytesWritten - this.#countedBytes;
     this.#countedBytes = this.#output.bytesWritten;
     // Pause reading only if `writableNeedDrain` is set. Without that flag, Node.js would not emit the `drain` event, and reading would
@@ -395,9 +395,9 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /** Resumes handlers blocked by backpressure, if the send queues have room. */
-  serveRoom(): void {
-    const { room } = this.sender;
-    if (room.isAwaited && this.#state !== 'gone' && room.serve()) this.#owner.scheduleRoom(this);
+  resumeBlocked(): void {
+    const { backpressure } = this.sender;
+    if (backpressure.isAwaited && this.#state !== 'gone' && backpressure.serve()) this.#owner.scheduleResume(this);
   }
 
   #drained(): void {
@@ -428,8 +428,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     }
     this.#keepAlive(nowMs);
     this.#endLingering();
-    for (const call of this.sender.room.tick(this.#owner.tickMs)) this.endUnread(call);
-    this.serveRoom();
+    for (const call of this.sender.backpressure.tick(this.#owner.tickMs)) this.endUnread(call);
+    this.resumeBlocked();
     if (this.#state === 'draining' && nowMs - this.#drainingSinceMs >= this.limits.lingerMs) this.#announceDrain();
   }
 

@@ -5,7 +5,8 @@
  * lists the calls that have queued data and an open stream window. pump() serves them round-robin, one frame at a time, until the
  * connection window is exhausted or the socket is full.
  *
- * A full queue never rejects a message. Instead, handlers with a lot to send wait for space before producing their next message (room.ts).
+ * A full queue never rejects a message. Instead, handlers with a lot to send wait for space before producing their next message
+ * (backpressure.ts).
  */
 
 import type { Limits } from '../common/options.js';
@@ -26,11 +27,11 @@ import type { CallSender, ServerCall, Trailers } from '../grpc/call.js';
 import { encodeStatusMessage, type MetadataFields, toHeaderFields } from '../grpc/metadata.js';
 import type { Refusal } from '../grpc/request-head.js';
 import { literalFields, type ResponseEncoder } from '../hpack/encoder.js';
+import { Backpressure } from './backpressure.js';
 import { CallQueue } from './call-queue.js';
 import type { CallTable } from './call-table.js';
 import type { Output } from './output.js';
 import type { QueuedMemory } from './queued-memory.js';
-import { Room } from './room.js';
 
 const PREFIX_BYTES = 5;
 const NO_BYTES = new Uint8Array(0);
@@ -54,7 +55,7 @@ export interface SenderOwner {
 }
 
 export class Sender implements CallSender {
-  readonly room: Room;
+  readonly backpressure: Backpressure;
   readonly #owner: SenderOwner;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder;
@@ -72,7 +73,7 @@ export class Sender implements CallSender {
     this.#owner = owner;
     this.#output = output;
     this.#encoder = encoder;
-    this.room = new Room(owner.limits, owner.memory);
+    this.backpressure = new Backpressure(owner.limits, owner.memory);
   }
 
   /** Sends a message and the status OK. The caller may reuse the message's buffer afterwards. */
@@ -199,10 +200,10 @@ export class Sender implements CallSender {
       for (let at = call.queueAt; at < queue.length; at++) this.#owner.memory.remove(queue[at] as Uint8Array);
       call.queue = undefined;
       this.#unready(call);
-      this.room.removed(call, call.bytesQueued);
+      this.backpressure.removed(call, call.bytesQueued);
       call.bytesQueued = 0;
     }
-    if (call.awaitsRoom) this.room.forget(call);
+    if (call.isBlocked) this.backpressure.forget(call);
     // Schedule a flush, which resumes any handlers waiting for the freed queue space.
     this.#output.schedule();
   }
@@ -243,7 +244,7 @@ export class Sender implements CallSender {
       callsVisited += calls.size;
       if (bytes + this.#creditHighest > WINDOW_BYTES_MAX) throw windowOverflow();
     }
-    const { queued } = this.room;
+    const { queued } = this.backpressure;
     if (!isLarger || queued.size === 0) return callsVisited;
     callsVisited += queued.size;
     for (const call of queued) if (bytes + call.sendCredit > 0) this.#makeReady(call);
@@ -269,13 +270,13 @@ export class Sender implements CallSender {
   #makeReady(call: ServerCall): void {
     if (call.isReady) return;
     this.#ready.add(call);
-    this.room.readyBytes += call.bytesQueued;
+    this.backpressure.readyBytes += call.bytesQueued;
   }
 
   #unready(call: ServerCall): void {
     if (!call.isReady) return;
     this.#ready.delete(call);
-    this.room.readyBytes -= call.bytesQueued;
+    this.backpressure.readyBytes -= call.bytesQueued;
   }
 
   /** Bytes of DATA that may be sent on the call now. */
@@ -298,7 +299,7 @@ export class Sender implements CallSender {
       bytes += part.length;
     }
     this.#unready(call);
-    this.room.added(call, bytes);
+    this.backpressure.added(call, bytes);
     call.bytesQueued += bytes;
     if (this.#peerInitialWindowBytes + call.sendCredit > 0) this.#makeReady(call);
     this.pump();
@@ -334,7 +335,7 @@ export class Sender implements CallSender {
       call.queueOffset = 0;
     }
     this.#output.offset = at;
-    this.room.removed(call, bytes);
+    this.backpressure.removed(call, bytes);
     call.bytesQueued -= bytes;
     this.#sent(call, bytes);
     this.#afterQueued(call, queue);
@@ -351,7 +352,7 @@ export class Sender implements CallSender {
       }
       this.#makeReady(call);
     }
-    this.room.shrunk(call);
+    this.backpressure.shrunk(call);
   }
 
   #sent(call: ServerCall, bytes: number): void {

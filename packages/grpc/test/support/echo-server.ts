@@ -46,7 +46,7 @@ export function registerEcho(grpc: GrpcServer): Pick<EchoServer, 'held' | 'open'
     next();
   });
   // Waits until the send queue has room, but never responds.
-  grpc.unary('/test.Echo/Room', (call) => call.whenRoom(() => events.push('told')));
+  grpc.unary('/test.Echo/Wait', (call) => call.whenRoom(() => events.push('told')));
   grpc.unary('/test.Echo/Fail', (call, request) => {
     const [code = '', message = ''] = Buffer.from(request).toString('utf8').split('|');
     call.fail(Number(code) as GrpcStatus, message, [

@@ -239,13 +239,13 @@ export class Writer {
   string(tag: number, value: string): void {
     // UTF-8 needs at most three bytes per UTF-16 code unit.
     const most = value.length * 3;
-    const start = this.#leaveRoom(tag, value.length);
+    const start = this.#reserveLength(tag, value.length);
     this.#reserve(most);
     this.#position += UTF8_ENCODER.encodeInto(
       value,
       this.#memory.subarray(this.#position, this.#position + most),
     ).written;
-    this.#fillRoom(start, value.length);
+    this.#fillLength(start, value.length);
   }
 
   /**
@@ -255,32 +255,32 @@ export class Writer {
   open(tag: number, hintBytes: number): number {
     this.#depth += 1;
     if (this.#depth > MAX_DEPTH) throw new RangeError(`messages are nested deeper than ${MAX_DEPTH}`);
-    return this.#leaveRoom(tag, hintBytes);
+    return this.#reserveLength(tag, hintBytes);
   }
 
   close(start: number, hintBytes: number): void {
     this.#depth -= 1;
-    this.#fillRoom(start, hintBytes);
+    this.#fillLength(start, hintBytes);
   }
 
-  #leaveRoom(tag: number, hintBytes: number): number {
+  #reserveLength(tag: number, hintBytes: number): number {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#smallVarint(tag);
     this.#position += varintBytes(hintBytes);
     return this.#position;
   }
 
-  #fillRoom(start: number, hintBytes: number): void {
+  #fillLength(start: number, hintBytes: number): void {
     const inMemory = this.#position - start;
     const length = this.#references.length === 0 ? inMemory : inMemory + this.#referencedSince(start);
-    const room = varintBytes(hintBytes);
+    const reserved = varintBytes(hintBytes);
     const needed = varintBytes(length);
-    if (needed !== room) {
+    if (needed !== reserved) {
       this.#reserve(VARINT_BYTES_MAX);
-      this.#memory.copyWithin(start - room + needed, start, this.#position);
-      this.#moveReferences(start, needed - room);
+      this.#memory.copyWithin(start - reserved + needed, start, this.#position);
+      this.#moveReferences(start, needed - reserved);
     }
-    this.#position = start - room;
+    this.#position = start - reserved;
     this.#smallVarint(length);
     this.#position += inMemory;
   }

@@ -141,8 +141,8 @@ export class PackedEntries {
    * the current slab has too little room, the write position first moves to the next slab.
    */
   #reserve(bytes: number): Uint8Array {
-    const room = SLAB_BYTES - (this.#end % SLAB_BYTES);
-    if (bytes > room) this.#end += room;
+    const free = SLAB_BYTES - (this.#end % SLAB_BYTES);
+    if (bytes > free) this.#end += free;
     const slab = Math.floor(this.#end / SLAB_BYTES) - this.#slabsFrom;
     if (slab === this.#slabs.length) this.#slabs.push(this.#freeSlabs.pop() ?? new Uint8Array(SLAB_BYTES));
     return this.#slabs[slab] as Uint8Array;

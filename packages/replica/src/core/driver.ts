@@ -10,7 +10,7 @@
  *
  * Time. The timer only wakes the driver. The driver then reads the clock to count the ticks that are due.
  * - A slightly late timer loses no ticks.
- * - An idle member batches its ticks (upkeep/rest.ts), and runs the overdue ticks before it handles a frame.
+ * - An idle member batches its ticks (timing/idle.ts), and runs the overdue ticks before it handles a frame.
  * - A long pause (a busy loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose messages it has
  *   merely not read yet.
  * - Skipped ticks cannot extend a leader's read lease, because the clock measures that lease (read-index.ts in packages/raft).
@@ -37,7 +37,7 @@ import type { Failure } from './common/failure.js';
 import { COMMIT_NOTICE_PAUSE_MS } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
-import type { Tenure } from './ownership/tenure.js';
+import type { Ownership } from './ownership/ownership.js';
 import { Replica } from './replica.js';
 
 /**
@@ -56,7 +56,7 @@ const GATHER_MS_MAX = 1;
 export interface DriverSeams extends ReplicaSeams {
   readonly loop: EventLoop;
   /** The member's renewable lock on its data folder; undefined if no other process can take over the folder. */
-  readonly tenure?: Tenure | undefined;
+  readonly ownership?: Ownership | undefined;
 }
 
 export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
@@ -80,7 +80,7 @@ export class Driver implements NetworkInput {
   readonly #owner: DriverOwner;
   readonly #loop: EventLoop;
   readonly #clock: Clock;
-  readonly #tenure: Tenure | undefined;
+  readonly #ownership: Ownership | undefined;
   readonly #ticker: Timer;
   readonly #postponed: Timer;
   readonly #tickMs: number;
@@ -104,7 +104,7 @@ export class Driver implements NetworkInput {
     this.#owner = owner;
     this.#loop = seams.loop;
     this.#clock = seams.clock;
-    this.#tenure = seams.tenure;
+    this.#ownership = seams.ownership;
     this.#ticker = this.#loop.timer(this.#wake);
     this.#postponed = this.#loop.timer(() => this.#sendPostponed());
     this.#tickMs = options.tickMs;
@@ -201,8 +201,8 @@ export class Driver implements NetworkInput {
 
   readonly #turn = (): void => {
     if (this.#isOver) return;
-    if (this.#tenure?.isDoubtful === true) {
-      this.#confirm(this.#tenure);
+    if (this.#ownership?.isDoubtful === true) {
+      this.#confirm(this.#ownership);
       return;
     }
     this.#turnRequested = false;
@@ -214,8 +214,8 @@ export class Driver implements NetworkInput {
   };
 
   /** Renews the lock on the data folder, then runs the pending iteration of the replica's main loop. */
-  #confirm(tenure: Tenure): void {
-    tenure.confirm((error) => {
+  #confirm(ownership: Ownership): void {
+    ownership.confirm((error) => {
       if (error === undefined) this.#loop.soon(this.#turn);
       else this.escaped(error);
     });
@@ -223,12 +223,12 @@ export class Driver implements NetworkInput {
 
   /** Wraps the network to drop outgoing frames while ownership of the data folder is in doubt. The protocol tolerates lost frames. */
   #guarded(network: Network): Network {
-    const tenure = this.#tenure;
-    if (tenure === undefined) return network;
+    const ownership = this.#ownership;
+    if (ownership === undefined) return network;
     return {
       setPeers: (peers) => network.setPeers(peers),
       send: (to, channel, chunks) => {
-        if (!tenure.isDoubtful) network.send(to, channel, chunks);
+        if (!ownership.isDoubtful) network.send(to, channel, chunks);
       },
       flush: () => network.flush(),
     };

@@ -2,8 +2,8 @@
  * Encodes and sends a member's messages.
  *
  * Two kinds of message are delayed briefly, because they usually become redundant:
- * - An append that carries only a commit index (upkeep/commit-notices.ts).
- * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it (upkeep/spare-heartbeats.ts).
+ * - An append that carries only a commit index (timing/commit-notices.ts).
+ * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it (timing/spare-heartbeats.ts).
  */
 import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
 import { PeerEncoder, type PeerMessage } from '../wire/index.js';

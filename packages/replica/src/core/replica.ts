@@ -33,7 +33,7 @@ import { EarlyCommands } from './maintenance/early-commands.js';
 import { LeaderDuties } from './maintenance/leader-duties.js';
 import { LogWindow } from './maintenance/log-window.js';
 import { Publishing } from './maintenance/publishing.js';
-import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/standing.js';
+import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/stop-conditions.js';
 import { StoreDuties } from './maintenance/store-duties.js';
 import { Departure } from './members/departure.js';
 import { type PeerView, peerViewOf, provesStart, tracesIn } from './members/peer-view.js';
@@ -52,8 +52,8 @@ import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { FirstElection } from './timing/first-election.js';
+import { IdleDetector } from './timing/idle.js';
 import { Leaderless } from './timing/leaderless.js';
-import { Rest } from './timing/rest.js';
 import { TurnMeter } from './turn-meter.js';
 
 export class Replica implements NetworkInput {
@@ -80,7 +80,7 @@ export class Replica implements NetworkInput {
   #nowTick = 0;
   readonly #leaderless: Leaderless;
   readonly #departure: Departure;
-  readonly #rest: Rest;
+  readonly #idle: IdleDetector;
   readonly #early: EarlyCommands;
   #halted = false;
   readonly counters: ReplicaCounters = zeroCounters();
@@ -131,7 +131,7 @@ export class Replica implements NetworkInput {
     const isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
     this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable });
     this.#leaderless = new Leaderless(options);
-    this.#rest = new Rest(options);
+    this.#idle = new IdleDetector(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
       isEarly: (data) => this.#storeDuties.isEarly(data),
       knowsAllVersions: () => this.#storeDuties.knowsAllVersions,
@@ -334,7 +334,7 @@ export class Replica implements NetworkInput {
     if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
     this.#snapshots.tick();
     this.#stopIfGivenUp();
-    this.#rest.tick(this.#raft.lastIndex, this.#awaitsTicks);
+    this.#idle.tick(this.#raft.lastIndex, this.#awaitsTicks);
     if (!this.#hasToStop()) this.#requestTurnIfDue();
   }
 
@@ -345,7 +345,7 @@ export class Replica implements NetworkInput {
 
   /** Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next call to frame(). */
   get ticksTogether(): number {
-    return this.#halted ? 0 : this.#rest.ticksTogether(this.#raft.idleTicks);
+    return this.#halted ? 0 : this.#idle.ticksTogether(this.#raft.idleTicks);
   }
 
   #stopIfGivenUp(): void {
@@ -523,7 +523,7 @@ export class Replica implements NetworkInput {
     }
   }
 
-  // ---- upkeep ----------------------------------------------------------------------------------------------------
+  // ---- maintenance -----------------------------------------------------------------------------------------------
 
   #compactMemory(): void {
     const neededFrom = Math.min(this.#snapshots.floorIndex, this.#raft.slowestMatch);

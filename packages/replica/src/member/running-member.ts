@@ -91,7 +91,7 @@ export class RunningMember implements Member, StoreOwner {
     const seams = {
       clock: systemClock,
       disk: folder.disk,
-      tenure: folder.tenure,
+      ownership: folder.ownership,
       loop: nodeLoop,
       network: this.#network ?? noNetwork,
       random: systemRandom,

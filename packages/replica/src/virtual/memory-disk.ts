@@ -220,9 +220,9 @@ export class MemoryDisk implements Disk {
       () => {
         const file = this.#shown.files.get(path);
         if (file === undefined) return this.#error('not-found', 'write', path);
-        const room = this.#room(file.sizeBytes - offset);
-        if (length > 0) file.write(offset, bytes.subarray(0, Math.min(length, room)));
-        return room < length ? this.#error('full', 'write', path) : undefined;
+        const capacity = this.#capacity(file.sizeBytes - offset);
+        if (length > 0) file.write(offset, bytes.subarray(0, Math.min(length, capacity)));
+        return capacity < length ? this.#error('full', 'write', path) : undefined;
       },
       () => {
         const file = this.#shown.files.get(path);
@@ -363,13 +363,13 @@ export class MemoryDisk implements Disk {
   }
 
   #grow(file: MemoryFile, sizeBytes: number, operation: string, path: string): DiskError | undefined {
-    const room = this.#room(file.sizeBytes);
-    file.resize(Math.min(sizeBytes, room));
-    return room < sizeBytes ? this.#error('full', operation, path) : undefined;
+    const capacity = this.#capacity(file.sizeBytes);
+    file.resize(Math.min(sizeBytes, capacity));
+    return capacity < sizeBytes ? this.#error('full', operation, path) : undefined;
   }
 
   /** Returns the maximum size that a file can have: its current size plus the disk's free space. */
-  #room(beforeBytes: number): number {
+  #capacity(beforeBytes: number): number {
     if (this.#capacityBytes === Number.POSITIVE_INFINITY) return this.#capacityBytes;
     return Math.max(0, beforeBytes + this.#capacityBytes - this.usedBytes);
   }

@@ -65,7 +65,7 @@ describe('ticks', () => {
     assert.equal(ticksOf(member) - before, 11);
   });
 
-  it('come together at rest, but all of them', () => {
+  it('come together while the member is idle, but all of them', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const term = cluster.theLeader.replica?.raft.term;
@@ -86,12 +86,12 @@ describe('ticks', () => {
     assert.equal(cluster.theLeader.replica?.raft.term, term);
   });
 
-  it('run before a frame that reaches a resting follower, if they are due', () => {
+  it('run before a frame that reaches an idle follower, if they are due', () => {
     const cluster = new VirtualCluster(3);
     cluster.run(4 * ELECTION_MS);
     const follower = cluster.followers[0] ?? assert.fail();
     const replica = follower.replica ?? assert.fail();
-    assert.ok(replica.ticksTogether > 0, 'the follower rests');
+    assert.ok(replica.ticksTogether > 0, 'the follower is idle');
     const frame = replica.frame.bind(replica);
     /** How far the follower's ticks lag behind the clock, in milliseconds. One sample is taken for each received frame. */
     const lagsMs: number[] = [];
@@ -104,7 +104,7 @@ describe('ticks', () => {
       cluster.theLeader.replica?.read(() => {});
       cluster.run(pauseMs);
     }
-    assert.ok(lagsMs.length > 20 && replica.ticksTogether > 0, 'the follower got frames, and still rests');
+    assert.ok(lagsMs.length > 20 && replica.ticksTogether > 0, 'the follower got frames, and is still idle');
     assert.ok(Math.max(...lagsMs) - Math.min(...lagsMs) < TICK_MS, `lags: ${lagsMs.join()}`);
   });
 

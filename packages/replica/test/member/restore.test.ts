@@ -9,7 +9,7 @@ import { after, describe, it } from 'node:test';
 import type { Store } from '@quorate/store';
 import { freePorts } from '@quorate/testkit';
 import { RestoredFolder } from '../../src/core/boot/restored-folder.js';
-import { HeldFolder } from '../../src/core/ownership/tenure.js';
+import { HeldFolder } from '../../src/core/ownership/ownership.js';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
 import { type DiskDone, DiskError } from '../../src/seams/index.js';
 

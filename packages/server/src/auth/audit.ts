@@ -32,15 +32,15 @@ export interface AuditEntry {
   readonly nestedSucceeded?: readonly boolean[];
 }
 
-/** Gives reserved room back. A second call does nothing. */
+/** Gives reserved capacity back. A second call does nothing. */
 export type Release = () => void;
 
 export interface Audit {
   /** Never throws. `isRefusal` marks a call that changed nothing, whose line is subject to the budget in refusal-budget.ts. */
   record(entry: AuditEntry, isRefusal?: boolean): void;
   /**
-   * Reserves room for the line of a write that has not run yet. Returns a promise if the write must wait. Undefined means that there is no
-   * room. The write must not run then, because long lines could otherwise push its own and other lines out of the log.
+   * Reserves capacity for the line of a write that has not run yet. Returns a promise if the write must wait. Undefined means that there is
+   * no capacity. The write must not run then, because long lines could otherwise push its own and other lines out of the log.
    */
   reserve?(about: object, requestBytes: number): Release | Promise<Release | undefined> | undefined;
 }
@@ -56,11 +56,11 @@ const RESERVED_MAX = 4 * 1024 * 1024;
 const SHORT_MAX = 1024;
 /** A disk that takes longer for one batch has stalled. The log then loses lines instead of holding up writes. */
 const STALLED_MS = 10_000;
-/** Further writes with a long line are refused while requests of this many bytes wait for room. */
+/** Further writes with a long line are refused while requests of this many bytes wait for capacity. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
-/** A write is refused if it has found no room in this time. */
+/** A write is refused if it has found no capacity in this time. */
 const QUEUED_MS_MAX = 30_000;
-const ROOM_RETRY_MS = 5;
+const CAPACITY_RETRY_MS = 5;
 
 function lineOf(fields: object): string {
   return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
@@ -106,7 +106,7 @@ export class AuditLog implements Audit {
   #waiting: string[] = [];
   #waitingLength = 0;
   #reservedLength = 0;
-  /** Settles when the last write that waits for room has had its turn. */
+  /** Settles when the last write that waits for capacity has been served. */
   #queue: Promise<unknown> = Promise.resolve();
   #queuedBytes = 0;
   #batchBeganMs = 0;
@@ -140,20 +140,20 @@ export class AuditLog implements Audit {
   reserve(about: object, requestBytes: number): Release | Promise<Release | undefined> | undefined {
     const { length } = JSON.stringify(about);
     if (length <= SHORT_MAX) return () => {};
-    if (this.#queuedBytes === 0 && this.#hasRoom) return this.#hold(length);
+    if (this.#queuedBytes === 0 && this.#hasCapacity) return this.#hold(length);
     if (this.#queuedBytes > QUEUED_BYTES_MAX) return undefined;
     this.#queuedBytes += requestBytes;
     const endMs = performance.now() + QUEUED_MS_MAX;
     const turn = this.#queue.then(async () => {
-      while (!this.#hasRoom && performance.now() < endMs) await delay(ROOM_RETRY_MS);
+      while (!this.#hasCapacity && performance.now() < endMs) await delay(CAPACITY_RETRY_MS);
       this.#queuedBytes -= requestBytes;
-      return this.#hasRoom ? this.#hold(length) : undefined;
+      return this.#hasCapacity ? this.#hold(length) : undefined;
     });
     this.#queue = turn;
     return turn;
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     const isStalled = this.#writing !== undefined && performance.now() - this.#batchBeganMs > STALLED_MS;
     return isStalled || this.#waitingLength + this.#reservedLength <= RESERVED_MAX;
   }

@@ -36,10 +36,10 @@ export class RefusalBudget {
     const key = JSON.stringify(source);
     const spent = this.#spent.get(key) ?? { source, length: 0, omitted: 0 };
     this.#spent.set(key, spent);
-    const hasRoom = spent.length < LENGTH_MAX;
-    if (hasRoom) spent.length += length;
+    const hasCapacity = spent.length < LENGTH_MAX;
+    if (hasCapacity) spent.length += length;
     else spent.omitted += 1;
-    return hasRoom;
+    return hasCapacity;
   }
 
   endPeriod(): void {

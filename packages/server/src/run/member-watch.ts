@@ -21,7 +21,8 @@ const COPY =
   'If not, two processes run on copies of one data folder: stop one of them, and give it an empty folder and a name of its own';
 const COPIED = `nothing to do if it has moved. ${COPY}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
-const MORE_HEAP = 'give keys and leases more room in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
+const MORE_HEAP =
+  'give keys and leases more space in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
 /**
  * Fraction of the quota used to guess why the no-space alarm fired. If the store uses less than this fraction, the cause must be a full
  * JavaScript heap and not the quota.
@@ -95,7 +96,7 @@ export class MemberWatch {
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
     const sizes = { storeBytes, quotaBytes };
-    if (!isFull) this.#log.info(sizes, 'the store has room again');
+    if (!isFull) this.#log.info(sizes, 'the store has free space again');
     else {
       // If the store refuses writes although it is well below its quota, the JavaScript heap is full. The key tree and leases live on
       // that heap, which has its own limit.

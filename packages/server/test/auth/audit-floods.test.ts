@@ -12,7 +12,7 @@ import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 
 const { Put, Txn } = SERVICES['etcdserverpb.KV'];
 
-/** This description alone exceeds the room for reservations. */
+/** This description alone exceeds the capacity for reservations. */
 const LONG = { key: 'x'.repeat(5 * 1024 * 1024) };
 
 type Line = Partial<AuditEntry> & { readonly omittedRefusals?: number };
@@ -47,7 +47,7 @@ test("an anonymous stream's refusals are counted once they exceed the budget, an
   assert.deepEqual([all.at(-1)?.address, all.at(-1)?.omittedRefusals], ['127.0.0.1', 300 - written]);
 });
 
-/** JSON takes six characters for each byte of these keys, so that one line exceeds the room for reservations. */
+/** JSON takes six characters for each byte of these keys, so that one line exceeds the capacity for reservations. */
 function longTxn(name: string): MessageInit<TxnRequest> {
   const success = Array.from({ length: 8 }, (_, part) => ({
     requestTxn: {
@@ -75,7 +75,7 @@ test('concurrent writes with long lines are all applied and all recorded', async
   }
 });
 
-test('a write that finds no room in 30 seconds is refused, and leaves the queue', async (t) => {
+test('a write that finds no capacity in 30 seconds is refused, and leaves the queue', async (t) => {
   const { auditLog } = openLog(t);
   let nowMs = 0;
   const clock = t.mock.method(performance, 'now', () => nowMs);
@@ -91,7 +91,7 @@ test('a write that finds no room in 30 seconds is refused, and leaves the queue'
   clock.mock.restore();
 });
 
-test('a write whose client leaves while it waits for room is not applied, and gives its room to the next', async (t) => {
+test('a write whose client leaves while it waits for capacity is not applied, and gives its capacity to the next', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
@@ -110,7 +110,7 @@ test('a write whose client leaves while it waits for room is not applied, and gi
   );
 });
 
-test('an exception in a write that has waited for room or for a password is reported, and fails only that write', async (t) => {
+test('an exception in a write that has waited for capacity or for a password is reported, and fails only that write', async (t) => {
   const { auditLog, lines } = openLog(t);
   const fault = new Error('a bug');
   let isBroken = false;
@@ -144,7 +144,7 @@ test('an exception in a write that has waited for room or for a password is repo
   );
 });
 
-test('a write with a long line waits for room, is refused if too many wait, and holds up no short write', async (t) => {
+test('a write with a long line waits for capacity, is refused if too many wait, and holds up no short write', async (t) => {
   const { auditLog, lines } = openLog(t);
   const server = await runEtcd(t, { auditLog });
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();

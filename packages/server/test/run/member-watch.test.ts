@@ -63,7 +63,7 @@ test('nothing is said of a cluster that is well', () => {
   assert.deepEqual(scene.said(), []);
 });
 
-test('a full store is reported once, and again when it has room', () => {
+test('a full store is reported once, and again when it has free space', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
   scene.member.quotaBytes = 1001;
@@ -73,11 +73,11 @@ test('a full store is reported once, and again when it has room', () => {
   assert.deepEqual(scene.said(), ['warn: the store has reached its quota: writes that need more memory are refused']);
   scene.member.alarms = [];
   scene.pass(30, 2, 3);
-  assert.deepEqual(scene.said(), ['info: the store has room again']);
+  assert.deepEqual(scene.said(), ['info: the store has free space again']);
   scene.member.quotaBytes = 100_000;
   scene.member.alarms = [{ member: 1, alarm: 'no-space' }];
   scene.pass(3, 2, 3);
-  assert.match(String(scene.lines[0]?.['advice']), /more room in the JavaScript heap/);
+  assert.match(String(scene.lines[0]?.['advice']), /more space in the JavaScript heap/);
 });
 
 test('the leader reports a follower that does not answer, and its return', () => {

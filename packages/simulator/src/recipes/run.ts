@@ -13,8 +13,8 @@ import { SeededRandom } from '../world/random.js';
 import { drawChanceScenario, type Scenario, withPlan } from '../world/scenario.js';
 import { type Crew, Processes, RIGHT_CLOCK, type Setting } from './crew.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
+import { barrier, election, lock, semaphore } from './holds.js';
 import { queue, schedule } from './jobs.js';
-import { barrier, election, lock, semaphore } from './turns.js';
 
 export type RecipeName =
   | 'barrier'

@@ -441,7 +441,7 @@ export class Member implements Resident {
       random: this.#random.within(`life ${life.number}`),
       trace: this.#trace(life),
       platform,
-      tenure: this.#folder?.claim({
+      ownership: this.#folder?.claim({
         loop: this.#loop(life, 1),
         enter: (run) => this.enter(life, run),
         lost: (error) => this.#halted(life, error),

@@ -35,9 +35,9 @@ export class Authors {
   readonly #platform: Platform;
   /** Completed blocks of author entries. The array is replaced rather than modified, because read-only views of the store share it. */
   #full: readonly Block[] = [];
-  /** The newest block. Its bytes are at the start of the `#room` buffer. */
+  /** The newest block. Its bytes are at the start of the `#buffer` buffer. */
   #newest: Block | undefined;
-  #room: Uint8Array;
+  #buffer: Uint8Array;
   /** Starting revision and user name of the newest entry. */
   #revision = 0;
   #user = NOBODY;
@@ -46,7 +46,7 @@ export class Authors {
 
   constructor(platform: Platform) {
     this.#platform = platform;
-    this.#room = platform.allocate(0);
+    this.#buffer = platform.allocate(0);
   }
 
   /** Attributes all changes from `revision` onwards to `author`, until a later call names another author. */
@@ -72,19 +72,19 @@ export class Authors {
     this.#full = full.length < BLOCKS_MAX ? full : full.slice(1);
     this.#newest = undefined;
     this.#numbers = new Map();
-    this.#room = this.#platform.allocate(BLOCK_BYTES);
+    this.#buffer = this.#platform.allocate(BLOCK_BYTES);
   }
 
   #append(revision: number, entry: Uint8Array): void {
     const start = this.#newest?.bytes.length ?? 0;
     const end = start + entry.length;
-    if (end > this.#room.length) {
-      const room = this.#platform.allocate(Math.max(end, 2 * this.#room.length));
-      room.set(this.#room.subarray(0, start));
-      this.#room = room;
+    if (end > this.#buffer.length) {
+      const grown = this.#platform.allocate(Math.max(end, 2 * this.#buffer.length));
+      grown.set(this.#buffer.subarray(0, start));
+      this.#buffer = grown;
     }
-    this.#room.set(entry, start);
-    this.#newest = { revision: this.#newest?.revision ?? revision, bytes: this.#room.subarray(0, end) };
+    this.#buffer.set(entry, start);
+    this.#newest = { revision: this.#newest?.revision ?? revision, bytes: this.#buffer.subarray(0, end) };
   }
 
   /**
@@ -144,8 +144,8 @@ export class Authors {
       this.#user = user;
       this.#numbers.set(user, number);
     }
-    this.#room = Uint8Array.from(block);
-    this.#newest = { revision: first, bytes: this.#room };
+    this.#buffer = Uint8Array.from(block);
+    this.#newest = { revision: first, bytes: this.#buffer };
   }
 }
 

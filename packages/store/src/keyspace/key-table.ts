@@ -58,7 +58,7 @@ class Group {
   /** The page that receives new keys. This page is never dropped, even if rolling back a put leaves it empty. */
   current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
-  readonly roomy: Page[] = [];
+  readonly withSpace: Page[] = [];
   slots = 0;
 }
 
@@ -112,9 +112,9 @@ export class KeyTable {
     this.count--;
     const group = this.#groups.get(page.keyBytes) as Group;
     if (page === group.current) return;
-    if (page.used === page.slots - 1) group.roomy.push(page);
+    if (page.used === page.slots - 1) group.withSpace.push(page);
     if (page.used > 0) return;
-    group.roomy.splice(group.roomy.lastIndexOf(page), 1);
+    group.withSpace.splice(group.withSpace.lastIndexOf(page), 1);
     group.slots -= page.slots;
     this.#pages[page.number] = NO_PAGE;
     this.#freeNumbers.push(page.number);
@@ -199,7 +199,8 @@ export class KeyTable {
       group = new Group();
       this.#groups.set(keyBytes, group);
     }
-    if (group.current.used === group.current.slots) group.current = group.roomy.pop() ?? this.#newPage(group, keyBytes);
+    if (group.current.used === group.current.slots)
+      group.current = group.withSpace.pop() ?? this.#newPage(group, keyBytes);
     const page = group.current;
     // Without freed slots, the used slots are the first ones.
     const slot = page.freed.pop() ?? page.used;

@@ -73,7 +73,7 @@ class Page {
   /** First row in this page's linked list of freed rows, or NO_ROW if the list is empty. */
   free: number = NO_ROW;
   /** This page's index in the list of pages that have free rows, or -1 if the page is not listed. */
-  roomyIndex = -1;
+  withSpaceIndex = -1;
 
   constructor(number: number, rows: number) {
     this.number = number;
@@ -105,7 +105,7 @@ export class Versions {
   /** The page from which new versions are allocated. This page is never freed, even if rolling back a put leaves it empty. */
   #current: Page = NO_PAGE;
   /** Partly filled pages, excluding the current page. */
-  readonly #roomy: Page[] = [];
+  readonly #withSpace: Page[] = [];
   readonly #hints: LeafHints = new LeafHints();
   /** Number of rows in use. */
   count = 0;
@@ -236,9 +236,9 @@ export class Versions {
     page.used--;
     this.count--;
     if (page === this.#current) return;
-    if (page.roomyIndex < 0) {
-      page.roomyIndex = this.#roomy.length;
-      this.#roomy.push(page);
+    if (page.withSpaceIndex < 0) {
+      page.withSpaceIndex = this.#withSpace.length;
+      this.#withSpace.push(page);
     } else if (page.used === 0) {
       this.#giveBack(page);
     }
@@ -291,10 +291,10 @@ export class Versions {
         assert(page.number === number && !this.#freeNumbers.includes(number), 'a page knows its number');
         assert(page.used + countFree(page) === page.fresh, 'the chain of free rows has all of them');
         assert(page.used > 0 || page === this.#current, 'an empty page is given back');
-        const isRoomy = page !== this.#current && page.used < PAGE_ROWS;
+        const hasSpace = page !== this.#current && page.used < PAGE_ROWS;
         assert(
-          isRoomy ? this.#roomy[page.roomyIndex] === page : page.roomyIndex < 0,
-          'the pages with room are on the list',
+          hasSpace ? this.#withSpace[page.withSpaceIndex] === page : page.withSpaceIndex < 0,
+          'the pages with free space are on the list',
         );
         used += page.used;
       }
@@ -333,7 +333,7 @@ export class Versions {
 
   /** Replaces the current page, which is full, with one that has free rows. */
   #nextPage(): Page {
-    let page = this.#roomy.pop();
+    let page = this.#withSpace.pop();
     if (page === undefined) {
       const number = this.#freeNumbers.pop() ?? this.#pages.length;
       if (number >= PAGES_MAX) throw new Error(`more than ${PAGES_MAX * PAGE_ROWS} versions`);
@@ -341,17 +341,17 @@ export class Versions {
       this.#pages[number] = page;
       this.#ints[number] = page.ints;
     }
-    page.roomyIndex = -1;
+    page.withSpaceIndex = -1;
     this.#current = page;
     return page;
   }
 
   /** Drops an empty page. */
   #giveBack(page: Page): void {
-    const last = this.#roomy.pop() as Page;
+    const last = this.#withSpace.pop() as Page;
     if (last !== page) {
-      this.#roomy[page.roomyIndex] = last;
-      last.roomyIndex = page.roomyIndex;
+      this.#withSpace[page.withSpaceIndex] = last;
+      last.withSpaceIndex = page.withSpaceIndex;
     }
     this.#pages[page.number] = NO_PAGE;
     this.#ints[page.number] = NO_PAGE.ints;

@@ -228,7 +228,7 @@ export class StoreModel {
   }
 
   #setAlarm(action: 'activate' | 'deactivate', { member, alarm }: Alarm): Alarm[] {
-    const others = this.alarms.filter((standing) => standing.member !== member || standing.alarm !== alarm);
+    const others = this.alarms.filter((active) => active.member !== member || active.alarm !== alarm);
     const stood = others.length < this.alarms.length;
     this.alarms = others;
     if (action === 'activate') {

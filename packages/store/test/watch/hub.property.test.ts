@@ -40,10 +40,10 @@ type Step =
       readonly do: 'watch';
       readonly options: WatchOptions;
       readonly back: number;
-      readonly room: number;
+      readonly capacity: number;
       readonly acts: readonly Act[];
     }
-  | { readonly do: 'resume'; readonly pick: number; readonly room: number }
+  | { readonly do: 'resume'; readonly pick: number; readonly capacity: number }
   | { readonly do: 'close'; readonly pick: number }
   | { readonly do: 'poll'; readonly budget: number }
   | { readonly do: 'compact'; readonly back: number }
@@ -62,10 +62,10 @@ const anyWatch: fc.Arbitrary<Step> = fc
     flags: fc.tuple(fc.boolean(), fc.integer({ min: 0, max: 6 })),
     back: fc.integer({ min: -4, max: 20 }),
     fromNow: fc.boolean(),
-    room: fc.constantFrom(1, 1, 2, 3, 1000, 1000, 1000),
+    capacity: fc.constantFrom(1, 1, 2, 3, 1000, 1000, 1000),
     acts: fc.array(fc.constantFrom<Act>('open', 'close-self', 'close-other', 'resume-other', 'poll'), { maxLength: 2 }),
   })
-  .map(({ keys, flags: [previous, filter], back, fromNow, room, acts }) => ({
+  .map(({ keys, flags: [previous, filter], back, fromNow, capacity, acts }) => ({
     do: 'watch',
     options: {
       ...keys,
@@ -75,7 +75,7 @@ const anyWatch: fc.Arbitrary<Step> = fc
       noDelete: filter === 1,
     },
     back,
-    room,
+    capacity,
     acts,
   }));
 
@@ -89,7 +89,7 @@ const anySingleStep: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       do: fc.constant('resume' as const),
       pick: fc.nat(30),
-      room: fc.constantFrom(0, 1, 2, 1000),
+      capacity: fc.constantFrom(0, 1, 2, 1000),
     }),
   },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('close' as const), pick: fc.nat(30) }) },
@@ -125,7 +125,7 @@ class Client implements WatchSink {
   readonly start: number;
   readonly acts: Act[];
   watcher: Watcher | undefined;
-  room: number;
+  capacity: number;
   /** Number of events received. */
   delivered = 0;
   /** Index of the next expected event. All earlier ones have been received or skipped. */
@@ -139,11 +139,11 @@ class Client implements WatchSink {
   #preparations = 0;
   readonly #expected: StoreEvent[] = [];
 
-  constructor(world: World, options: WatchOptions, start: number, room: number, acts: readonly Act[]) {
+  constructor(world: World, options: WatchOptions, start: number, capacity: number, acts: readonly Act[]) {
     this.world = world;
     this.options = options;
     this.start = start;
-    this.room = room;
+    this.capacity = capacity;
     this.acts = [...acts];
     this.revision = start - 1;
   }
@@ -179,7 +179,7 @@ class Client implements WatchSink {
     assert.ok(this.#isOver(revision), 'a revision is cut, or left out');
     this.revision = revision;
     this.world.act(this);
-    this.isPaused = --this.room <= 0 && !this.isClosed;
+    this.isPaused = --this.capacity <= 0 && !this.isClosed;
     return !this.isPaused;
   }
 
@@ -190,7 +190,7 @@ class Client implements WatchSink {
 
   isFull(): boolean {
     assert.equal(this.isClosed || this.isPaused, false, 'asked though closed or paused');
-    this.isPaused = this.room <= 0;
+    this.isPaused = this.capacity <= 0;
     return this.isPaused;
   }
 
@@ -256,8 +256,8 @@ class Client implements WatchSink {
     return this.#isOver(this.world.store.revision);
   }
 
-  resume(room: number): void {
-    this.room = room;
+  resume(capacity: number): void {
+    this.capacity = capacity;
     if (this.isPaused) {
       this.isPaused = false;
       this.watcher?.resume();
@@ -304,10 +304,10 @@ class World {
         this.hub.deliver();
         break;
       case 'watch':
-        this.#watch(step.options, step.back, step.room, step.acts);
+        this.#watch(step.options, step.back, step.capacity, step.acts);
         break;
       case 'resume':
-        this.#pick(step.pick)?.resume(step.room);
+        this.#pick(step.pick)?.resume(step.capacity);
         break;
       case 'close':
         this.#pick(step.pick)?.close();
@@ -394,11 +394,11 @@ class World {
     if (events.length > 0 || isPartial === true) this.hub.publish(events, this.store.revision, isPartial, deferred);
   }
 
-  #watch(options: WatchOptions, back: number, room: number, acts: readonly Act[]): void {
+  #watch(options: WatchOptions, back: number, capacity: number, acts: readonly Act[]): void {
     const now = this.store.revision;
     const startRevision = options.startRevision === 0 ? 0 : Math.max(1, now - back);
     const start = startRevision === 0 ? now + 1 : startRevision;
-    const client = new Client(this, { ...options, startRevision }, start, room, acts);
+    const client = new Client(this, { ...options, startRevision }, start, capacity, acts);
     this.isWatching = true;
     client.watcher = this.hub.watch(client.options, client);
     this.isWatching = false;
@@ -447,7 +447,7 @@ test('after a compaction at a revision, only its last change of a key is reporte
   const written = put('a', 'v');
   const options = { key: 'a', rangeEnd: undefined, startRevision: 0, previous: false, noPut: false, noDelete: false };
   const steps: readonly Step[] = [
-    { do: 'watch', options, back: 0, room: 1, acts: [] },
+    { do: 'watch', options, back: 0, capacity: 1, acts: [] },
     {
       do: 'apply',
       commands: [written, txn([], [written, del('a', '\0')])].map((operation) => ({ operation, limits: undefined })),

@@ -166,7 +166,7 @@ test('a sink that wants no more is paused, and continues from the history when i
   assert.deepEqual(bench.hub.stats, { watchers: 2, slowWatchers: 1, pendingWatchers: 0, eventsDelivered: 3 });
   assert.equal(bench.hub.poll(1000), false);
   assert.deepEqual([bench.hub.lowestRevisionNeeded, bench.hub.lowestRevisionPaused], [undefined, 3]);
-  sink.room = Number.POSITIVE_INFINITY;
+  sink.capacity = Number.POSITIVE_INFINITY;
   watcher.resume();
   watcher.resume();
   assert.equal(bench.hub.lowestRevisionPaused, undefined);
@@ -178,7 +178,7 @@ test('a sink that wants no more is paused, and continues from the history when i
   assert.equal(other.sink.lines.length, 2);
 });
 
-test('a full sink receives nothing, live or from history, until it has room', () => {
+test('a full sink receives nothing, live or from history, until it has capacity', () => {
   const bench = new Bench();
   bench.apply(put('a', '0'));
   const live = bench.watch(watchOf('a'), new Recorder(0));
@@ -192,7 +192,7 @@ test('a full sink receives nothing, live or from history, until it has room', ()
   bench.poll();
   assert.deepEqual(behind.sink.lines, []);
   for (const { sink, watcher } of [live, behind]) {
-    sink.room = Number.POSITIVE_INFINITY;
+    sink.capacity = Number.POSITIVE_INFINITY;
     watcher.resume();
   }
   bench.poll();
@@ -456,8 +456,8 @@ test('two cohorts that meet become one, however small the slices', () => {
 });
 
 /** A recorder that also records when its watcher has caught up. */
-function catchUpRecorder(room?: number): Recorder & { caughtUp(revision: number): void } {
-  const sink = new Recorder(room);
+function catchUpRecorder(capacity?: number): Recorder & { caughtUp(revision: number): void } {
+  const sink = new Recorder(capacity);
   return Object.assign(sink, { caughtUp: (revision: number) => void sink.lines.push(`all of ${revision}`) });
 }
 
@@ -478,14 +478,14 @@ test('caughtUp() is called after all missed events, and not for a watcher that s
   );
   assert.deepEqual(elsewhere.take(), ['all of 7']);
   assert.equal(slow.take().length, 1);
-  slow.room = 10;
+  slow.capacity = 10;
   watcher.resume();
   bench.poll();
   assert.deepEqual(slow.take().at(-1), 'all of 7');
-  slow.room = 1;
+  slow.capacity = 1;
   bench.apply(put('b', '3'));
   assert.equal(slow.take().length, 1);
-  slow.room = 10;
+  slow.capacity = 10;
   watcher.resume();
   assert.deepEqual(slow.take(), ['all of 8'], 'nothing was missed');
   assert.ok(synced.lines.every((line) => line.startsWith('put')));
@@ -627,7 +627,7 @@ test('a watcher that is resumed after a large deletion of the same turn misses n
   sink.take();
   bench.hub.gather();
   bench.apply(del('k', 'l'));
-  sink.room = 2;
+  sink.capacity = 2;
   watcher.resume();
   bench.hub.deliver();
   bench.poll();

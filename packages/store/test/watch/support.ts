@@ -31,11 +31,11 @@ export class Recorder {
   readonly revisions: number[] = [];
   compactedAt: number | undefined;
   /** Number of calls that the sink accepts before it reports being full. */
-  room: number;
+  capacity: number;
   onEvents: (events: readonly WatchEvent[]) => void = () => undefined;
 
-  constructor(room: number = Number.POSITIVE_INFINITY) {
-    this.room = room;
+  constructor(capacity: number = Number.POSITIVE_INFINITY) {
+    this.capacity = capacity;
   }
 
   events(events: readonly WatchEvent[], revision: number): boolean {
@@ -43,11 +43,11 @@ export class Recorder {
     this.revisions.push(revision);
     this.lines.push(...events.map(showEvent));
     this.onEvents(events);
-    return --this.room > 0;
+    return --this.capacity > 0;
   }
 
   isFull(): boolean {
-    return this.room <= 0;
+    return this.capacity <= 0;
   }
 
   compacted(compactRevision: number): void {

@@ -7,14 +7,14 @@
  * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
  *
  * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. To show those
- * machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/tenure.ts). Another machine may revoke the
- * claim only after `stillMs` without such a renewal (core/ownership/vigil.ts).
+ * machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/ownership.ts). Another machine may revoke the
+ * claim only after `stillMs` without such a renewal (core/ownership/takeover.ts).
  */
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { HeldFolder, type Tenure } from '../../core/ownership/tenure.js';
-import { Vigil } from '../../core/ownership/vigil.js';
+import { HeldFolder, type Ownership } from '../../core/ownership/ownership.js';
+import { Takeover } from '../../core/ownership/takeover.js';
 import { DiskError } from '../../seams/index.js';
 import { nodeLoop } from '../system/event-loop.js';
 import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
@@ -24,7 +24,7 @@ import { type Claim, claimsIn, HELD_SUFFIX, ownClaim, readClaim, removeClaim, st
 import { FormerHolders } from './former-holder.js';
 import { toDiskError } from './to-disk-error.js';
 
-export interface FolderLock extends Tenure {
+export interface FolderLock extends Ownership {
   /** Releases the folder. A second call does nothing. */
   release(): void;
 }
@@ -173,9 +173,9 @@ class ClaimedFolder implements FolderLock {
    * wait, its owner is alive, and this method throws at once.
    */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
-    const vigil = new Vigil(former, names, stillMs, performance.now());
+    const takeover = new Takeover(former, names, stillMs, performance.now());
     for (;;) {
-      const seen = vigil.look(performance.now());
+      const seen = takeover.look(performance.now());
       if (seen === 'over') return;
       if (seen !== undefined) throw this.#refusal(readClaim(this.#folder, seen.alive, this.#claim));
       await pause(Math.min(LOOK_MS, stillMs));

@@ -7,7 +7,7 @@
 import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { ForeignClaims } from '../../core/ownership/vigil.js';
+import type { ForeignClaims } from '../../core/ownership/takeover.js';
 import { removeClaim, TAKEN_SUFFIX, takenIn } from './folder-claim.js';
 
 const LOG_FOLDER = 'wal';

@@ -56,10 +56,10 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
   // Do not use the shared read buffer for TLS sockets. A TLS socket can deliver incoming data during a write call, and so overwrite a chunk
   // that another socket's listener is still reading.
   if (internals.encrypted === true) return;
-  const room = shared.subarray(0, CHUNK_BYTES_MAX[chunks]);
-  internals[buffer] = room;
+  const target = shared.subarray(0, CHUNK_BYTES_MAX[chunks]);
+  internals[buffer] = target;
   internals[callback] = onRead;
-  handle.useUserBuffer(room);
+  handle.useUserBuffer(target);
 }
 
 function isFlowing(socket: Readable): boolean {

@@ -107,7 +107,7 @@ export class FrameParser {
       this.#header.set(chunk.subarray(0, offset), this.#headerBytes);
       this.#headerBytes += offset;
       if (this.#headerBytes < FRAME_HEADER_BYTES) return -1;
-      this.#payload = this.#room(this.#length(this.#header, 0));
+      this.#payload = this.#payloadBuffer(this.#length(this.#header, 0));
       this.#payloadBytes = 0;
     }
     const payload = this.#payload as Uint8Array;
@@ -125,7 +125,7 @@ export class FrameParser {
     this.#headerBytes = Math.min(rest.length, FRAME_HEADER_BYTES);
     this.#header.set(rest.subarray(0, this.#headerBytes));
     if (this.#headerBytes < FRAME_HEADER_BYTES) return;
-    this.#payload = this.#room(this.#length(this.#header, 0));
+    this.#payload = this.#payloadBuffer(this.#length(this.#header, 0));
     this.#payload.set(rest.subarray(FRAME_HEADER_BYTES));
     this.#payloadBytes = rest.length - FRAME_HEADER_BYTES;
   }
@@ -134,7 +134,7 @@ export class FrameParser {
    * Returns a buffer for a frame's payload. The buffer may be reused for later frames, which is safe because receivers may read a frame
    * only during the delivery callback.
    */
-  #room(bytes: number): Uint8Array {
+  #payloadBuffer(bytes: number): Uint8Array {
     if (bytes > REUSED_BYTES_MAX) return Buffer.allocUnsafe(bytes);
     if (this.#memory.length < bytes) this.#memory = Buffer.allocUnsafeSlow(Math.min(REUSED_BYTES_MAX, 2 * bytes));
     return this.#memory.subarray(0, bytes);

@@ -1,6 +1,6 @@
 /**
  * One outgoing connection (a link): to one member, for one channel, used in one direction only. Its states are:
- *   resting --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
+ *   idle --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
  *
  * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there is something to
  * send, and disconnects when idle.
@@ -58,12 +58,12 @@ export interface TcpLinkOptions {
 /** Caps the backoff exponent to prevent overflow. The delay reaches backoffMaxMs much earlier. */
 const DOUBLINGS_MAX = 30;
 
-type LinkState = 'resting' | 'dialling' | 'open' | 'waiting' | 'closed';
+type LinkState = 'idle' | 'dialling' | 'open' | 'waiting' | 'closed';
 
 export class TcpLink {
   readonly #options: TcpLinkOptions;
   readonly #queue: FrameQueue;
-  #state: LinkState = 'resting';
+  #state: LinkState = 'idle';
   #socket: Socket | undefined;
   #timer: NodeJS.Timeout | undefined;
   #failures = 0;
@@ -98,7 +98,7 @@ export class TcpLink {
     if (this.#state === 'closed') return;
     this.#options.counters.droppedFrames += this.#queue.push({ chunks, bytes: frameBytes(chunks) });
     this.#sweepsIdle = 0;
-    if (this.#state === 'resting') this.dial();
+    if (this.#state === 'idle') this.dial();
   }
 
   /**
@@ -106,7 +106,7 @@ export class TcpLink {
    * known to be back.
    */
   dial(): void {
-    if (this.#state !== 'resting' && this.#state !== 'waiting') return;
+    if (this.#state !== 'idle' && this.#state !== 'waiting') return;
     this.#dial(this.#options.versions);
   }
 
@@ -150,11 +150,11 @@ export class TcpLink {
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
     while (this.#queue.length > 0 && socket.writable) {
-      const roomBytes = this.#options.limits.handoverBytes - socket.writableLength;
+      const freeBytes = this.#options.limits.handoverBytes - socket.writableLength;
       // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
       // emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
-      if (roomBytes <= 0 && socket.writableNeedDrain) return;
-      this.#handOver(socket, roomBytes);
+      if (freeBytes <= 0 && socket.writableNeedDrain) return;
+      this.#handOver(socket, freeBytes);
     }
   }
 
@@ -178,7 +178,7 @@ export class TcpLink {
     const idle = this.#queue.length === 0 && socket.writableLength === 0;
     if (!idle) return;
     if (channel === 'snapshot' && this.#sweepsIdle * limits.keepaliveMs > limits.snapshotIdleMs) {
-      this.#rest(socket);
+      this.#becomeIdle(socket);
       return;
     }
     socket.write(KEEPALIVE_FRAME);
@@ -259,7 +259,7 @@ export class TcpLink {
   #lost(reason: string): void {
     this.#socket = undefined;
     forget(this.#timer);
-    if (this.#state === 'closed' || this.#state === 'resting') return;
+    if (this.#state === 'closed' || this.#state === 'idle') return;
     if (this.#state === 'dialling') {
       this.#fail(reason);
       return;
@@ -294,15 +294,15 @@ export class TcpLink {
     this.#state = 'waiting';
     this.#timer = later(
       () => {
-        if (channel === 'snapshot' && this.#queue.length === 0) this.#state = 'resting';
+        if (channel === 'snapshot' && this.#queue.length === 0) this.#state = 'idle';
         else this.dial();
       },
       longestMs - halfMs + jitter.integer(halfMs + 1),
     ).unref();
   }
 
-  #rest(socket: Socket): void {
-    this.#state = 'resting';
+  #becomeIdle(socket: Socket): void {
+    this.#state = 'idle';
     this.#socket = undefined;
     socket.destroySoon();
   }

@@ -16,7 +16,7 @@
  * A member that lost its data folder may still pass these checks (docs/internals/decisions/0010-static-founding.md describes the risk):
  * - The member stops later, when the log shows that its id belongs to another data folder.
  * - If the static member list has only one entry, the member has no peer to ask and bootstraps again. It stops when a member of the old
- *   cluster connects to it (standing.ts).
+ *   cluster connects to it (stop-conditions.ts).
  *
  * The founding members' first entries must never change between releases [M5]. A test checks their bytes.
  */

@@ -4,7 +4,7 @@ import type { PeerAddress } from '../../seams/index.js';
 import type { Versions } from '../../wire/versions.js';
 import { ENTRY_BYTES_MIN, RESULT_HEAP_BYTES, type ReplicaLimits } from './limits.js';
 
-/** How much history stays readable: see upkeep/history.ts. */
+/** How much history stays readable: see maintenance/history.ts. */
 export interface HistoryOptions {
   readonly historyMode: 'periodic' | 'revision' | 'off';
   readonly historyRetentionMs: number;
@@ -12,7 +12,7 @@ export interface HistoryOptions {
   readonly historyBytesMax: number;
 }
 
-/** Limits of the store's memory: see upkeep/quota.ts. */
+/** Limits of the store's memory: see maintenance/quota.ts. */
 export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;

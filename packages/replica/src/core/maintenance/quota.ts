@@ -95,25 +95,25 @@ export class Quota {
       this.#makeWay(store);
       this.#lackedBytes = 0;
     }
-    const standing = noSpaceAlarms(store);
-    if (standing.length === 0) {
+    const active = noSpaceAlarms(store);
+    if (active.length === 0) {
       this.#mine.clear();
       return undefined;
     }
-    const isRoomy = this.#isRoomy(store, 0);
-    if (isNew || !isRoomy) for (const { member } of standing) this.#mine.add(member);
-    const ended = isRoomy ? standing.find(({ member }) => this.#mine.has(member)) : undefined;
+    const hasSpace = this.#hasSpace(store, 0);
+    if (isNew || !hasSpace) for (const { member } of active) this.#mine.add(member);
+    const ended = hasSpace ? active.find(({ member }) => this.#mine.has(member)) : undefined;
     if (ended !== undefined) this.#lackedBytes = 0;
     return ended;
   }
 
   /** Whether a no-space alarm stays active only because of the store's history. */
   isFullOfHistory(store: Store): boolean {
-    return noSpaceAlarms(store).length > 0 && !this.#isRoomy(store, 0) && this.#isRoomy(store, store.historyBytes);
+    return noSpaceAlarms(store).length > 0 && !this.#hasSpace(store, 0) && this.#hasSpace(store, store.historyBytes);
   }
 
-  /** Whether the store has room enough to clear the alarm, once `freedBytes` are freed. They may all be on the heap. */
-  #isRoomy({ bytes, heapBytes }: Store, freedBytes: number): boolean {
+  /** Whether the store has enough free space to clear the alarm, once `freedBytes` are freed. They may all be on the heap. */
+  #hasSpace({ bytes, heapBytes }: Store, freedBytes: number): boolean {
     return (
       this.#bytesMax < 0 ||
       (bytes - freedBytes < Math.min(this.#bytesMax * QUOTA_CLEAR, this.#bytesMax - this.#lackedBytes) &&

@@ -1,6 +1,6 @@
 /**
  * Reads the first byte of a log entry, which holds the minimum cluster version needed to apply the entry. The code that raises the cluster
- * version is in upkeep/cluster-version.ts.
+ * version is in maintenance/cluster-version.ts.
  */
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';

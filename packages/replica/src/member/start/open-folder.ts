@@ -3,7 +3,7 @@ import { isAbsolute, resolve } from 'node:path';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { type FolderLock, lockFolder } from '../../adapters/disk/folder-lock.js';
 import { makeFolder } from '../../adapters/disk/make-folder.js';
-import type { Tenure } from '../../core/ownership/tenure.js';
+import type { Ownership } from '../../core/ownership/ownership.js';
 import { unusable } from '../interface/data-folder.js';
 
 export class OpenFolder {
@@ -20,7 +20,7 @@ export class OpenFolder {
   }
 
   /** This member's renewable lock on the data folder. */
-  get tenure(): Tenure {
+  get ownership(): Ownership {
     return this.#lock;
   }
 

@@ -46,10 +46,10 @@ export function copyStream(
   let to = offset;
   let left = count;
   while (left > 0) {
-    const room = SECTOR_DATA_BYTES - ((base + from) % SECTOR_BYTES);
-    const take = left < room ? left : room;
+    const free = SECTOR_DATA_BYTES - ((base + from) % SECTOR_BYTES);
+    const take = left < free ? left : free;
     into.set(bytes.subarray(from, from + take), to);
-    from += take === room ? take + 1 : take;
+    from += take === free ? take + 1 : take;
     to += take;
     left -= take;
   }
@@ -113,16 +113,16 @@ export class SectorWriter {
     const { bytes } = this;
     let from = this.#from;
     let to = this.position - this.base;
-    let room = SECTOR_DATA_BYTES - (this.position % SECTOR_BYTES);
-    while (this.#to - from >= room) {
-      bytes.copyWithin(to, from, from + room);
-      from += room;
-      to += room;
+    let free = SECTOR_DATA_BYTES - (this.position % SECTOR_BYTES);
+    while (this.#to - from >= free) {
+      bytes.copyWithin(to, from, from + free);
+      from += free;
+      to += free;
       // The buffer has a free byte for each marker (see fileBytesMax()), so this marker cannot overwrite data that is still waiting to be
       // moved.
       bytes[to] = SECTOR_MARKER;
       to += 1;
-      room = SECTOR_DATA_BYTES;
+      free = SECTOR_DATA_BYTES;
     }
     bytes.copyWithin(to, from, this.#to);
     this.position = this.base + to + this.#to - from;

@@ -1,4 +1,4 @@
-/** Tests how long each voter waits before it starts an election. See upkeep/election-delay.ts. */
+/** Tests how long each voter waits before it starts an election. See timing/election-delay.ts. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { electionDelays } from '../../../src/core/timing/election-delay.js';

@@ -59,7 +59,7 @@ export interface Reply<Response> {
    * Provides backpressure for large responses. The callback runs when the client has read enough of its earlier responses, which is
    * usually immediately. The callback never runs if the call ends first.
    */
-  whenRoom(then: () => void): void;
+  whenCapacity(then: () => void): void;
   /** Reports that a Lock or Campaign has written its key, which may be long before the response. */
   queued?(candidate: { readonly key: Uint8Array; readonly lease: bigint }, mustWait: boolean): void;
 }

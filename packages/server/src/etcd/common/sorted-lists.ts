@@ -30,7 +30,7 @@ const HEAP_BYTES_PER_KEY = 64;
 const OVERDRAFT = 1.5;
 
 /** One request's share of the memory. */
-export interface SortRoom {
+export interface SortReservation {
   /** Raises the share to `keys` results if it is smaller. Returns false if there is no memory for them. */
   holds(keys: number): boolean;
   /** May be called more than once. */
@@ -56,7 +56,7 @@ export class SortedLists {
    * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. If the results could never fit into
    * the heap, returns false without running the callback.
    */
-  whenRoom(store: ServedStore, operations: readonly Operation[], then: (room: SortRoom) => void): boolean {
+  whenCapacity(store: ServedStore, operations: readonly Operation[], then: (room: SortReservation) => void): boolean {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
     if (keys <= SHORT_KEYS_MAX) {
       then(this.reserve(0));
@@ -64,13 +64,13 @@ export class SortedLists {
     }
     if (keys > this.keysMax) return false;
     const begin = (): void => then(this.reserve(keys));
-    if (this.#waiting.length === 0 && this.#hasRoom(keys)) begin();
+    if (this.#waiting.length === 0 && this.#hasCapacity(keys)) begin();
     else this.#waiting.push({ keys, begin });
     return true;
   }
 
   /** Reserves memory for this many results without waiting. */
-  reserve(keys: number): SortRoom {
+  reserve(keys: number): SortReservation {
     let reserved = keys;
     this.#keys += keys;
     return {
@@ -96,13 +96,13 @@ export class SortedLists {
   /** Starts the first waiting request if there is enough memory to sort its results. Returns whether a request was started. */
   readonly #beginNext = (): boolean => {
     const [next] = this.#waiting;
-    if (next === undefined || !this.#hasRoom(next.keys)) return false;
+    if (next === undefined || !this.#hasCapacity(next.keys)) return false;
     this.#waiting.shift();
     next.begin();
     return true;
   };
 
-  #hasRoom(keys: number): boolean {
+  #hasCapacity(keys: number): boolean {
     return this.#keys === 0 || this.#keys + keys <= Math.min(KEYS_MAX, this.keysMax);
   }
 }

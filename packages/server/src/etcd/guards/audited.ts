@@ -122,7 +122,7 @@ export function audited(
         // The fields of a transaction are its writes.
         const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
         const { record, isAdmitted } = begin(name, call, callers, audit);
-        // A caller without a user gets no room, because such a caller could otherwise keep the long writes of all users out.
+        // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
         const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
         let release: Release | undefined;
         const recording: typeof reply = {
@@ -152,11 +152,11 @@ export function audited(
             }
             reply.fail(failure);
           },
-          whenRoom: (then) => reply.whenRoom(then),
+          whenCapacity: (then) => reply.whenCapacity(then),
         };
-        const room =
+        const reservation =
           about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about, call.requestBytes);
-        inTurn(room, { codec: one.method.request, request, call }, (granted, message) => {
+        whenReserved(reservation, { codec: one.method.request, request, call }, (granted, message) => {
           release = granted;
           if (granted !== undefined) one.handler(message, call, recording);
           else {
@@ -172,25 +172,28 @@ export function audited(
   });
 }
 
-/** Calls `run` once the log has room, or without room if the write is refused or its client has left. Returns a promise if it must wait. */
-function inTurn(
-  room: Release | Promise<Release | undefined> | undefined,
+/**
+ * Calls `run` once the log has capacity, or without a reservation if the write is refused or its client has left. Returns a promise if it
+ * must wait.
+ */
+function whenReserved(
+  reservation: Release | Promise<Release | undefined> | undefined,
   { codec, request, call }: { readonly codec: Codec<unknown>; readonly request: unknown; readonly call: CallContext },
   run: (granted: Release | undefined, request: unknown) => void,
 ): Promise<void> | undefined {
-  if (room instanceof Promise) {
+  if (reservation instanceof Promise) {
     // The request's bytes are valid only until its handler returns.
     const copy = copyOf(codec, request);
-    return room.then((granted) => {
+    return reservation.then((granted) => {
       if (call.isCancelled) granted?.();
       return run(call.isCancelled ? undefined : granted, copy);
     });
   }
   try {
-    run(room, request);
+    run(reservation, request);
     return undefined;
   } catch (error) {
-    room?.();
+    reservation?.();
     throw error;
   }
 }

@@ -251,6 +251,6 @@ function judged(reply: Reply<unknown>, door: UserDoor, demand: Demand): Reply<un
     ok: (message) => answer(() => reply.ok(message)),
     list: (list) => answer(() => reply.list(list)),
     fail: (failure) => answer(() => reply.fail(failure)),
-    whenRoom: (then) => reply.whenRoom(then),
+    whenCapacity: (then) => reply.whenCapacity(then),
   };
 }

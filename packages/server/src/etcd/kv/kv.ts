@@ -37,7 +37,7 @@ import {
   type UnaryHandler,
   unary,
 } from '../common/service.js';
-import { SortedLists, type SortRoom } from '../common/sorted-lists.js';
+import { SortedLists, type SortReservation } from '../common/sorted-lists.js';
 import {
   deleteMessage,
   deleteOperation,
@@ -101,7 +101,7 @@ export class KvService {
   #getDirectly(request: Uint8Array, call: DirectCall): boolean {
     const get = plainGet(request);
     if (get === undefined) return false;
-    this.#readInTurn(get.isSerializable, call, () => {
+    this.#readWithBackpressure(get.isSerializable, call, () => {
       const response = this.#store.range(get.operation);
       if (response.kind === 'error') call.fail(storeFailure(response.code));
       else answerPlainGet(response, this.#owner.headers, call);
@@ -110,9 +110,9 @@ export class KvService {
   }
 
   #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
-    reply.whenRoom(() => {
+    reply.whenCapacity(() => {
       if (operation.rangeEnd !== undefined) {
-        this.#whenSortable([operation], reply, (room) => this.#list(operation, reply, room));
+        this.#whenSortable([operation], reply, (reservation) => this.#list(operation, reply, reservation));
         return;
       }
       const response = this.#store.range(operation);
@@ -124,23 +124,23 @@ export class KvService {
   #whenSortable(
     operations: readonly Operation[],
     reply: Pick<Reply<never>, 'fail'>,
-    then: (room: SortRoom) => void,
+    then: (reservation: SortReservation) => void,
   ): void {
     const lists = this.#sortedLists;
-    if (lists.whenRoom(this.#store, operations, then)) return;
+    if (lists.whenCapacity(this.#store, operations, then)) return;
     const message = `etcdserver: a request may sort at most ${lists.keysMax} keys with this member's heap: ask for fewer`;
     reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message });
   }
 
-  #list(operation: RangeOperation, reply: Reply<RangeResponse>, room: SortRoom): void {
+  #list(operation: RangeOperation, reply: Reply<RangeResponse>, reservation: SortReservation): void {
     const walk = this.#store.walkRange(operation);
     if ('kind' in walk) {
-      room.release();
+      reservation.release();
       reply.fail(storeFailure(walk.code));
     } else {
       const header = this.#owner.headers.now();
       const response = unreadRange(header.revision);
-      reply.list(new OpenList(header, { response, walks: new Map([[response, walk]]) }, room));
+      reply.list(new OpenList(header, { response, walks: new Map([[response, walk]]) }, reservation));
     }
   }
 
@@ -176,19 +176,19 @@ export class KvService {
     const ranges = [...request.success, ...request.failure];
     const isSerializable = ranges.every(({ requestRange }) => requestRange?.serializable === true);
     const kept = withOwnOperands(operation);
-    this.#readInTurn(isSerializable, reply, () => {
+    this.#readWithBackpressure(isSerializable, reply, () => {
       const operations = [...kept.success, ...kept.failure];
-      this.#whenSortable(operations, reply, (room) => this.#query(kept, reply, room));
+      this.#whenSortable(operations, reply, (reservation) => this.#query(kept, reply, reservation));
     });
   }
 
-  #query(operation: TxnOperation, reply: Reply<TxnResponse>, room: SortRoom): void {
+  #query(operation: TxnOperation, reply: Reply<TxnResponse>, reservation: SortReservation): void {
     const response = this.#store.longQuery(operation);
     if ('walks' in response) {
-      reply.list(new OpenList(this.#owner.headers.now(), response, room));
+      reply.list(new OpenList(this.#owner.headers.now(), response, reservation));
       return;
     }
-    room.release();
+    reservation.release();
     if (response.kind === 'error') reply.fail(storeFailure(response.code));
     else if (response.kind === 'txn') reply.ok(txnMessage(response, this.#owner.headers.now()));
   }
@@ -228,8 +228,12 @@ export class KvService {
   }
 
   /** Like #read(), with backpressure: also waits until the client has consumed enough of its earlier responses. */
-  #readInTurn(isSerializable: boolean, reply: Pick<Reply<never>, 'fail' | 'whenRoom'>, then: () => void): void {
-    this.#read(isSerializable, reply, () => reply.whenRoom(then));
+  #readWithBackpressure(
+    isSerializable: boolean,
+    reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>,
+    then: () => void,
+  ): void {
+    this.#read(isSerializable, reply, () => reply.whenCapacity(then));
   }
 
   #read(isSerializable: boolean, reply: Pick<Reply<never>, 'fail'>, then: () => void): void {

@@ -3,7 +3,7 @@ import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
 import type { LongAnswer, RangeWalk, Response } from '@quorate/store';
 import { messageTooLarge } from '../common/errors.js';
 import type { List, RpcFailure } from '../common/service.js';
-import type { SortRoom } from '../common/sorted-lists.js';
+import type { SortReservation } from '../common/sorted-lists.js';
 
 /** The error for a client that reads its range results too slowly. Unread results tie up the server's memory. */
 export const TOO_SLOW: RpcFailure = {
@@ -11,7 +11,7 @@ export const TOO_SLOW: RpcFailure = {
   message: 'etcdserver: the list was read too slowly',
 };
 
-const NO_SORT_ROOM: RpcFailure = {
+const NO_SORT_CAPACITY: RpcFailure = {
   code: GRPC_CODES.RESOURCE_EXHAUSTED,
   message: 'etcdserver: the list has more keys to sort than this member has memory for: ask for fewer',
 };
@@ -22,21 +22,21 @@ function appliedBut(reason: string): RpcFailure {
 }
 
 const WRITE_TOO_SLOW = appliedBut('been read too slowly');
-const WRITE_NO_SORT_ROOM = appliedBut('more keys to sort than this member has memory for: ask for fewer');
+const WRITE_NO_SORT_CAPACITY = appliedBut('more keys to sort than this member has memory for: ask for fewer');
 
 export class OpenList implements List {
   readonly header: ResponseHeader;
   readonly response: Response;
   readonly walks: ReadonlyMap<Response, RangeWalk>;
-  readonly #room: SortRoom;
+  readonly #reservation: SortReservation;
   readonly #isWrite: boolean;
 
   /** The answer's walks must be kept already, or have been created in the current event loop turn. */
-  constructor(header: ResponseHeader, { response, walks }: LongAnswer, room: SortRoom, isWrite = false) {
+  constructor(header: ResponseHeader, { response, walks }: LongAnswer, reservation: SortReservation, isWrite = false) {
     this.header = header;
     this.response = response;
     this.walks = walks;
-    this.#room = room;
+    this.#reservation = reservation;
     this.#isWrite = isWrite;
   }
 
@@ -46,8 +46,8 @@ export class OpenList implements List {
       if (walk.isGivenUp) return this.#isWrite ? WRITE_TOO_SLOW : TOO_SLOW;
       sortedKeys += walk.sortedKeys;
     }
-    if (this.#room.holds(sortedKeys)) return undefined;
-    return this.#isWrite ? WRITE_NO_SORT_ROOM : NO_SORT_ROOM;
+    if (this.#reservation.holds(sortedKeys)) return undefined;
+    return this.#isWrite ? WRITE_NO_SORT_CAPACITY : NO_SORT_CAPACITY;
   }
 
   tooLarge(bytes: number, bytesMax: number): RpcFailure {
@@ -56,6 +56,6 @@ export class OpenList implements List {
 
   release(): void {
     for (const walk of this.walks.values()) walk.release();
-    this.#room.release();
+    this.#reservation.release();
   }
 }

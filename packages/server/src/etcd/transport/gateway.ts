@@ -359,8 +359,8 @@ class HttpReply<Response> implements Reply<Response> {
     this.#call.over();
   }
 
-  whenRoom(then: () => void): void {
-    this.#options.unread.whenRoom(() => {
+  whenCapacity(then: () => void): void {
+    this.#options.unread.whenCapacity(() => {
       if (!this.#isOver) then();
     });
   }

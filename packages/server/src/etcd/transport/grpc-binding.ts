@@ -194,7 +194,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall {
     if (writer.capacity > WRITER_BYTES_KEPT) writer = newWriter();
   }
 
-  whenRoom(then: () => void): void {
+  whenCapacity(then: () => void): void {
     this.#call.whenRoom(() => {
       const ended = endOf(this.#call);
       if (ended === undefined) then();

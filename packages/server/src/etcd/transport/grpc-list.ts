@@ -134,7 +134,7 @@ export class GrpcList {
   };
 
   #addEncoded(bytes: Uint8Array): void {
-    this.#makeRoom(bytes.length);
+    this.#ensureCapacity(bytes.length);
     if (bytes.length > PART_BYTES) {
       this.#call.replyPart(bytes);
     } else {
@@ -151,13 +151,13 @@ export class GrpcList {
       writeKeyValue(whole, 0, walk, tag);
       this.#addEncoded(whole);
     } else {
-      this.#makeRoom(bytes);
+      this.#ensureCapacity(bytes);
       this.#partBytes = writeKeyValue(this.#part, this.#partBytes, walk, tag);
     }
     return bytes;
   }
 
-  #makeRoom(bytes: number): void {
+  #ensureCapacity(bytes: number): void {
     if (this.#partBytes + bytes > PART_BYTES) this.#flush();
   }
 

@@ -39,8 +39,8 @@ export class UnreadAnswers {
   }
 
   /** Runs the callback as soon as there is buffer space for another response. */
-  whenRoom(then: () => void): void {
-    if (this.#asking.length === 0 && this.#hasRoom) {
+  whenCapacity(then: () => void): void {
+    if (this.#asking.length === 0 && this.#hasCapacity) {
       then();
       return;
     }
@@ -57,12 +57,12 @@ export class UnreadAnswers {
     this.#bytes -= bytes;
     this.#senders.delete(sender);
     if (sender.isWaiting) this.#senders.add(sender);
-    if (this.#isDue || this.#asking.length === 0 || !this.#hasRoom) return;
+    if (this.#isDue || this.#asking.length === 0 || !this.#hasCapacity) return;
     this.#isDue = true;
     setImmediate(() => this.#serve());
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#bytes <= this.limits.waitingBytesMax;
   }
 
@@ -71,10 +71,10 @@ export class UnreadAnswers {
     clearTimeout(this.#timer);
     const stillSinceMs = performance.now() - STANDSTILL_MS;
     for (const sender of this.#senders) {
-      if (this.#hasRoom || sender.movedAtMs > stillSinceMs) break;
+      if (this.#hasCapacity || sender.movedAtMs > stillSinceMs) break;
       sender.giveUp();
     }
-    while (this.#hasRoom) {
+    while (this.#hasCapacity) {
       const next = this.#asking.shift();
       if (next === undefined) return;
       next();

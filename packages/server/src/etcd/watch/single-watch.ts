@@ -41,7 +41,7 @@ export interface WatchOwner {
   /** Ends the stream. */
   readonly fail: (failure: RpcFailure) => void;
   /** Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room. */
-  awaitRoom(watch: SessionWatch): void;
+  awaitDrain(watch: SingleWatch): void;
   /** Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer has drained. */
   mayOverfill(): boolean;
   /** Called when the watch ends because its permission was revoked. */
@@ -59,7 +59,7 @@ interface Gathered {
   through: number;
 }
 
-export class SessionWatch implements WatchSink {
+export class SingleWatch implements WatchSink {
   readonly id: number;
   readonly watcher: Watcher;
   readonly wantsProgress: boolean;
@@ -141,7 +141,7 @@ export class SessionWatch implements WatchSink {
    */
   isFull(isRetry = false): boolean {
     if (!this.#stream.isFull || (isRetry && this.#owner.mayOverfill())) return false;
-    this.#owner.awaitRoom(this);
+    this.#owner.awaitDrain(this);
     return true;
   }
 

@@ -15,7 +15,7 @@ import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse }
 import type { EtcdOwner, WatchTimes } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
-import { SessionWatch, type WatchOwner } from './single-watch.js';
+import { SingleWatch, type WatchOwner } from './single-watch.js';
 
 const EVERY_KEY_FROM = '\0';
 /** Watch id for responses that belong to no watch: rejected create requests and stream-wide progress notifications. */
@@ -35,17 +35,17 @@ const ENDED_IDS_MAX = 10_000;
  */
 const RESUMED_MAX = 64;
 
-export class WatchSession implements WatchOwner {
+export class WatchStream implements WatchOwner {
   readonly etcd: EtcdOwner;
   readonly stream: Duplex<WatchRequest, WatchResponse>;
   readonly fail: (failure: RpcFailure) => void;
   readonly #call: CallContext | undefined;
-  readonly #watches = new Map<number, SessionWatch>();
+  readonly #watches = new Map<number, SingleWatch>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
   #nextId = 0;
   /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
-  readonly #waiting = new Set<SessionWatch>();
+  readonly #waiting = new Set<SingleWatch>();
   #resuming: NodeJS.Immediate | undefined;
   #progressTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -110,7 +110,7 @@ export class WatchSession implements WatchOwner {
       noPut: request.filters.includes('NOPUT'),
       noDelete: request.filters.includes('NODELETE'),
     };
-    const watch = new SessionWatch(this, id, options, { mayFragment: fragment, wantsProgress: progressNotify });
+    const watch = new SingleWatch(this, id, options, { mayFragment: fragment, wantsProgress: progressNotify });
     this.#watches.set(id, watch);
     if (progressNotify) this.#scheduleProgress();
   }
@@ -171,7 +171,7 @@ export class WatchSession implements WatchOwner {
     return hasDrained;
   }
 
-  awaitRoom(watch: SessionWatch): void {
+  awaitDrain(watch: SingleWatch): void {
     this.#waiting.add(watch);
   }
 

@@ -3,7 +3,7 @@ import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto'
 import { etcdFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from '../common/service.js';
-import { WatchSession } from './watch-stream.js';
+import { WatchStream } from './watch-stream.js';
 
 /** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
 const LEADERLESS_ELECTIONS = 3;
@@ -35,7 +35,7 @@ export class WatchService {
       close();
       watches.end(failure);
     };
-    const session = new WatchSession(this.#owner, watches, fail, call);
+    const session = new WatchStream(this.#owner, watches, fail, call);
     call.onCancel(close);
     ends.push(this.#owner.onStop(() => fail(etcdFailure('Stopped'))));
     if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));

@@ -20,9 +20,9 @@ test('long sorted lists wait for memory in their order, and others do not wait',
   const begun: string[] = [];
   const ends: (() => void)[] = [];
   const list = (name: string, keys: number, options: Parameters<typeof rangeOf>[2] = { sortTarget: 'mod' }): void => {
-    lists.whenRoom(storeWith(keys), [rangeOf('a', 'b', options)], (room) => {
+    lists.whenCapacity(storeWith(keys), [rangeOf('a', 'b', options)], (reservation) => {
       begun.push(name);
-      ends.push(() => room.release());
+      ends.push(() => reservation.release());
     });
   };
   list('larger than all memory', 9 * MILLION);
@@ -49,7 +49,7 @@ test('a transaction whose sorted ranges would not fit into the heap is refused',
   let begun = 0;
   const isAccepted = (ranges: number, limit: number): boolean => {
     const operations = Array.from({ length: ranges }, () => rangeOf('a', 'b', { sortTarget: 'mod', limit }));
-    return lists.whenRoom(storeWith(MILLION / 2), operations, () => void begun++);
+    return lists.whenCapacity(storeWith(MILLION / 2), operations, () => void begun++);
   };
   assert.deepEqual([isAccepted(3, 0), isAccepted(101, 10_000), begun], [false, false, 0]);
   assert.deepEqual([isAccepted(2, 0), begun], [true, 1]);
@@ -61,7 +61,7 @@ test('a list may sort more than it has reserved, as far as the memory goes', asy
   assert.deepEqual([first.holds(MILLION), first.holds(MILLION + 1)], [true, false]);
   assert.deepEqual([second.holds(MILLION / 2), second.holds(MILLION / 2 + 1)], [true, false]);
   let begun = 0;
-  lists.whenRoom(storeWith(MILLION), [rangeOf('a', 'b', { sortTarget: 'mod' })], () => void begun++);
+  lists.whenCapacity(storeWith(MILLION), [rangeOf('a', 'b', { sortTarget: 'mod' })], () => void begun++);
   first.release();
   await slicesDone();
   assert.equal(begun, 0);

@@ -19,7 +19,7 @@ import { Headers } from '../../../src/etcd/common/header.js';
 import type { Duplex } from '../../../src/etcd/common/service.js';
 import { ETCD_DEFAULTS } from '../../../src/etcd/common/settings.js';
 import { CallCounts } from '../../../src/etcd/transport/call-counts.js';
-import { WatchSession } from '../../../src/etcd/watch/watch-stream.js';
+import { WatchStream } from '../../../src/etcd/watch/watch-stream.js';
 
 const { Put, DeleteRange, Compact, Txn } = SERVICES['etcdserverpb.KV'];
 
@@ -315,7 +315,7 @@ test('a stream that is full again after each reading takes one large revision ea
   const { watchTimes } = new CallCounts();
   const headers = new Headers(member.door);
   const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
-  const session = new WatchSession(backend, queue, () => assert.fail());
+  const session = new WatchStream(backend, queue, () => assert.fail());
   t.after(() => session.close());
   for (const prefix of prefixes) {
     queue.receive({ createRequest: { key: bytes(`${prefix}/`), rangeEnd: bytes(`${prefix}0`) } });
@@ -473,7 +473,7 @@ test('a session sends no events to a full queue, however many watches it has, an
   const headers = new Headers(member.door);
   const { watchTimes } = new CallCounts();
   const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
-  const session = new WatchSession(backend, queue, () => assert.fail());
+  const session = new WatchStream(backend, queue, () => assert.fail());
   for (let count = 0; count < 10; count += 1) queue.receive({ createRequest: { key: bytes('a') } });
   assert.equal(queue.sent, 10);
   queue.isFull = true;
@@ -495,7 +495,7 @@ test('a watch whose stream ends with its confirmation watches nothing', async (t
   const { watchTimes } = new CallCounts();
   const backend = { ...member, headers, settings: ETCD_DEFAULTS, watchTimes, onStop: () => () => {} };
   const queue = new FullQueue();
-  const session = new WatchSession(backend, queue, () => assert.fail());
+  const session = new WatchStream(backend, queue, () => assert.fail());
   queue.send = () => {
     session.close();
     return true;

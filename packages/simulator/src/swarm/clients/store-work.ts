@@ -4,13 +4,13 @@ import type { Oracle } from '../../checks/oracle.js';
 import type { World } from '../../world/world.js';
 import { LeaseFinale } from './lease-finale.js';
 import { StoreClient } from './store-client.js';
-import { WatchSession } from './watcher.js';
+import { WatchClient } from './watcher.js';
 
 export class StoreWork {
   readonly #world: World;
   readonly #oracle: Oracle;
   readonly #clients: StoreClient[] = [];
-  readonly #sessions: WatchSession[] = [];
+  readonly #sessions: WatchClient[] = [];
 
   constructor(world: World, oracle: Oracle) {
     this.#world = world;
@@ -20,7 +20,7 @@ export class StoreWork {
   start(): void {
     const { storeClients, watchers } = this.#world.scenario;
     for (let i = 1; i <= storeClients; i += 1) this.#clients.push(new StoreClient(this.#world, this.#oracle, i));
-    for (let i = 1; i <= watchers; i += 1) this.#sessions.push(new WatchSession(this.#world, this.#oracle, i));
+    for (let i = 1; i <= watchers; i += 1) this.#sessions.push(new WatchClient(this.#world, this.#oracle, i));
     for (const client of this.#clients) client.start();
     for (const session of this.#sessions) session.start();
   }

@@ -25,7 +25,7 @@ interface Open {
   watcher: Watcher | undefined;
 }
 
-export class WatchSession {
+export class WatchClient {
   readonly #world: World;
   readonly #oracle: Oracle;
   readonly #name: string;

@@ -8,8 +8,8 @@ import {
   type EventLoop,
   type ForeignClaims,
   HeldFolder,
-  type Tenure,
-  Vigil,
+  type Ownership,
+  Takeover,
 } from '@quorate/replica/internal';
 import type { Scenario } from '../scenario.js';
 import type { Schedule } from '../schedule.js';
@@ -47,7 +47,7 @@ export class SharedFolder {
   }
 
   /** Claims the folder unconditionally. Used after a restart on the same machine or after a successful takeover. */
-  claim({ loop, enter, lost }: FolderUser): Tenure {
+  claim({ loop, enter, lost }: FolderUser): Ownership {
     this.#claimed += 1;
     const claim = `${this.#claimed}`;
     this.#claims.replaceAll(claim);
@@ -66,9 +66,9 @@ export class SharedFolder {
 
   /** Tries to take over the folder from another machine, and reports success to `done`. Gives up when `isOver` returns true. */
   take(isOver: () => boolean, done: (isTaken: boolean) => void): void {
-    const vigil = new Vigil(this.#claims, this.#claims.names, this.#stillMs, this.#schedule.nowMs);
+    const takeover = new Takeover(this.#claims, this.#claims.names, this.#stillMs, this.#schedule.nowMs);
     const look = (): void => {
-      const seen = isOver() ? 'ended' : vigil.look(this.#schedule.nowMs);
+      const seen = isOver() ? 'ended' : takeover.look(this.#schedule.nowMs);
       if (seen === undefined) this.#schedule.after(this.#stillMs / LOOKS, look);
       else done(seen === 'over');
     };

@@ -9,7 +9,7 @@ import {
   isOnlyVoter,
   isStranger,
   reasonToStop,
-} from '../../../src/core/maintenance/standing.js';
+} from '../../../src/core/maintenance/stop-conditions.js';
 import { Directory, encodeMembers, SEVERED_CONTEXT } from '../../../src/core/members/directory.js';
 import type { Replica } from '../../../src/core/replica.js';
 import { PeerEncoder } from '../../../src/wire/encoder.js';

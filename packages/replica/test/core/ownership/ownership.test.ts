@@ -1,8 +1,8 @@
 /** Tests a member's lock on a data folder that several machines share, while another process tries to take the folder. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { HeldFolder } from '../../../src/core/ownership/tenure.js';
-import { type ForeignClaims, Vigil } from '../../../src/core/ownership/vigil.js';
+import { HeldFolder } from '../../../src/core/ownership/ownership.js';
+import { type ForeignClaims, Takeover } from '../../../src/core/ownership/takeover.js';
 import { DiskError } from '../../../src/seams/disk.js';
 
 const STILL_MS = 1_000;
@@ -85,35 +85,35 @@ describe('the holder of a shared folder', () => {
 describe('a process that wants a shared folder', () => {
   test('takes the claims when none has changed for long enough', () => {
     const claims = new Claims();
-    const vigil = new Vigil(claims, ['a', 'b'], STILL_MS, 0);
-    assert.equal(vigil.look(STILL_MS - 1), undefined);
-    assert.equal(vigil.look(STILL_MS), 'over');
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    assert.equal(takeover.look(STILL_MS - 1), undefined);
+    assert.equal(takeover.look(STILL_MS), 'over');
     assert.deepEqual([...claims.taken.keys()], ['a', 'b']);
   });
 
   test('[D2] gives up when a claim changes', () => {
     const claims = new Claims();
-    const vigil = new Vigil(claims, ['a', 'b'], STILL_MS, 0);
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
     claims.signs.set('b', '2');
-    assert.deepEqual(vigil.look(1), { alive: 'b' });
+    assert.deepEqual(takeover.look(1), { alive: 'b' });
     assert.equal(claims.taken.size, 0);
   });
 
   test('[D2] gives every claim back if one was renewed at the last moment', () => {
     const claims = new Claims();
-    const vigil = new Vigil(claims, ['a', 'b'], STILL_MS, 0);
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
     claims.onTake = (claim) => {
       if (claim === 'b') claims.signs.set('b', '2');
     };
-    assert.deepEqual(vigil.look(STILL_MS), { alive: 'b' });
+    assert.deepEqual(takeover.look(STILL_MS), { alive: 'b' });
     assert.deepEqual([...claims.signs.keys()], ['a', 'b']);
   });
 
   test('ignores a claim that its holder has released meanwhile', () => {
     const claims = new Claims();
-    const vigil = new Vigil(claims, ['a', 'b'], STILL_MS, 0);
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
     claims.signs.delete('a');
-    assert.equal(vigil.look(STILL_MS), 'over');
+    assert.equal(takeover.look(STILL_MS), 'over');
     assert.deepEqual([...claims.taken.keys()], ['b']);
   });
 });

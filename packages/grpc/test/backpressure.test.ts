@@ -18,7 +18,7 @@ const received = (client: RawClient, streamId: number): number =>
     .filter((one) => one.type === FrameType.data && one.streamId === streamId)
     .reduce((sum, one) => sum + one.payload.length, 0);
 
-describe('room for answers', () => {
+describe('backpressure on responses', () => {
   let server: EchoServer;
   const clients: RawClient[] = [];
 
@@ -94,12 +94,12 @@ describe('room for answers', () => {
     assert.deepEqual(server.events, ['made', 'gave up']);
   });
 
-  it('a call is notified of room once, even if it ends before it has answered', async () => {
+  it('a call is resumed once, even if it ends before it has answered', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
     await until(() => made() === 1);
-    client.send(headers(3, requestFields('Room', ['grpc-timeout', '300m'])), data(3, message('')));
+    client.send(headers(3, requestFields('Wait', ['grpc-timeout', '300m'])), data(3, message('')));
     client.send(windowUpdate(0, WIDE), windowUpdate(1, WIDE));
     await client.outcome(1);
     assert.match(await client.outcome(3), / 4 context deadline exceeded$/);

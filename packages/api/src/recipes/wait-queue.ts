@@ -21,7 +21,7 @@ import type { WatchOptions } from '../store/watches.js';
 import { deadlineOf } from './deadline.js';
 import { persist } from './retry.js';
 
-export interface TurnOptions {
+export interface HoldOptions {
   /** Lease TTL in milliseconds: if this process dies, others can take over after this time. Default: 10,000. */
   readonly ttlMs?: number;
   /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
@@ -35,12 +35,12 @@ export interface TurnOptions {
   readonly signal?: AbortSignal;
 }
 
-export const TURN: Table<TurnOptions> = { ttlMs: checks.storedTime(1), waitMs: checks.milliseconds(0), ...CALL };
+export const HOLD: Table<HoldOptions> = { ttlMs: checks.storedTime(1), waitMs: checks.milliseconds(0), ...CALL };
 
 const TTL_MS = 10_000;
 
 /** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
-export interface Turn extends AsyncDisposable {
+export interface Hold extends AsyncDisposable {
   readonly name: string;
   readonly key: string;
   /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
@@ -65,11 +65,11 @@ const GUARDED_AFTER_MS = 1_000;
 /** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
 const ABANDON_MS = 100;
 
-function turnOf(
+function holdOf(
   store: BasicStore,
   lease: Lease,
-  { name, key, revision }: Pick<Turn, 'name' | 'key' | 'revision'>,
-): Turn {
+  { name, key, revision }: Pick<Hold, 'name' | 'key' | 'revision'>,
+): Hold {
   const holding = linked(lease.signal, store.closing);
   const { signal } = holding;
   const stopTimer = store.clock.after(GUARDED_AFTER_MS, () => void guard(), true);
@@ -95,9 +95,9 @@ function turnOf(
 }
 
 /** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_MS for this to complete. */
-export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
+export async function abandon(store: BasicStore, hold: Hold): Promise<void> {
   const done = new AbortController();
-  const released = turn.release().finally(() => done.abort());
+  const released = hold.release().finally(() => done.abort());
   await Promise.race([released, pause(store.clock, ABANDON_MS, done.signal)]);
 }
 
@@ -105,7 +105,7 @@ export async function abandon(store: BasicStore, turn: Turn): Promise<void> {
  * Returns the participants in queue order.
  * Ignores other keys under `name`, such as user data or the keys of a lock with a nested name.
  */
-export function lineOf(name: string, keyValues: Iterable<KeyValue>): readonly KeyValue[] {
+export function queueOf(name: string, keyValues: Iterable<KeyValue>): readonly KeyValue[] {
   return Array.from(keyValues)
     .filter(({ key, lease }) => {
       const digits = textOf(key).slice(name.length + 1);
@@ -124,20 +124,21 @@ export interface Participation {
 }
 
 /** Joins the wait queue and resolves when this process is among the first `holdersMax` participants. */
-export async function takeTurn(
+export async function acquire(
   store: BasicStore,
   name: string,
-  options: TurnOptions,
+  options: HoldOptions,
   { holdersMax = 1, value = '', joined }: Participation = {},
-): Promise<Turn> {
+): Promise<Hold> {
   const { ttlMs = TTL_MS, waitMs } = options;
   const isPatient = waitMs !== 0;
   return await patiently(store, name, options, async (signal, waits) => {
     for (;;) {
-      const turn = await enter(store, name, ttlMs, value, signal);
-      if (turn !== undefined) joined?.();
+      const hold = await enter(store, name, ttlMs, value, signal);
+      if (hold !== undefined) joined?.();
       // If the lease expires during the wait, rejoin at the back of the queue.
-      if (turn !== undefined && (await hasItsTurn(store, turn, { holdersMax, isPatient, waits }, signal))) return turn;
+      if (hold !== undefined && (await becomesHolder(store, hold, { holdersMax, isPatient, waits }, signal)))
+        return hold;
       if (signal.aborted) throw signal.reason;
     }
   });
@@ -152,7 +153,7 @@ export async function takeTurn(
 export async function patiently<Result>(
   store: BasicStore,
   name: string,
-  { waitMs = Infinity, deadlineMs = Infinity, signal }: TurnOptions,
+  { waitMs = Infinity, deadlineMs = Infinity, signal }: HoldOptions,
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   const ends = linked(signal, store.closing);
@@ -188,11 +189,11 @@ async function enter(
   ttlMs: number,
   value: string,
   signal: AbortSignal,
-): Promise<Turn | undefined> {
+): Promise<Hold | undefined> {
   const lease = await store.leases.unused({ ttlMs, signal });
   const key = `${name}/${lease.id.toString(16)}`;
   const ends = linked(signal, lease.signal);
-  let turn: Turn | undefined;
+  let hold: Hold | undefined;
   try {
     // Retrying this write after a lost response is safe, because no other process uses the key: its name contains the lease id.
     const txn = store
@@ -203,12 +204,12 @@ async function enter(
     const done = await persist(store, ends.signal, () => txn.commit({ signal: ends.signal })).catch(withoutLease);
     const [present] = done?.results ?? [];
     const revision = present?.kind === 'range' ? present.keyValues[0]?.createRevision : done?.revision;
-    if (revision !== undefined && !signal.aborted) turn = turnOf(store, lease, { name, key, revision });
-    return turn;
+    if (revision !== undefined && !signal.aborted) hold = holdOf(store, lease, { name, key, revision });
+    return hold;
   } finally {
     ends.end();
     // Remove this process's key from the queue of waiters. The key may have been written even though no response arrived.
-    if (turn === undefined) await abandon(store, turnOf(store, lease, { name, key, revision: 0 }));
+    if (hold === undefined) await abandon(store, holdOf(store, lease, { name, key, revision: 0 }));
   }
 }
 
@@ -229,37 +230,37 @@ interface Waiting {
  * Waits until this process is among the first `holdersMax` waiters in the queue. Returns false if the process's lease ends first. If the wait
  * fails, the process leaves the queue.
  */
-async function hasItsTurn(
+async function becomesHolder(
   store: BasicStore,
-  turn: Turn,
+  hold: Hold,
   { holdersMax, isPatient, waits }: Waiting,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const ends = linked(signal, turn.signal);
+  const ends = linked(signal, hold.signal);
   let isHeld = false;
   try {
     while (!ends.signal.aborted) {
       // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
       const read = await persist(store, ends.signal, () =>
-        store.kv.range({ prefix: `${turn.name}/`, signal: ends.signal }),
+        store.kv.range({ prefix: `${hold.name}/`, signal: ends.signal }),
       );
-      const line = lineOf(turn.name, read?.keyValues ?? []);
-      const before = line.findIndex(({ key }) => textOf(key) === turn.key);
+      const queue = queueOf(hold.name, read?.keyValues ?? []);
+      const before = queue.findIndex(({ key }) => textOf(key) === hold.key);
       if (read === undefined || before === -1) break;
       if (before < holdersMax) {
-        isHeld = !turn.signal.aborted;
+        isHeld = !hold.signal.aborted;
         break;
       }
-      if (!isPatient) throw new StoreError('conflict', 'rejected', `${turn.name} is held by others`);
+      if (!isPatient) throw new StoreError('conflict', 'rejected', `${hold.name} is held by others`);
       waits('still held by others');
       // For an exclusive lock, watch only the waiter just ahead in the queue, so that a release wakes one waiter instead of all.
-      const awaited = holdersMax === 1 ? { key: line[before - 1]?.key ?? '' } : { prefix: `${turn.name}/` };
+      const awaited = holdersMax === 1 ? { key: queue[before - 1]?.key ?? '' } : { prefix: `${hold.name}/` };
       await deletion(store, { ...awaited, startRevision: read.revision + 1, signal: ends.signal });
     }
     return isHeld;
   } finally {
     ends.end();
-    if (!isHeld) await abandon(store, turn);
+    if (!isHeld) await abandon(store, hold);
   }
 }
 

@@ -16,7 +16,7 @@ export interface ForeignClaims {
   giveBack(claim: string): void;
 }
 
-export class Vigil {
+export class Takeover {
   readonly #claims: ForeignClaims;
   readonly #signs: ReadonlyMap<string, string | undefined>;
   readonly #untilMs: number;

@@ -30,7 +30,7 @@ const SERVED_BYTES_MAX = 1024 * 1024;
  */
 const STREAMS_FACTOR = 8;
 
-export class Room {
+export class Backpressure {
   /** The calls that have data in their send queue. */
   readonly queued: Set<ServerCall> = new Set();
   /** Total bytes queued on calls that are not blocked by their stream's flow-control window. */
@@ -72,7 +72,7 @@ export class Room {
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
     if (this.readyBytes <= this.#streamsBytesMax) return false;
-    call.awaitsRoom = true;
+    call.isBlocked = true;
     this.#streams.add(call);
     return true;
   }
@@ -84,13 +84,13 @@ export class Room {
 
   /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have room. */
   mayRespond(call: ServerCall): boolean {
-    if (this.#unary.size === 0 && this.#hasRoomForResponses) return true;
-    call.awaitsRoom = true;
+    if (this.#unary.size === 0 && this.#hasCapacityForResponses) return true;
+    call.isBlocked = true;
     this.#unary.add(call);
     return false;
   }
 
-  get #hasRoomForResponses(): boolean {
+  get #hasCapacityForResponses(): boolean {
     // No response may be built while the server is over its memory limit. Meanwhile, connections.ts frees memory by aborting stalled calls.
     if (this.#memory.bytes > this.#limits.serverQueueBytesMax) return false;
     return this.#bytesQueued - this.#bytesStalled <= this.#limits.queueBytesMax;
@@ -115,13 +115,13 @@ export class Room {
   /** Schedules the handler to resume once a backed-up send queue has drained to half the high-water mark. */
   shrunk(call: ServerCall): void {
     if (!call.isQueueLong || call.bytesQueued * 2 > this.#limits.callQueueBytesHigh) return;
-    call.awaitsRoom = true;
+    call.isBlocked = true;
     this.#shortened.add(call);
   }
 
   /** Removes a finished call from all wait lists. */
   forget(call: ServerCall): void {
-    call.awaitsRoom = false;
+    call.isBlocked = false;
     this.#unary.delete(call);
     this.#streams.delete(call);
     this.#shortened.delete(call);
@@ -137,8 +137,8 @@ export class Room {
     for (let served = 0; served < SERVED_CALLS_MAX && this.#bytesAdded < bytesEnd; served++) {
       const next = this.#next();
       if (next === undefined) return false;
-      next.awaitsRoom = false;
-      next.runRoomHandler();
+      next.isBlocked = false;
+      next.runResumeHandler();
     }
     return true;
   }
@@ -153,7 +153,7 @@ export class Room {
       return shortened;
     }
     const [unary] = this.#unary;
-    if (unary !== undefined && this.#hasRoomForResponses) {
+    if (unary !== undefined && this.#hasCapacityForResponses) {
       this.#unary.delete(unary);
       return unary;
     }

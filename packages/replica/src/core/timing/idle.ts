@@ -2,17 +2,17 @@
  * Detects when a member is idle, meaning that it has seen only heartbeats for an election timeout. An idle member runs its ticks in
  * batches, because waking the process costs more than the tick itself.
  */
-export interface RestOptions {
+export interface IdleOptions {
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
 }
 
-export class Rest {
-  readonly #options: RestOptions;
+export class IdleDetector {
+  readonly #options: IdleOptions;
   #lastIndex = 0;
   #ticks = 0;
 
-  constructor(options: RestOptions) {
+  constructor(options: IdleOptions) {
     this.#options = options;
   }
 

@@ -2,8 +2,8 @@
  * Maintains a member's claim to its data folder. The claim is a lock file, because on shared storage a kernel lock cannot keep other
  * machines out.
  *
- * The member renews its claim periodically. Another process may take over the folder only after `stillMs` without a renewal (vigil.ts), so
- * each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm that it still
+ * The member renews its claim periodically. Another process may take over the folder only after `stillMs` without a renewal (takeover.ts),
+ * so each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm that it still
  * owns the folder before doing anything else:
  *
  *     renewed ---- safe: half of stillMs ----> doubtful -- confirm() --> renewed: goes on
@@ -11,7 +11,7 @@
  */
 import { type Clock, DiskError, type EventLoop, type Timer } from '../../seams/index.js';
 
-export interface Tenure {
+export interface Ownership {
   /**
    * True if another process may have taken over the data folder. This is assumed once the lock file has not been renewed for half of the
    * takeover timeout (`stillMs`).
@@ -21,7 +21,7 @@ export interface Tenure {
   confirm(done: (error: DiskError | undefined) => void): void;
 }
 
-export interface TenureOptions {
+export interface OwnershipOptions {
   readonly clock: Clock;
   readonly loop: Pick<EventLoop, 'timer'>;
   /** Another process may take over the folder if the lock file is not renewed for this many milliseconds. */
@@ -38,15 +38,15 @@ export interface TenureOptions {
  */
 const RENEWALS = 10;
 
-export class HeldFolder implements Tenure {
-  readonly #options: TenureOptions;
+export class HeldFolder implements Ownership {
+  readonly #options: OwnershipOptions;
   readonly #timer: Timer;
   #renewedMs: number;
   #loss: DiskError | undefined;
   #isReleased = false;
 
   /** `renewedMs` is the clock time at which the lock file was created. */
-  constructor(options: TenureOptions, renewedMs: number = options.clock.nowMs()) {
+  constructor(options: OwnershipOptions, renewedMs: number = options.clock.nowMs()) {
     this.#options = options;
     this.#renewedMs = renewedMs;
     this.#timer = options.loop.timer(() => this.confirm(() => this.#renewLater()));
