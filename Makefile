@@ -14,7 +14,7 @@ help: ## show this list
 cluster: build ## start three members on this machine; Ctrl-C stops them
 	@node tools/dist/cluster.js .env1 .env2 .env3
 
-run1: build-in-turn ## start the first member (.env1), which founds the cluster
+run1: build-in-turn ## start the first member (.env1), which bootstraps the cluster
 	@exec $(SERVE) --env-file .env1
 
 run2: build-in-turn ## start the second member (.env2)

@@ -5,7 +5,7 @@
  *     node bench/dist/faults.js [--seconds 25] [--rows flap] [--seed 1]
  *
  * The outage is the gap between two acknowledged writes. A client sends a write to every member once per WRITE_EVERY_MS, without waiting
- * for answers, so the gap includes no time for client failover. peer-links.ts cuts the links.
+ * for responses, so the gap includes no time for client failover. peer-links.ts cuts the links.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';

@@ -91,7 +91,7 @@ interface Call {
   readonly method: string;
   readonly path: string;
   readonly body?: string;
-  /** Expected status of the answer. */
+  /** Expected status of the response. */
   readonly status: number;
 }
 

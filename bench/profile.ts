@@ -5,7 +5,7 @@
  *     node bench/dist/profile.js [--rows regex] [--seconds 3] [--out bench/results/profile]
  *
  * `--rows` selects benchmarks by name, as in etcd/main.ts. Each is profiled when it is warm. To compare two versions of the code, use a separate
- * `--out` folder for each version. CPU time is grouped by code area, such as a package or folder. The output files are:
+ * `--out` directory for each version. CPU time is grouped by code area, such as a package or directory. The output files are:
  *
  *     <row>.txt                   the CPU time of each code area, and the call tree
  *     <row>-<member>.svg          the call tree as a flame chart

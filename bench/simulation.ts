@@ -3,7 +3,7 @@
  *
  *     taskset -c 0 node bench/dist/simulation.js [--seed 1] [--runs 200]
  *
- * On Linux, `taskset` keeps V8's helper threads on the same processor as the simulator.
+ * On Linux, `taskset` keeps V8's helper threads on the same CPU as the simulator.
  *
  * Each seed generates a random scenario with faults. Every cluster has three members and six clients. The table has three configurations:
  *

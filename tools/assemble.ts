@@ -1,5 +1,5 @@
 /**
- * Builds the `dist` folder of the npm package `quorate`. That one package contains the code of all packages in this repository:
+ * Builds the `dist` directory of the npm package `quorate`. That one package contains the code of all packages in this repository:
  *
  *     dist/programs     the programs and libraries, and the files that they share
  *     dist/types        the declarations of the libraries

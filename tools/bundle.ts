@@ -21,7 +21,7 @@ import { LIBRARIES } from './libraries.js';
 const SELF = fileURLToPath(import.meta.url);
 const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
 const CLI = path.join(PACKAGES, 'cli', 'dist', 'src');
-/** The folder of the bundles. Scripts that run a checkout, and benchmarks that compare two checkouts, rely on this path. */
+/** The directory of the bundles. Scripts that run a checkout, and benchmarks that compare two checkouts, rely on this path. */
 const PROGRAMS = path.join(PACKAGES, 'server', 'dist', 'programs');
 const PROGRAM_ENTRIES = {
   quorate: path.join(CLI, 'bin.js'),

@@ -75,7 +75,7 @@ function start(envFile: string, index: number): Running {
   return running;
 }
 
-/** The folder with the certificates that `quorate certificates` has created. If no folder is set, the members run without TLS. */
+/** The directory with the certificates that `quorate certificates` has created. If no directory is set, the members run without TLS. */
 const tlsDir = process.env['QUORATE_TLS_DIR'];
 
 function statusOf(member: Running): Promise<Status | undefined> {

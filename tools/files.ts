@@ -9,7 +9,7 @@ export function read(file: string): string {
   return readFileSync(path.join(ROOT, file), 'utf8');
 }
 
-/** Lists the files with the given suffix in a folder and its subfolders. Skips `dist` and `node_modules`. */
+/** Lists the files with the given suffix in a directory and its subfolders. Skips `dist` and `node_modules`. */
 export function filesOf(folder: string, ending: string): string[] {
   return readdirSync(path.join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     const at = `${folder}/${entry.name}`;

@@ -59,7 +59,7 @@ interface Blob {
   readonly size: number;
 }
 
-/** A folder that becomes a layer of the container image. All files in the layer have the same owner. */
+/** A directory that becomes a layer of the container image. All files in the layer have the same owner. */
 interface Layer {
   readonly folder: string;
   readonly owner: number;
@@ -140,7 +140,7 @@ function layPackage(root: string): void {
   }
 }
 
-/** Packs a folder. Timestamps, owners and file order are fixed, so that equal files give equal archives. */
+/** Packs a directory. Timestamps, owners and file order are fixed, so that equal files give equal archives. */
 function pack(folder: string, owner: number): Buffer {
   const same = ['--format=gnu', '--sort=name', '--mtime=@0', '--numeric-owner', '--mode=u=rwX,go=rX'];
   const words = [

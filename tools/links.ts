@@ -10,7 +10,7 @@ const LINK = /\]\((?!\w+:)([^)#\s]*)(?:#([^)\s]+))?\)/g;
 const CITATION = /\bdocs\/([a-z][\w/-]*(?:\.md)?)/g;
 const CODE = /^```.*?^```|`[^`\n]+`/gms;
 
-/** Returns the problems found. All paths are relative to the root folder. */
+/** Returns the problems found. All paths are relative to the root directory. */
 export function checkLinks(
   root: string,
   pages: readonly string[],

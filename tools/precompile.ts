@@ -3,7 +3,7 @@
  * CPU time finding and compiling modules, because Node.js 20 does not cache compiled code.
  *
  * This tool joins the bundled programs and their dependencies into one script, and has V8 compile it once. It writes the result to a
- * folder, with a launcher `NAME.cjs` for each program.
+ * directory, with a launcher `NAME.cjs` for each program.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';

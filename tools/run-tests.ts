@@ -1,8 +1,8 @@
 /**
  * Runs the tests. The last line of output is `N passed, N failed`.
  *
- * Each compiled test file runs in its own process, unless its folder is listed in `SHARED`. Arguments restrict the run to files whose path
- * contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.
+ * Each compiled test file runs in its own process, unless its directory is listed in `SHARED`. Arguments restrict the run to files whose
+ * path contains one of the arguments, as in `node tools/dist/run-tests.js wal http`.
  *
  * Without `CI=true` or an argument, the files in `SLOW` are left out. The argument `.` matches all files. The argument
  * `--portable` stands for the files in `PORTABLE`.
@@ -27,7 +27,7 @@ const FILES_AT_ONCE = availableParallelism() + 3;
 const FILE_TIMEOUT_MS = 1_200_000;
 /**
  * Path fragments that identify the long-running tests, in the order in which those tests start. Tests that spend most of their time waiting
- * come first, along with some CPU-bound tests. Short CPU-bound tests come last, to keep all processors busy.
+ * come first, along with some CPU-bound tests. Short CPU-bound tests come last, to keep all CPUs busy.
  */
 const LONG = [
   '/processes/',
@@ -72,9 +72,9 @@ const PORTABLE = [
 ];
 
 /**
- * Maps each folder whose test files share processes to its number of processes. A subfolder without an entry shares its parent's.
+ * Maps each directory whose test files share processes to its number of processes. A subfolder without an entry shares its parent's.
  * Sharing saves time, because most test files take longer to
- * load the code than to test it. Folders whose tests wait a lot get several processes.
+ * load the code than to test it. Directories whose tests wait a lot get several processes.
  */
 const SHARED: Readonly<Record<string, number>> = {
   'packages/api/dist/test': 1,
@@ -95,7 +95,7 @@ const SHARED: Readonly<Record<string, number>> = {
   'packages/store/dist/test': 2,
 };
 
-/** Path fragments of test files that get a process of their own, even though the other files in their folder share processes. */
+/** Path fragments of test files that get a process of their own, even though the other files in their directory share processes. */
 const ALONE = [
   // These tests measure the sockets, warnings or memory of their whole process.
   'client/dist/test/connection.',
@@ -144,7 +144,7 @@ function rankOf(file: string): number {
   return rank === -1 ? LONG.length : rank;
 }
 
-/** Returns the idle time and the total time in milliseconds, summed over all processors. */
+/** Returns the idle time and the total time in milliseconds, summed over all CPUs. */
 function processorTimes(): readonly [idleMs: number, allMs: number] {
   let [idleMs, allMs] = [0, 0];
   for (const { times } of cpus()) {
@@ -239,7 +239,7 @@ report.on('end', () => {
   }
   const [idleMs, allMs] = processorTimes();
   const idle = Math.round((100 * (idleMs - idleBeforeMs)) / Math.max(1, allMs - allBeforeMs));
-  process.stdout.write(`\n${Math.round(performance.now() / 1000)} s, in which the processors were idle for ${idle} %`);
+  process.stdout.write(`\n${Math.round(performance.now() / 1000)} s, in which the CPUs were idle for ${idle} %`);
   const leftOut = chosen.length - files.length;
   if (leftOut > 0) process.stdout.write(`\n${leftOut} files of slow tests were left out: make test-all runs them too`);
   let skipped = 0;

@@ -31,7 +31,7 @@ async function startUp(member: SystemMember, state?: 'existing'): Promise<void> 
   }
 }
 
-/** Takes a member out of the cluster that `leader` leads, and empties the member's folder. */
+/** Takes a member out of the cluster that `leader` leads, and empties the member's directory. */
 async function remove(member: SystemMember, leader: SystemMember): Promise<void> {
   const ID = (await statusOf(member.origin))?.header?.memberId;
   if (ID === undefined) throw new Error('the second member does not answer');

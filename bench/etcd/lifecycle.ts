@@ -5,7 +5,7 @@
  *
  * start      three new members start together: time until all of them know a leader
  * memory     resident memory of each member after the load, and after a restart of all members
- * disk       size of a member's folder after the load
+ * disk       size of a member's directory after the load
  * restart    time from a member's start until it serves the last key from its own state. Measured for each member after SIGTERM (the
  *            leader last), and for one follower after kill -9
  * all        kill -9 of all members, which then start together: time until a put succeeds
@@ -122,8 +122,8 @@ async function catchUp(system: System): Promise<number> {
 }
 
 /**
- * Replaces a follower that has lost its data folder, and times the replacement from its start. Quorate and etcd both require a new member
- * id for the replacement, because the follower has forgotten its votes.
+ * Replaces a follower that has lost its data directory, and times the replacement from its start. Quorate and etcd both require a new
+ * member id for the replacement, because the follower has forgotten its votes.
  */
 async function replaceWiped(system: System, last: Uint8Array): Promise<number> {
   const member = await follower(system);
@@ -204,7 +204,7 @@ const lines = (
     [`wiped member with ${keys} keys, ms`, ({ wipedMs }) => medianAndRange(wipedMs)],
     ['resident memory after the load, leader / followers, MB', ({ loadedMB }) => loadedMB.map(whole).join(' / ')],
     ['the same when all have been restarted, MB', ({ restartedMB }) => restartedMB.map(whole).join(' / ')],
-    ["a member's folder after the load, MB", ({ diskMB }) => whole(diskMB)],
+    ["a member's directory after the load, MB", ({ diskMB }) => whole(diskMB)],
   ] satisfies [string, (figures: Figures) => string][]
 ).map(([what, figure]) => `| ${what} | ${systems.map((name) => figure(results.systems[name])).join(' | ')} |`);
 console.log(

@@ -1,6 +1,6 @@
 /**
  * The compared systems: Quorate and etcd, each with three processes on this machine. Both get the same etcd flags, keep the default
- * durability, and have their folders on the same file system.
+ * durability, and have their directories on the same file system.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -122,7 +122,7 @@ export class SystemMember {
     clearTimeout(timer);
   }
 
-  /** Sends a message to the preloaded module (see System.create()), and resolves with its answer. */
+  /** Sends a message to the preloaded module (see System.create()), and resolves with its response. */
   async ask(message: string): Promise<unknown> {
     const child = this.#process;
     if (child === undefined) throw new Error(`${this.name} does not run`);
@@ -170,7 +170,7 @@ export interface SystemOptions {
   readonly preload?: string | undefined;
   /** Whether clients and members connect over TLS. */
   readonly tls?: boolean;
-  /** Folder of the built Quorate checkout to run. Default: this checkout. */
+  /** Directory of the built Quorate checkout to run. Default: this checkout. */
   readonly clone?: string | undefined;
   /** Number of members. Default: 3. */
   readonly size?: number;
@@ -259,7 +259,7 @@ export class System {
     };
   }
 
-  /** Kills the members and removes their folders. Uses SIGKILL, because etcd takes five seconds to stop gracefully. */
+  /** Kills the members and removes their directories. Uses SIGKILL, because etcd takes five seconds to stop gracefully. */
   async destroy(): Promise<void> {
     await Promise.all(this.members.map((member) => member.stop('SIGKILL')));
     process.off('exit', this.#abandon);

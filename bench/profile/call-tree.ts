@@ -1,5 +1,5 @@
 /**
- * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area is a package, a folder, or a part
+ * Turns a V8 CPU profile into a call tree, and counts the samples per code area. A code area is a package, a directory, or a part
  * of Node.js.
  *
  * CPU time is estimated from the number of samples, not from the intervals between samples. Those intervals would overstate the CPU time,

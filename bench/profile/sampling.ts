@@ -12,9 +12,9 @@ export const SAMPLER: string = path.join(path.dirname(fileURLToPath(import.meta.
 export interface Sampled {
   readonly profile: Profiler.Profile;
   readonly mainMicros: number;
-  /** Processor time of threads that wrote to the disk. */
+  /** CPU time of threads that wrote to the disk. */
   readonly diskMicros: number;
-  /** Processor time of all other threads, such as the garbage collector and the compiler. */
+  /** CPU time of all other threads, such as the garbage collector and the compiler. */
   readonly otherMicros: number;
 }
 

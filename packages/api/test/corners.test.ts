@@ -38,7 +38,7 @@ for (const mode of MODES) {
       assert.equal((await kv.get('invoices/7'))?.value.toString(), 'i');
     });
 
-    test('a repeated write has the answer of the first one, also after a compaction', async () => {
+    test('a repeated write has the response of the first one, also after a compaction', async () => {
       const store = testStoreIn(mode);
       const { kv } = store;
       const write = async (): Promise<unknown> => [

@@ -49,8 +49,8 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
 const SCRIPTS = EXAMPLES.filter((file) => !ENDLESS.includes(file) && WEB_SERVERS[file] === undefined);
 
 /**
- * Runs the programs in the given folders one after the other, which is ten times faster than a process for each. The output of each ends
- * with a form feed. With `STORE`, the runner empties that cluster after each program.
+ * Runs the programs in the given directories one after the other, which is ten times faster than a process for each. The output of each
+ * ends with a form feed. With `STORE`, the runner empties that cluster after each program.
  */
 const RUNNER = `
   import { pathToFileURL } from 'node:url';
@@ -69,7 +69,7 @@ after(() => {
   for (const folder of folders) rmSync(folder, { recursive: true, force: true });
 });
 
-/** Writes the program into a folder of its own, and returns the folder. */
+/** Writes the program into a directory of its own, and returns the directory. */
 function installed(program: string): string {
   const folder = userFolder(['express', 'zod']);
   folders.push(folder);

@@ -112,7 +112,7 @@ async function writeOnce(store: Store): Promise<readonly unknown[]> {
   ];
 }
 
-// Tests run from dist, but the fixture is in the source folder.
+// Tests run from dist, but the fixture is in the source directory.
 const RELEASED = Object.entries(
   JSON.parse(readFileSync(new URL('../../test/fixtures/keys-0.3.0.json', import.meta.url), 'utf8')) as Record<
     string,

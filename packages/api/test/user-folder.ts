@@ -1,4 +1,4 @@
-/** Creates folders in which `quorate` is installed from the built bundles, as it would be for a user. */
+/** Creates directories in which `quorate` is installed from the built bundles, as it would be for a user. */
 import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -10,8 +10,8 @@ const PROGRAMS = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
 export const QUORATE: string = path.join(PROGRAMS, 'quorate.js');
 
 /**
- * Creates a temporary folder in which `quorate` is installed, and returns its path. `packages` lists further dependencies to take from this
- * repository, such as express.
+ * Creates a temporary directory in which `quorate` is installed, and returns its path. `packages` lists further dependencies to take from
+ * this repository, such as express.
  */
 export function userFolder(packages: readonly string[] = []): string {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-user-'));

@@ -100,7 +100,7 @@ export class Leases {
     const response = await this.#calls.call(METHODS.LeaseTimeToLive, request, taken, () => {
       askedMs = performance.now();
     });
-    // Another client may have renewed the lease, so extend the local expiry time to match the server's answer.
+    // Another client may have renewed the lease, so extend the local expiry time to match the server's response.
     if (response.TTL > 0) this.#deadlines.extend(id, askedMs + response.TTL * 1000);
     return { remainingSeconds: response.TTL, grantedSeconds: response.grantedTTL, keys: response.keys.map(bufferOf) };
   }

@@ -31,7 +31,7 @@ export async function fakeServer(onStream: (stream: ServerHttp2Stream, path: str
   return { endpoint: `127.0.0.1:${(server.address() as AddressInfo).port}`, stop };
 }
 
-/** Ends a call with a status and without an answer. */
+/** Ends a call with a status and without a response. */
 export function refuse(stream: ServerHttp2Stream, status: number, message: string): void {
   stream.respond(
     { ':status': 200, 'content-type': 'application/grpc', 'grpc-status': status, 'grpc-message': message },
@@ -39,7 +39,7 @@ export function refuse(stream: ServerHttp2Stream, status: number, message: strin
   );
 }
 
-/** Ends a call with success and an empty answer. */
+/** Ends a call with success and an empty response. */
 export function succeed(stream: ServerHttp2Stream): void {
   begin(stream);
   stream.end(Buffer.alloc(5));

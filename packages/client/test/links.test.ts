@@ -74,7 +74,7 @@ describe('connections', () => {
     );
   });
 
-  test('a program that is busy for longer than the timeouts still gets its answers', async (t) => {
+  test('a program that is busy for longer than the timeouts still gets its responses', async (t) => {
     const folder = mkdtempSync(path.join(tmpdir(), 'quorate-busy-'));
     t.after(() => rmSync(folder, { recursive: true }));
     const answers = path.join(folder, 'answers');
@@ -136,7 +136,7 @@ describe('connections', () => {
     await Promise.all([client.close(), link.close(), server.stop()]);
   });
 
-  test('after a call that got no answer, the next one asks somebody else', async () => {
+  test('after a call that got no response, the next one asks somebody else', async () => {
     const silent = await fakeServer(() => undefined);
     const server = await answeringServer(() => ({}));
     const client = new Client({ endpoints: [silent.endpoint, server.endpoint] });

@@ -43,7 +43,7 @@ describe('backpressure on responses', () => {
     assert.equal(server.grpc.stats().bytesWaiting, 0);
   });
 
-  it('large answers are made one after the other, as the client takes them, and none is refused', async () => {
+  it('large responses are made one after the other, as the client takes them, and none is refused', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect([4, WIDE]);
     const ids = Array.from({ length: 100 }, (_, index) => 2 * index + 1);
@@ -59,7 +59,7 @@ describe('backpressure on responses', () => {
     assert.equal(await client.outcome(1001), '200 "small" 0');
   });
 
-  it('an answer in parts is made while the client reads it, and ends with a client that does not', async () => {
+  it('a response in parts is made while the client reads it, and ends with a client that does not', async () => {
     await start({ lingerMs: 10_000, unreadMs: 200 });
     const client = await connect([4, 1_000_000]);
     client.send(windowUpdate(0, WIDE), unaryCall(1, '5000000', 'Parts'), unaryCall(3, '5000000', 'Parts'));
@@ -72,7 +72,7 @@ describe('backpressure on responses', () => {
     assert.deepEqual(server.events, ['gave up']);
   });
 
-  it('an answer that its client leaves alone does not hold up the others of the connection', async () => {
+  it('a response that its client leaves alone does not hold up the others of the connection', async () => {
     await start();
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000), large(3, 50), windowUpdate(3, 1000));
@@ -84,7 +84,7 @@ describe('backpressure on responses', () => {
     assert.equal(received(client, 1), 200_005);
   });
 
-  it('a call that is cancelled while it waits comes to its end without an answer', async () => {
+  it('a call that is cancelled while it waits comes to its end without a response', async () => {
     await start({ lingerMs: 10_000 });
     const client = await connect(NO_WINDOW);
     client.send(large(1, 200_000));
@@ -162,7 +162,7 @@ describe('backpressure on responses', () => {
     assert.equal(received(second, 1), 600_005);
   });
 
-  it('where too much waits on all connections together, further large answers are made later, and none is refused', async () => {
+  it('where too much waits on all connections together, further large responses are made later, and none is refused', async () => {
     await start({ serverQueueBytesMax: 1_000_000 });
     const others: RawClient[] = [];
     for (let count = 0; count < 10; count++) others.push(await connect([4, WIDE]));
@@ -206,7 +206,7 @@ describe('backpressure on responses', () => {
     assert.equal(server.grpc.stats().calls, streams);
   });
 
-  it('messages of a client that does not read the answers to them wait', async () => {
+  it('messages of a client that does not read the responses to them wait', async () => {
     await start({ callQueueBytesHigh: 1000 });
     const client = await connect(NO_WINDOW);
     client.send(headers(1, requestFields('Chat')));

@@ -32,7 +32,7 @@ describe("a connection's life", () => {
     await server.close();
   });
 
-  it('pings a silent client, and goes on when the answer comes', async (t) => {
+  it('pings a silent client, and goes on when the response comes', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ keepAliveIntervalMs: 1000, keepAliveTimeoutMs: 1000 });
     client = await RawClient.connect(server.port);
@@ -124,7 +124,7 @@ describe("a connection's life", () => {
     assert.equal(server.open[0]?.send(Buffer.from('x')), false);
   });
 
-  it('a second answer to a call is a mistake of its handler', async () => {
+  it('a second response to a call is a mistake of its handler', async () => {
     server = await startEchoServer();
     client = await RawClient.connect(server.port);
     client.send(headers(1, requestFields('Hold')), data(1, message('')));
@@ -161,7 +161,7 @@ describe("a connection's life", () => {
     listener.close();
   });
 
-  it('leaves a client the time to read its answers when the server stops', async (t) => {
+  it('leaves a client the time to read its responses when the server stops', async (t) => {
     const clock = new TestClock(t);
     server = await startEchoServer({ lingerMs: 40 });
     client = await RawClient.connect(server.port, [4, 0x7fffffff]);

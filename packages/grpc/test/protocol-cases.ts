@@ -156,7 +156,7 @@ export const FRAME_CASES: readonly ProtocolCase[] = [
   ],
   ['P6.7 refuses PING on a stream', [frame(FrameType.ping, 0, 1, bytes(8))], connection('protocolError')],
   ['P6.7 refuses PING of another size', [frame(FrameType.ping, 0, 0, bytes(6))], connection('frameSizeError')],
-  ['P6.7 does not answer an answer', [frame(FrameType.ping, Flag.ack, 0, bytes(8)), unaryCall(1)], call(HI)],
+  ['P6.7 does not answer a response', [frame(FrameType.ping, Flag.ack, 0, bytes(8)), unaryCall(1)], call(HI)],
   ['P6.8 refuses GOAWAY on a stream', [frame(FrameType.goAway, 0, 1, bytes(8))], connection('protocolError')],
   ["P6.8 takes calls after the client's GOAWAY", [frame(FrameType.goAway, 0, 0, bytes(8)), unaryCall(1)], call(HI)],
   ['P6.9 refuses WINDOW_UPDATE of 0 on the connection', [windowUpdate(0, 0)], connection('protocolError')],

@@ -165,7 +165,7 @@ function checkInitial(initial: InitialState): void {
  */
 function drawn(value: number, bound: number): number {
   if (!(Number.isSafeInteger(value) && value >= 0 && value < bound)) {
-    refuse('the answer of random()', value, `an integer in [0, ${bound})`);
+    refuse('the result of random()', value, `an integer in [0, ${bound})`);
   }
   return value;
 }

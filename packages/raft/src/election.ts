@@ -67,7 +67,7 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   core.appendsDue = false;
   core.removalInLog = false;
   core.uncommittedBytes = 0;
-  // Reads that wait are dropped without an answer: their owner asks again when the leader changes.
+  // Reads that wait are dropped without a response: their owner asks again when the leader changes.
   core.reads.reset();
   core.transferee = NO_MEMBER;
   core.transferElapsed = 0;
@@ -171,13 +171,13 @@ function countVotes(core: Core): void {
   }
 }
 
-/** Late answers change nothing: they count only in the campaign that asked [B28]. */
+/** Late responses change nothing: they count only in the campaign that asked [B28]. */
 export function handleVoteResponse(core: Core, message: VoteResponseMessage): void {
   const expected = core.role === 'pre-candidate' ? 'pre-vote-response' : 'vote-response';
   if ((core.role !== 'pre-candidate' && core.role !== 'candidate') || message.type !== expected) return;
   // A granted pre-vote names the term it was granted for.
   if (core.role === 'pre-candidate' && message.granted && message.term !== core.term + 1) return;
-  // Only the first answer counts: a doubled message is not a second vote.
+  // Only the first response counts: a doubled message is not a second vote.
   if (core.votes.has(message.from)) return;
   core.votes.set(message.from, message.granted);
   countVotes(core);

@@ -8,7 +8,7 @@
  * Rules:
  * - Reads wait until the leader has committed an entry of its own term. Before that, its commit index may be lower than one that an earlier
  *   leader acknowledged (thesis 6.4, step 1) [B6].
- * - A read is confirmed only by answers to its own round or a later one. Round numbers are never reused, so a delayed answer cannot
+ * - A read is confirmed only by responses to its own round or a later one. Round numbers are never reused, so a delayed response cannot
  *   confirm a newer read [B7].
  * - In a joint configuration, a read needs a majority of both the old and the new voters, just as a commit does [B14].
  *
@@ -80,7 +80,7 @@ export function heartbeat(core: Core): void {
   broadcastHeartbeat(core, asks || reads.confirmed < round ? round : 0);
 }
 
-/** Records that a member has answered a heartbeat round. The answer proves that the member had not yet voted for another leader. */
+/** Records that a member has answered a heartbeat round. The response proves that the member had not yet voted for another leader. */
 export function acknowledgeRound(core: Core, from: MemberId, round: number): void {
   const { reads } = core;
   if (round === 0 || round <= (reads.acknowledged.get(from) ?? 0)) return;

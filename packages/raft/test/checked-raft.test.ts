@@ -100,7 +100,7 @@ test('settings, the initial state and the results of random() are checked, too',
     assert.throws(() => new Raft(value as RaftConfig, INITIAL), RangeError);
     assert.throws(() => new Raft(CONFIG, value as InitialState), RangeError);
     assert.throws(() => new Raft(CONFIG, { ...INITIAL, hardState: value } as InitialState), RangeError);
-    assert.throws(() => new Raft({ ...CONFIG, random: () => value } as RaftConfig, INITIAL), /the answer of random/);
+    assert.throws(() => new Raft({ ...CONFIG, random: () => value } as RaftConfig, INITIAL), /the result of random/);
   }
 });
 

@@ -23,7 +23,7 @@ import { type DataDrivenCase, parseDataDriven } from './support/data-driven.js';
 
 const checkout = process.env['ETCD_RAFT'];
 
-/** Runs every test case file in a folder, each with a new test harness. */
+/** Runs every test case file in a directory, each with a new test harness. */
 function runFolder(name: string, createHarness: () => (testCase: DataDrivenCase) => string): void {
   if (checkout === undefined) {
     it(name, { skip: 'ETCD_RAFT is not set' }, () => undefined);

@@ -182,7 +182,7 @@ describe('Progress: flow', () => {
     assert.ok(progress.isPaused());
   });
 
-  it('sends one empty append through a full window after each heartbeat answer', () => {
+  it('sends one empty append through a full window after each heartbeat response', () => {
     const progress = progressAt({ state: 'replicate', match: 0, messagesMax: 1 });
     progress.sentEntries(1, 10);
     progress.probeSent = false;
@@ -347,7 +347,7 @@ describe('Progress: random histories', () => {
     );
   });
 
-  it('never block for good: an answer to everything in flight continues replication [B57]', () => {
+  it('never block for good: a response to everything in flight continues replication [B57]', () => {
     fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         const progress = progressAt({ match: 0, next: 10, messagesMax: 2, bytesMax: 30 });

@@ -11,7 +11,7 @@ import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { Interaction } from '../src/testing/index.js';
 
-/** Tests run from dist/test, but the transcripts are in the source folder. */
+/** Tests run from dist/test, but the transcripts are in the source directory. */
 const FOLDER = fileURLToPath(new URL('../../test/transcripts', import.meta.url));
 
 function replay(text: string): string {

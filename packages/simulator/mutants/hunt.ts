@@ -128,5 +128,5 @@ export async function runTest(folder: string, file: string): Promise<string | un
   const code = await exit;
   clearTimeout(timer);
   if (code === 0) return undefined;
-  return failed ?? `no answer within ${TEST_SECONDS_MAX} s`;
+  return failed ?? `no response within ${TEST_SECONDS_MAX} s`;
 }

@@ -19,7 +19,7 @@ export interface Mutant {
   /** A short, unique name for the mutant. */
   readonly name: string;
   readonly planted: string;
-  /** `safety`: answers are wrong or data is lost. `liveness`: the cluster makes no progress. `crash`: a member stops with an error. */
+  /** `safety`: responses are wrong or data is lost. `liveness`: the cluster makes no progress. `crash`: a member stops with an error. */
   readonly kind: 'safety' | 'liveness' | 'crash';
   readonly edits: readonly Edit[];
   /** Path of a compiled test file that detects the mutant. */

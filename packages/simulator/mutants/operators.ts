@@ -27,7 +27,7 @@ export const operators: readonly Mutant[] = [
     bug: 'own',
     name: 'founds-while-alone',
     planted:
-      'founding: a member with an empty folder founds the cluster on its list once nobody else has answered for a while',
+      'bootstrap: a member with an empty directory bootstraps the cluster on its list once nobody else has answered for a while',
     kind: 'safety',
     edits: [inReplica('core/boot/founding', 'isLastCall && answered >= quorum', 'isLastCall')],
     test: replicaTest('core/boot/founding'),
@@ -57,7 +57,7 @@ export const operators: readonly Mutant[] = [
   {
     bug: 'own',
     name: 'lost-answer-founds',
-    planted: 'boot: a member that was told nothing founds a cluster, though one has just added it',
+    planted: 'boot: a member that was told nothing bootstraps a cluster, though one has just added it',
     kind: 'safety',
     edits: [inReplica('core/boot/boot', "if (answer.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
   },
@@ -85,7 +85,7 @@ export const operators: readonly Mutant[] = [
   {
     bug: 'own',
     name: 'goes-on-without-its-folder',
-    planted: 'driver: a process that stood still goes on at once, though another one may have taken its data folder',
+    planted: 'driver: a process that stood still goes on at once, though another one may have taken its data directory',
     kind: 'safety',
     edits: [
       inReplica('core/driver', 'if (this.#ownership?.isDoubtful === true)', 'if (false)'),
@@ -95,7 +95,7 @@ export const operators: readonly Mutant[] = [
   {
     bug: 'own',
     name: 'folder-taken-from-the-living',
-    planted: 'takeover: another machine takes a data folder at once, whether its holder shows signs of life or not',
+    planted: 'takeover: another machine takes a data directory at once, whether its holder shows signs of life or not',
     kind: 'safety',
     edits: [
       inReplica('core/ownership/takeover', 'nowMs + stillMs', 'nowMs'),

@@ -131,7 +131,7 @@ export const reads: readonly Mutant[] = [
   {
     bug: 'B14',
     name: 'read-quorum-one-short',
-    planted: 'read index: one answer less than a majority confirms',
+    planted: 'read index: one response less than a majority confirms',
     kind: 'safety',
     edits: [
       inRaft(

@@ -103,7 +103,7 @@ export const requests: readonly Mutant[] = [
     bug: 'own',
     name: 'requests-numbered-anew',
     planted:
-      'requests: a member that restarts numbers what it forwards from 1 again, so an answer to its former life ends another request',
+      'requests: a member that restarts numbers what it forwards from 1 again, so a response to its former life ends another request',
     kind: 'safety',
     edits: [
       inReplica(

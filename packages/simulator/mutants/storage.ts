@@ -1,14 +1,14 @@
 /** Mutants that break the on-disk log or member startup. */
 import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
 
-/** The simulator cannot detect bugs in folder locking, because each simulated member has its own disk. */
-const LOCKS = 'who uses a folder is known to the operating system alone';
+/** The simulator cannot detect bugs in directory locking, because each simulated member has its own disk. */
+const LOCKS = 'who uses a directory is known to the operating system alone';
 
 export const storage: readonly Mutant[] = [
   {
     bug: 'own',
     name: 'living-holder-overlooked',
-    planted: 'folder lock: a process takes a folder that another one has open',
+    planted: 'directory lock: a process takes a directory that another one has open',
     kind: 'safety',
     edits: [inReplica('adapters/disk/folder-lock', "if (state === 'alive')", "if (state === 'nobody')")],
     test: replicaTest('adapters/disk/folder-lock'),
@@ -17,7 +17,7 @@ export const storage: readonly Mutant[] = [
   {
     bug: 'own',
     name: 'writes-after-a-standstill',
-    planted: 'disk: a process that stood still writes on, though another one may have taken its folder meanwhile',
+    planted: 'disk: a process that stood still writes on, though another one may have taken its directory meanwhile',
     kind: 'safety',
     edits: [inReplica('adapters/disk/file-disk', 'if (this.#lock?.isDoubtful !== true)', 'if (this.#lock !== null)')],
     test: replicaTest('adapters/disk/folder-lock'),
@@ -58,7 +58,7 @@ export const storage: readonly Mutant[] = [
     bug: 'B35',
     name: 'wiped-member-keeps-its-name',
     planted:
-      'membership: who asks to join under a known name gets the id of the member that had it, whatever its folder',
+      'membership: who asks to join under a known name gets the id of the member that had it, whatever its directory',
     kind: 'safety',
     edits: [inReplica('core/members/membership', 'return present.instance === request.instance;', 'return true;')],
   },
@@ -66,7 +66,7 @@ export const storage: readonly Mutant[] = [
     bug: 'B35',
     name: 'founds-itself-again',
     planted:
-      'founding: a member that has lost its folder founds itself once more under the id of the list, though the others know that it was started',
+      'bootstrap: a member that has lost its directory bootstraps itself once more under the id of the list, though the others know that it was started',
     kind: 'safety',
     edits: [
       inReplica(
@@ -91,7 +91,7 @@ export const storage: readonly Mutant[] = [
     bug: 'B35',
     name: 'forgets-who-was-started',
     planted:
-      'founding: whoever answers a member with an empty folder goes by what it has applied, and not by what stands in its log',
+      'bootstrap: whoever answers a member with an empty directory goes by what it has applied, and not by what stands in its log',
     kind: 'safety',
     edits: [inReplica('core/members/peer-view', 'return found;', 'return [];')],
     test: replicaTest('core/members/peer-view'),
@@ -99,7 +99,8 @@ export const storage: readonly Mutant[] = [
   {
     bug: 'B35',
     name: 'stray-follows-strangers',
-    planted: 'replica: whoever has founded a cluster alone, and again with an empty folder, follows those added since',
+    planted:
+      'replica: whoever has bootstrapped a cluster alone, and again with an empty directory, follows those added since',
     kind: 'safety',
     edits: [
       inReplica(
@@ -114,7 +115,7 @@ export const storage: readonly Mutant[] = [
     bug: 'B35',
     name: 'stray-stays-alone',
     planted:
-      'stop conditions: whoever has founded a cluster alone, and again with an empty folder, goes on beside those added since',
+      'stop conditions: whoever has bootstrapped a cluster alone, and again with an empty directory, goes on beside those added since',
     kind: 'liveness',
     edits: [inReplica('core/maintenance/stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
     test: replicaTest('core/maintenance/stop-conditions'),

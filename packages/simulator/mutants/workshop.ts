@@ -1,5 +1,5 @@
 /**
- * Copies the compiled packages to a temporary folder, and applies one mutant at a time to that copy. The working tree does not change.
+ * Copies the compiled packages to a temporary directory, and applies one mutant at a time to that copy. The working tree does not change.
  *
  *     <temporary>/packages/raft, replica, simulator ...     compiled, with their tests
  *     <temporary>/node_modules/@quorate/*                   links to these
@@ -13,7 +13,7 @@ import type { Mutant } from './mutant.js';
 /** The repository root. This file runs from packages/simulator/dist/mutants. */
 export const ROOT: string = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '..', '..', '..', '..');
 
-/** The files and folders of a package that its tests need. */
+/** The files and directories of a package that its tests need. */
 const PARTS = ['package.json', 'dist/src', 'dist/test', 'test'] as const;
 /** Returns the mutated text of each file that the mutant edits. Throws if an edit does not match the compiled code under `root`. */
 export function changedFiles(root: string, { name, edits }: Mutant): ReadonlyMap<string, string> {

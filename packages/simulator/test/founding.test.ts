@@ -25,27 +25,27 @@ function linesWith({ lines }: RunResult, text: string): readonly string[] {
   return lines.filter((line) => line.includes(text));
 }
 
-test('members that are there from the beginning found themselves, each once, and none joins', () => {
+test('members that are there from the beginning bootstrap themselves, each once, and none joins', () => {
   const result = together(3, {});
-  assert.equal(linesWith(result, 'founds itself').length, 3);
+  assert.equal(linesWith(result, 'bootstraps itself').length, 3);
   assert.equal(linesWith(result, 'joins by').length, 0);
 });
 
 test('a member that is added to them joins', () => {
   const result = together(3, { add: 1 });
-  assert.equal(linesWith(result, 'founds itself').length, 3);
+  assert.equal(linesWith(result, 'bootstraps itself').length, 3);
   assert.ok(linesWith(result, 'joins by').length > 0);
 });
 
-test('a founder that has lost its disk must not found itself again: it is added anew', () => {
+test('a bootstrap member that has lost its disk must not bootstrap itself again: it is added anew', () => {
   const results = SEEDS.map((seed) => together(seed, { wipe: 1 }));
-  const refused = results.flatMap((result) => linesWith(result, 'must not found itself'));
+  const refused = results.flatMap((result) => linesWith(result, 'must not bootstrap itself'));
   assert.ok(refused.length > 0);
   for (const line of refused) assert.match(line, /has already been bootstrapped|permanently removed/);
-  for (const result of results) assert.equal(linesWith(result, 'founds itself').length, 3);
+  for (const result of results) assert.equal(linesWith(result, 'bootstraps itself').length, 3);
 });
 
-test('a founder alone on its list that has lost its disk founds its cluster again, stops when it meets the others, and is added anew', () => {
+test('a bootstrap member alone on its list that has lost its disk bootstraps its cluster again, stops when it meets the others, and is added anew', () => {
   const change = {
     members: 3,
     founding: 'listed',

@@ -38,7 +38,7 @@ test('a stale read, a lost write, a value from nowhere and a swap that cannot ha
   assert.deepEqual(violations(WRITTEN, line({ kind: 'swap', expected: null, value: 'c', swapped: false, ...at })), []);
 });
 
-test('an answer that tells only whether there was a key is held to that', () => {
+test('a response that tells only whether there was a key is held to that', () => {
   const at = { invokedMs: 3, endedMs: 4 };
   assert.deepEqual(violations(WRITTEN, line({ kind: 'delete', existed: true, ...at })), []);
   assert.equal(violations(WRITTEN, line({ kind: 'delete', existed: false, ...at })).length, 1);
@@ -49,7 +49,7 @@ test('an answer that tells only whether there was a key is held to that', () => 
   assert.deepEqual(violations(unknown, line({ kind: 'delete', existed: true, ...at })), []);
 });
 
-test('revisions are judged where answers have them', () => {
+test('revisions are judged where responses have them', () => {
   const write = line({ kind: 'put', value: 'a', revision: 7, invokedMs: 1, endedMs: 2 });
   const read = { kind: 'get', key: 'other', found: null, invokedMs: 3, endedMs: 4 };
   assert.deepEqual(violations(write, line(read)), []);

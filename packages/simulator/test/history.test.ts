@@ -100,7 +100,7 @@ test('writes of unknown outcome that are seen, or may have been, do not add up',
   assert.equal(checkKey(history).kind, 'linearizable');
 });
 
-test('an answer with an older revision than one that was known before is stale', () => {
+test('a response with an older revision than one that was known before is stale', () => {
   const newer = put('a', { revision: 5 });
   const older = operation({
     key: 'other',

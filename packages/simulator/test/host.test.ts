@@ -1,4 +1,4 @@
-/** Tests the answers that a simulated member gives to the clients of a user's state machine. */
+/** Tests the responses that a simulated member gives to the clients of a user's state machine. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TestMember } from '@quorate/raft/testing';

@@ -36,7 +36,7 @@ test('another value at the same revision, in the past or the present, is found',
   assert.throws(() => past.present('n2', 'k', storeWith('a', 'z'), 0), /past read/);
 });
 
-test('a state that goes back, a value that nobody wrote, and an answer that should be a refusal are found', () => {
+test('a state that goes back, a value that nobody wrote, and a response that should be a refusal are found', () => {
   const past = new PastReads(new Values());
   assert.throws(() => past.present('n1', 'k', storeWith('a'), 3), /shows revision 2 after 3/);
   past.present('n1', 'k', storeWith('a'), 2);

@@ -1,6 +1,6 @@
 // Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is complete.
 //
-//   node backup.mjs <folder> <files to keep>
+//   node backup.mjs <directory> <files to keep>
 import { spawnSync } from 'node:child_process';
 import { readdirSync, rmSync, statfsSync, statSync } from 'node:fs';
 

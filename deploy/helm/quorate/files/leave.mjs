@@ -1,7 +1,7 @@
 // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves the cluster first:
 // left behind, it would count towards the majority for ever. A pod that only restarts finds its number still wanted, and changes nothing.
 //
-//   node leave.mjs <StatefulSet> <folder of the service account>
+//   node leave.mjs <StatefulSet> <directory of the service account>
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { request } from 'node:https';
@@ -30,7 +30,7 @@ function askKubernetes() {
       answer.setEncoding('utf8').on('data', (part) => (body += part));
       answer.on('end', () => resolve({ status: answer.statusCode, body }));
     });
-    asked.on('timeout', () => asked.destroy(new Error('no answer from Kubernetes')));
+    asked.on('timeout', () => asked.destroy(new Error('no response from Kubernetes')));
     asked.on('error', reject).end();
   });
 }

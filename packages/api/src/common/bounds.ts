@@ -33,7 +33,7 @@ export async function bounded<Result>(
 ): Promise<Result> {
   if (deadlineMs === Infinity && signal === undefined) return await work();
   const ends = linked(signal);
-  const late = (known: Outcome): StoreError => new StoreError('timeout', known, `no answer within ${deadlineMs} ms`);
+  const late = (known: Outcome): StoreError => new StoreError('timeout', known, `no response within ${deadlineMs} ms`);
   const ended = (known: Outcome): StoreError =>
     ends.signal.reason instanceof StoreError && signal?.aborted !== true
       ? ends.signal.reason

@@ -20,7 +20,7 @@ export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadli
   let timeout: StoreError | undefined;
   const expire = (): void => {
     if (ends.signal.aborted) return;
-    timeout = new StoreError('timeout', 'rejected', `${what}: no answer from the store within ${deadlineMs} ms`);
+    timeout = new StoreError('timeout', 'rejected', `${what}: no response from the store within ${deadlineMs} ms`);
     ends.abort(timeout);
   };
   if (deadlineMs === 0) expire();

@@ -80,7 +80,7 @@ function suite(mode: Mode): void {
     );
   });
 
-  test('is saved in a folder that is there, as a file', async () => {
+  test('is saved in a directory that is there, as a file', async () => {
     const endpoint = servers.endpoints[0] as string;
     const missing = path.join(folder, 'missing');
     for (const [file, expected] of [
@@ -251,11 +251,11 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('restore refuses folders with data, and membership that contradicts itself', async () => {
+  test('restore refuses directories with data, and membership that contradicts itself', async () => {
     const dir = path.join(folder, 'single');
     const one = await quorate('snapshot', 'restore', backup, '--data-dir', dir);
     assert.match(one.out, /member default \([0-9a-f]+\) of 1 in the new cluster/);
-    assert.match((await quorate('snapshot', 'restore', backup, '--data-dir', dir)).err, /folder is not empty/);
+    assert.match((await quorate('snapshot', 'restore', backup, '--data-dir', dir)).err, /directory is not empty/);
     const other = path.join(folder, 'other');
     mkdirSync(path.join(other, 'lost+found'), { recursive: true });
     writeFileSync(path.join(other, 'notes.txt'), '');
@@ -264,7 +264,7 @@ function suite(mode: Mode): void {
     assert.ok(refused.err.includes(`${other} holds notes.txt; a state is restored into an empty one`), refused.err);
     assert.deepEqual(readdirSync(other), ['lost+found', 'notes.txt']);
     rmSync(path.join(other, 'notes.txt'));
-    // A folder that holds only lost+found, like the root of a file system, must be accepted as empty.
+    // A directory that holds only lost+found, like the root of a file system, must be accepted as empty.
     assert.equal((await quorate('snapshot', 'restore', backup, '--data-dir', other)).code, 0);
     const refusals: readonly (readonly [RegExp, ...string[]])[] = [
       [/need each other/, '--bump-revision', '5'],

@@ -44,7 +44,7 @@ async function secured(t: TestContext, dir: string): Promise<string> {
   return formatAddress(await server.listen('localhost:0', { tls: true, servesPlainly: () => false }));
 }
 
-test('commands reach a secured member with the folder, or with single files', async (t) => {
+test('commands reach a secured member with the directory, or with single files', async (t) => {
   const dir = folder(t);
   const made = await quorate(['certificates', '--dir', dir]);
   assert.deepEqual([made.code, made.err], [0, '']);
@@ -64,7 +64,7 @@ test('commands reach a secured member with the folder, or with single files', as
   assert.match((await status({}, '--cert', file('client.crt'))).err, /--cert and --key need each other/);
 });
 
-/** The certificates of a member, as its server loads them from the folder. */
+/** The certificates of a member, as its server loads them from the directory. */
 async function memberTls(t: TestContext, dir: string, name: string): Promise<ServerTls> {
   const files = (base: string, ca: string): TlsOptions => ({
     certFile: path.join(dir, `${base}.crt`),
@@ -183,7 +183,7 @@ function certificateIn(dir: string, name: string): X509Certificate {
 test('a revocation covers every certificate that a name has had, and OpenSSL accepts the lists', async (t) => {
   const dir = folder(t);
   await quorate(['certificates', 'kv1', 'kv2', '--client', 'alice,bob', '--dir', dir]);
-  // A folder of release 0.3.0 has no record.
+  // A directory of release 0.3.0 has no record.
   rmSync(path.join(dir, 'issued.txt'));
   const names = ['alice', 'bob', 'client', 'kv1', 'kv1.member', 'kv2', 'kv2.member'];
   const all: (readonly [string, X509Certificate])[] = [];

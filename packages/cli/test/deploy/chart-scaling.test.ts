@@ -52,7 +52,7 @@ async function waitsForLaterPods({ pods }: Installed): Promise<void> {
   for (const name of first) pods.kill(name, { losesVolume: true, staysAway: true });
   await pods.cluster.waitFor(() => pods.ready.length === 0, 'the Service has no pod');
   pods.bringBack();
-  // This round has found both other founders empty, and has still not bootstrapped a cluster.
+  // This round has found both other bootstrap members empty, and has still not bootstrapped a cluster.
   const round = /quorate-1\S+ this member belongs to no cluster.*quorate-2\S+ this member belongs to no cluster/;
   const founder = pods.cluster.member('quorate-0');
   const since = founder.logPosition;

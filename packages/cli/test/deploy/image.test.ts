@@ -92,7 +92,7 @@ describe('the image', { skip: process.platform !== 'linux' && 'it is made on Lin
     for (const kind of ['oci-archive', 'docker-archive']) await skopeo?.run('inspect', `${kind}:${archive}`);
   });
 
-  it('runs as its user in its own root folder', async (t) => {
+  it('runs as its user in its own root directory', async (t) => {
     if (process.getuid?.() !== 0) return t.skip('chroot is for root');
     const chroot = toolFor(t, 'chroot');
     if (chroot === undefined) return;

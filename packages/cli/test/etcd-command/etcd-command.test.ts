@@ -226,7 +226,7 @@ describe('the server that they make', () => {
     assert.equal(planned('--max-txn-ops 16384').etcdOptions.settings.txnOperationsMax, TXN_OPERATIONS_MAX);
   });
 
-  it('does not hold a folder with data to how the cluster was founded', () => {
+  it('does not hold a directory with data to how the cluster was bootstrapped', () => {
     assert.equal(refused('--initial-cluster a=http://x:1', {}, true), 'not refused');
   });
 

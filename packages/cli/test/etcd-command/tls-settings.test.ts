@@ -30,7 +30,7 @@ test('nothing is encrypted without a setting', () => {
   assert.deepEqual([clients, members], [undefined, undefined]);
 });
 
-test('one folder secures both ports, and single files have priority', () => {
+test('one directory secures both ports, and single files have priority', () => {
   const { clients, members } = planned({ tlsDir: 'tls', tlsCertFile: 'own.crt', tlsKeyFile: 'own.key' });
   assert.deepEqual([clients?.certFile, clients?.keyFile, clients?.caFile], ['own.crt', 'own.key', 'tls/ca.crt']);
   assert.deepEqual(

@@ -232,7 +232,7 @@ export class Caller {
     const fault = (what: string, cause?: unknown): Error => new Fault(one, values, what, cause);
     let answer: unknown;
     try {
-      answer = await within(this.#invoke(one, signature, values), () => fault(`no answer within ${PATIENCE_MS} ms`));
+      answer = await within(this.#invoke(one, signature, values), () => fault(`no response within ${PATIENCE_MS} ms`));
     } catch (error) {
       if (error instanceof NoAnswer) throw error.cause;
       const outcome = outcomeOf(one.name, error, fit);

@@ -1,5 +1,5 @@
 /**
- * A program that embeds a cluster member and calls public functions on request. Requests arrive on a socket next to the data folder.
+ * A program that embeds a cluster member and calls public functions on request. Requests arrive on a socket next to the data directory.
  * Usage: `node member.js ORDERS.json --env-file FILE`.
  */
 import { ftruncateSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';

@@ -1,5 +1,5 @@
 /**
- * Tracks every state that the store could be in. An unanswered write may be applied now, later or never, and each new answer rules out
+ * Tracks every state that the store could be in. An unanswered write may be applied now, later or never, and each new response rules out
  * the states that contradict it.
  */
 import { inspect, isDeepStrictEqual } from 'node:util';
@@ -32,7 +32,7 @@ const POSSIBLE_MAX = 2_000;
 const PAST_MAX = 60;
 
 export class PossibleStores {
-  /** The most recent answers, for error messages. */
+  /** The most recent responses, for error messages. */
   readonly #past: string[] = [];
   #all: readonly Possible[] = [{ model: new StoreModel(OPERATIONS_MAX), open: [] }];
 
@@ -60,7 +60,7 @@ export class PossibleStores {
       return isTold(response, told) ? [{ model, open: open.filter(({ age }) => age < AGE_MAX) }] : [];
     });
     if (all.length === 0) {
-      throw new Error(`the last answer is wrong; right: ${shown(answers.slice(0, 5))}\n${this.#past.join('\n')}`);
+      throw new Error(`the last response is wrong; right: ${shown(answers.slice(0, 5))}\n${this.#past.join('\n')}`);
     }
     for (const write of new Set(all.flatMap(({ open }) => open))) write.age += 1;
     this.#all = distinct(all);

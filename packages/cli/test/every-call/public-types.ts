@@ -49,7 +49,7 @@ export interface Surface {
   readonly packages: Readonly<Record<string, readonly Field[]>>;
 }
 
-/** `packages` lists the packages to read, by their folder names under packages/. */
+/** `packages` lists the packages to read, by their directory names under packages/. */
 export function readSurface(packages: readonly string[]): Surface {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-public-types-'));
   const api = new API({ cwd: folder });

@@ -6,7 +6,7 @@ import type { Stream } from '@quorate/simulator';
 import { OWN_FAILURE } from '@quorate/testkit';
 import type { Field, Shape, Signature, Surface } from './public-types.js';
 
-/** The cluster and folders that generated arguments refer to. */
+/** The cluster and directories that generated arguments refer to. */
 export interface Surroundings {
   /** host:port of the cluster's members, for clients. */
   readonly endpoints: readonly string[];
@@ -15,7 +15,7 @@ export interface Surroundings {
   /** Returns the ids of all current members, including members that the fuzzer's calls have added. */
   members(): readonly number[];
   revision(): number;
-  /** Returns a data folder, either new or previously used. */
+  /** Returns a data directory, either new or previously used. */
   folder(): string;
   /** A valid snapshot of a store, for functions that take one. */
   readonly state: Uint8Array;
@@ -238,7 +238,7 @@ export class RightValues {
     const answer = depth > DEPTH_MAX ? undefined : this.of(returns, depth);
     return () => {
       if (fate < 0.1) throw new Error(OWN_FAILURE);
-      return fate < 0.2 ? Symbol('an answer of no use') : answer;
+      return fate < 0.2 ? Symbol('a response of no use') : answer;
     };
   }
 }

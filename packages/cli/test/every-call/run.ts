@@ -43,7 +43,7 @@ type Entry = Written | { readonly end: End };
 
 const PACKAGES = ['replica', 'client', 'raft'];
 const MEMBER_PROGRAM = fileURLToPath(new URL('./member.js', import.meta.url));
-/** Name of the file, in the cluster's folder, from which every member reads the fuzzer's settings. */
+/** Name of the file, in the cluster's directory, from which every member reads the fuzzer's settings. */
 const ORDERS_FILE = 'orders.json';
 const CALLS_AT_A_TIME_DEFAULT = 3_000;
 const CALLS_AT_ONCE = 24;

@@ -185,7 +185,7 @@ testModes(
   },
 );
 
-testModes('a change whose answer is lost is never sent again, a read is', async (t, mode) => {
+testModes('a change whose response is lost is never sent again, a read is', async (t, mode) => {
   const { quorate, runEtcd } = mode;
   const hangingUp = await runHangingUp(t, mode.serverPair);
   const { member, address } = await runEtcd(t);

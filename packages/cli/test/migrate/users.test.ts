@@ -50,7 +50,7 @@ test('a target that is refused gets no users', async (t) => {
   assert.deepEqual([code, to.member.door.rights().auth.users.size], [1, 0]);
 });
 
-test('the answers of etcd 3.4 to logins tell that it asks for users, and who has no password', async (t) => {
+test('the responses of etcd 3.4 to logins tell that it asks for users, and who has no password', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
   const [source, target] = [new Client({ endpoints: [from.address] }), new Client({ endpoints: [to.address] })];
   t.after(() => Promise.all([source.close(), target.close()]));

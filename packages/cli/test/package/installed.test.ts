@@ -46,7 +46,7 @@ function linked(at: string, name: string): string {
   return path.join(at, 'node_modules', '.bin', process.platform === 'win32' ? `${name}.cmd` : name);
 }
 
-/** Installs a package with `npm install` in a new, empty folder. */
+/** Installs a package with `npm install` in a new, empty directory. */
 async function install(name: string, what: string): Promise<string> {
   const at = path.join(folder, name);
   mkdirSync(at);

@@ -1,4 +1,4 @@
-/** Tests starting a member from a copy of its data folder, either instead of the original or alongside it. */
+/** Tests starting a member from a copy of its data directory, either instead of the original or alongside it. */
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test';
 import { freePorts, type ProcessCluster, ProcessMember } from '@quorate/testkit';
 import { expectStatus, forSeconds, serveCommand, startCluster } from './support.js';
 
-describe('a copy of a data folder', () => {
+describe('a copy of a data directory', () => {
   let cluster: ProcessCluster;
   let member: ProcessMember;
   let copy: string;
@@ -44,9 +44,9 @@ describe('a copy of a data folder', () => {
     const { code } = await member.waitExit();
     assert.equal(code, 1);
     const said = member.logLines(since).join('\n');
-    assert.match(said, /empty folder/);
+    assert.match(said, /empty directory/);
     assert.doesNotMatch(said, /\bat .*\.js:\d+/);
-    // The member's error message tells the operator to restart it with an empty data folder. Check that this advice works.
+    // The member's error message tells the operator to restart it with an empty data directory. Check that this advice works.
     member.wipe();
     member.start();
     await cluster.waitReady();
@@ -54,7 +54,7 @@ describe('a copy of a data folder', () => {
   });
 
   // This test must run last, because it can leave the cluster with a wrong member address. It starts a second process on a copy of a
-  // member's data folder, and the other members may switch to that process's address.
+  // member's data directory, and the other members may switch to that process's address.
   it('that runs beside the original is named in the log of the others', async () => {
     await takeCopy();
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
@@ -75,7 +75,7 @@ describe('a copy of a data folder', () => {
     try {
       const line = await other.waitLog(/a member has moved|two processes run on copies/);
       assert.match(line, /node3/);
-      assert.match(line, /two processes run on copies of one data folder: stop one of them/);
+      assert.match(line, /two processes run on copies of one data directory: stop one of them/);
     } finally {
       await second.kill('SIGKILL');
     }

@@ -16,11 +16,11 @@ describe('members that are started with QUORATE_EXPECT=3', () => {
     await cluster?.stop();
   });
 
-  it('wait for each other and found a cluster together', async () => {
+  it('wait for each other and bootstrap a cluster together', async () => {
     const [first, second, third] = cluster.members;
     first?.start();
     second?.start();
-    await first?.waitLog(/waiting for 3 members to found a cluster/);
+    await first?.waitLog(/waiting for 3 members to bootstrap a cluster/);
     third?.start();
     await cluster.waitReady();
     const clusterIds = new Set([...(await cluster.statuses()).values()].map((status) => status?.clusterId));
@@ -29,13 +29,13 @@ describe('members that are started with QUORATE_EXPECT=3', () => {
     expectStatus(write, 201);
   });
 
-  it('find their cluster again when one has lost its folder and starts first', async () => {
+  it('find their cluster again when one has lost its directory and starts first', async () => {
     const clusterId = (await cluster.member('node1').status())?.clusterId;
     const member = cluster.member('node1');
     await Promise.all(cluster.members.map((each) => each.kill('SIGKILL')));
     member.wipe();
     member.start();
-    await member.waitLog(/waiting for 3 members to found a cluster/);
+    await member.waitLog(/waiting for 3 members to bootstrap a cluster/);
     for (const other of cluster.members) if (other !== member) other.start();
     await cluster.waitReady();
     assert.equal((await member.status())?.clusterId, clusterId);
@@ -43,7 +43,7 @@ describe('members that are started with QUORATE_EXPECT=3', () => {
     assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
   });
 
-  it('found a cluster of its own after all founders have lost their folders, beside a member that has not', async () => {
+  it('bootstrap a cluster of its own after all bootstrap members have lost their directories, beside a member that has not', async () => {
     const founders = [...cluster.members];
     const former = await cluster.addMember({ env: SETTINGS });
     former.start();

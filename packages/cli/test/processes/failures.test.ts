@@ -157,7 +157,7 @@ function expectNoneLost({ operations }: Workload): void {
   for (const operation of operations) {
     const { outcome, status, reason } = operation;
     if (outcome === 'acknowledged') continue;
-    assert.ok(status === 503 || (status === 0 && !reason.startsWith('no answer')), JSON.stringify(operation));
+    assert.ok(status === 503 || (status === 0 && !reason.startsWith('no response')), JSON.stringify(operation));
   }
   const values = new Set(operations.filter(isAnsweredRead).map((read) => read.value));
   for (const lost of operations.filter(({ outcome }) => outcome === 'unknown')) {

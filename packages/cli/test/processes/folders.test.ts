@@ -1,4 +1,4 @@
-/** Tests that a data folder can be used by only one member, and by only one process at a time. */
+/** Tests that a data directory can be used by only one member, and by only one process at a time. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
@@ -11,7 +11,7 @@ const CONTAINER = ['unshare', '-r', '--kill-child=KILL', '-pf', '--mount-proc'];
 const containerSkip =
   spawnSync(CONTAINER[0] as string, [...CONTAINER.slice(1), 'true']).status === 0 ? false : 'no namespaces here';
 
-describe('a data folder', () => {
+describe('a data directory', () => {
   let cluster: ProcessCluster;
   const others: ProcessMember[] = [];
   before(async () => {
@@ -22,7 +22,9 @@ describe('a data folder', () => {
     await cluster?.stop();
   });
 
-  /** Starts a second process that uses node1's data folder but a different member name. `wrapper` is a command prefix for that process. */
+  /**
+   * Starts a second process that uses node1's data directory but a different member name. `wrapper` is a command prefix for that process.
+   */
   async function intruder(name: string, wrapper: readonly string[] = []): Promise<ProcessMember> {
     const owner = cluster.member('node1');
     const [httpPort = 0, peerPort = 0] = await freePorts(2);

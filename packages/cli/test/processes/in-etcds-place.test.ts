@@ -29,7 +29,7 @@ function get(address: string, target: string): ReturnType<typeof httpCall> {
 }
 
 describe('quorate-etcd', () => {
-  it('founds a cluster of three with two, takes the third in later, and all of them back after kill -9', () =>
+  it('bootstraps a cluster of three with two, takes the third in later, and all of them back after kill -9', () =>
     withMembers(3, async ({ members }) => {
       const [first, second, third] = members as [ProcessMember, ProcessMember, ProcessMember];
       first.start();

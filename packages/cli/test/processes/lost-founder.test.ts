@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
 import { expectStatus, startCluster } from './support.js';
 
-it('a founder that lost its folder waits for the others, founds alone, and is not ready once they are back', async () => {
+it('a bootstrap member that lost its directory waits for the others, bootstraps alone, and is not ready once they are back', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');
@@ -24,7 +24,7 @@ it('a founder that lost its folder waits for the others, founds alone, and is no
     const probe = await founder.call({ method: 'GET', path: '/readyz' });
     expectStatus(probe, 503);
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);
-    // The founding member's log tells the operator to restart it with an empty data folder. Check that this advice works.
+    // The bootstrap member's log tells the operator to restart it with an empty data directory. Check that this advice works.
     await founder.kill('SIGTERM');
     founder.wipe();
     founder.start();
@@ -36,7 +36,7 @@ it('a founder that lost its folder waits for the others, founds alone, and is no
   }
 });
 
-it('a founder without join addresses is not ready while its old cluster dials it', async () => {
+it('a bootstrap member without join addresses is not ready while its old cluster dials it', async () => {
   const cluster = await startCluster({ size: 3 });
   try {
     const founder = cluster.member('node1');
@@ -53,7 +53,7 @@ it('a founder without join addresses is not ready while its old cluster dials it
     const put = { method: 'PUT', path: '/key/a', body: { value: 'x' } } as const;
     expectStatus(await founder.call(put), 503);
     expectStatus(await founder.call({ method: 'GET', path: '/key/a' }), 503);
-    // With a second member, the founder's cluster would stop giving way.
+    // With a second member, the bootstrap member's cluster would stop giving way.
     const body = { follower_id: 'node4', follower_addr: '127.0.0.1:1' };
     const joined = await founder.call({ method: 'POST', path: '/register-follower', body });
     assert.notEqual(joined.kind === 'answer' && joined.status, 200);

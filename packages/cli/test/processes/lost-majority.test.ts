@@ -34,7 +34,7 @@ describe('the last of three members', () => {
   });
   after(() => cluster?.stop());
 
-  /** Restarts the surviving member with the given data folder and flags. */
+  /** Restarts the surviving member with the given data directory and flags. */
   function startAgain(dataFolder: string, ...flags: readonly string[]): ProcessMember {
     const { name, address, peerAddress } = survivor;
     const command = [...serveCommand(), '--env-file', path.join(cluster.folder, `${name}.env`), ...flags];

@@ -40,7 +40,7 @@ describe('a cluster of three', () => {
     });
   });
 
-  it('takes its founder back as another member after its folder was wiped: no second cluster', async () => {
+  it('takes its bootstrap member back as another member after its directory was wiped: no second cluster', async () => {
     await underLoad(cluster, async (workload) => {
       await wipeAndReturn(cluster, cluster.member('node1'), () => writesGoOn(cluster, workload));
     });

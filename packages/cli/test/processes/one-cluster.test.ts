@@ -12,7 +12,7 @@ function configure(member: ProcessMember, lines: string): void {
   appendFileSync(`${member.dataFolder}.env`, lines);
 }
 
-it('[M9] founders that were all removed bootstrap nothing, rejoin through a later address, and stay out after a removal by hand', async (t) => {
+it('[M9] bootstrap members that were all removed bootstrap nothing, rejoin through a later address, and stay out after a removal by hand', async (t) => {
   const env = { QUORATE_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
   const cluster = await startCluster({ size: 2, env });
   t.after(() => cluster.stop());

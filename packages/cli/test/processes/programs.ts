@@ -14,7 +14,7 @@ import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE } from '@quorate/t
 /** Root of the package. Tests run from dist, but fixtures are not copied there. */
 const PACKAGE = fileURLToPath(new URL('../../..', import.meta.url));
 const NODE_MODULES = path.join(PACKAGE, '..', '..', 'node_modules');
-/** Path of the program within a release's folder. */
+/** Path of the program within a release's directory. */
 const PROGRAM = path.join('dist', 'programs', 'quorate.js');
 
 export type Release = 'first' | 'previous' | 'present';

@@ -116,6 +116,6 @@ export function removeMember(via: ProcessMember, name: string): Promise<HttpResu
 /** Asserts the response's HTTP status, and shows the actual response on failure. */
 export function expectStatus(result: HttpResult, status: number): void {
   const told =
-    result.kind === 'answer' ? `${result.status}: ${result.body}` : `no answer (${result.kind}): ${result.reason}`;
+    result.kind === 'answer' ? `${result.status}: ${result.body}` : `no response (${result.kind}): ${result.reason}`;
   assert.ok(result.kind === 'answer' && result.status === status, `expected status ${status}, got ${told}`);
 }

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { expectStatus, serveCommand, startCluster } from './support.js';
 
-const skip = process.platform === 'win32' ? 'Windows has no named pipes in folders' : false;
+const skip = process.platform === 'win32' ? 'Windows has no named pipes in directories' : false;
 
 /** Fills the pipe until not even one more byte fits. */
 function fill(pipe: string): void {

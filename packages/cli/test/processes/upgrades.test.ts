@@ -40,7 +40,7 @@ describe('a cluster of two releases', () => {
     await underLoad(cluster, async (workload) => {
       for (const release of ['first', 'present'] as const) {
         // When upgrading, stop the old release gracefully (SIGTERM). After SIGKILL, the new release would wait ten seconds before taking
-        // over the data folder. An upgrade after SIGKILL is tested once, after this loop.
+        // over the data directory. An upgrade after SIGKILL is tested once, after this loop.
         await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }

@@ -275,7 +275,7 @@ test('a member that the leader has not missed yet asks again until the leader ha
   assert.ok(await joining);
 });
 
-test('a founder with addresses joins the cluster that is there instead of founding a second one', async (t) => {
+test('a bootstrap member with addresses joins the cluster that is there instead of bootstrapping a second one', async (t) => {
   const leader = new FakeMember();
   const server = await start(t, {}, () => Promise.resolve(leader));
   const addresses = [await nobodyAt(), server.address];
@@ -288,7 +288,7 @@ const openAsNode3: OpenMember = async (options) => {
   return new FakeMember();
 };
 
-test('a founder founds as soon as a majority belongs to no cluster', async (t) => {
+test('a bootstrap member bootstraps as soon as a majority belongs to no cluster', async (t) => {
   const stop = new AbortController();
   const addresses = [await nobodyAt(), await nobodyAt(), await nobodyAt()];
   const [own, second] = addresses;
@@ -307,7 +307,7 @@ test('a founder founds as soon as a majority belongs to no cluster', async (t) =
   await assert.rejects(other, /stopped/);
 });
 
-test('a founder that reaches no other member waits before it founds a cluster alone', async () => {
+test('a bootstrap member that reaches no other member waits before it bootstraps a cluster alone', async () => {
   const addresses = [await nobodyAt(), await nobodyAt()];
   const begunMs = performance.now();
   const options = { addresses, found: true, timeoutMs: 60_000, waitForOthersMs: 300, log };
@@ -315,7 +315,7 @@ test('a founder that reaches no other member waits before it founds a cluster al
   assert.ok(performance.now() - begunMs >= 300);
 });
 
-test('a founder does not found while a member that is asked is still starting', async () => {
+test('a bootstrap member does not bootstrap while a member that is asked is still starting', async () => {
   let address = '';
   const stop = new AbortController();
   const openMember: OpenMember = (options) => {

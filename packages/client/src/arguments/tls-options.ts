@@ -67,7 +67,7 @@ function guarded(verify: Verify): Verify {
     try {
       const answer: unknown = verify(host, certificate);
       if (answer === undefined || answer instanceof Error) return answer;
-      return checks.wrong('the answer of checkServerIdentity', answer, 'undefined or an Error');
+      return checks.wrong('the result of checkServerIdentity', answer, 'undefined or an Error');
     } catch (error) {
       return error instanceof Error ? error : new Error(`checkServerIdentity threw ${shown(error)}`);
     }

@@ -76,7 +76,7 @@ const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
 
 /** Matches a server's "request too large" error. */
 const TOO_LARGE = /^grpc: received message .*larger than max/;
-/** Matches Quorate's error for a write that was applied, but whose answer is too large. */
+/** Matches Quorate's error for a write that was applied, but whose response is too large. */
 const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
 
 function codeOf(grpcCode: number, etcdName: EtcdErrorName | undefined, message: string): AnyErrorCode {

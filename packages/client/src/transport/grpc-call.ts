@@ -75,7 +75,7 @@ export class GrpcCall {
     this.#stream.on('drain', listener);
   }
 
-  /** Ends this side of the stream, after an optional last frame. Answers may still arrive. */
+  /** Ends this side of the stream, after an optional last frame. Responses may still arrive. */
   halfClose(frame?: Uint8Array): void {
     if (this.#stream.destroyed || this.#stream.writableEnded) return;
     if (frame === undefined) this.#stream.end();

@@ -6,7 +6,7 @@ export class LostEntriesError extends Error {
   static here(commit: number, lastIndex: number): LostEntriesError {
     return new LostEntriesError(
       `this member has lost a part of its log: it had acknowledged entry ${commit}, and its log ends at ${lastIndex}, as if its data ` +
-        'folder had been put back from an older copy; start it with an empty folder, so that it joins again and gets everything from the others',
+        'directory had been put back from an older copy; start it with an empty directory, so that it joins again and gets everything from the others',
     );
   }
 
@@ -14,7 +14,7 @@ export class LostEntriesError extends Error {
   static elsewhere(index: number): LostEntriesError {
     return new LostEntriesError(
       `other members have lost a part of their logs: entry ${index} is committed here, and the leader has another one in its place, as if a ` +
-        'data folder had been put back from an older copy; writes that only this folder still has are lost to the cluster: keep the folder if ' +
+        'data directory had been put back from an older copy; writes that only this directory still has are lost to the cluster: keep the directory if ' +
         'you need them, and start this member with an empty one, so that it joins again and gets everything from the others',
     );
   }

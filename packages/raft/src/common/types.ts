@@ -202,7 +202,7 @@ export type Message =
 
 export type MessageType = Message['type'];
 
-/** The answer to a readIndex() call. The read is linearizable once the state machine has applied the entry at `index`. */
+/** The response to a readIndex() call. The read is linearizable once the state machine has applied the entry at `index`. */
 export interface ReadState {
   readonly context: number;
   readonly index: number;

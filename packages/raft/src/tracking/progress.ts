@@ -17,7 +17,7 @@
  *             +- |           snapshot            | -+
  *                +-------------------------------+
  *
- * - `probe`: the position where the logs agree is unknown. One append is sent at a time, the next one after an answer.
+ * - `probe`: the position where the logs agree is unknown. One append is sent at a time, the next one after a response.
  * - `replicate`: appends are pipelined within the in-flight window, and `next` is ahead of `match`.
  * - `snapshot`: no append is sent until the snapshot has arrived or failed.
  *

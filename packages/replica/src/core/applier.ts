@@ -29,7 +29,7 @@ export interface ApplierOwner {
   readonly time: ClusterTime;
   readonly watches: WatchHub;
   readonly work: WorkMeter;
-  /** Maximum number of key-values in the answer to one command. */
+  /** Maximum number of key-values in the response to one command. */
   readonly resultsMax: number;
   /** Bytes of work (packages/store/src/write/cost.ts) after which a turn applies no further entry. */
   readonly workBytesMax: number;

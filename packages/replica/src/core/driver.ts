@@ -15,8 +15,8 @@
  *   merely not read yet.
  * - Skipped ticks cannot extend a leader's read lease, because the clock measures that lease (read-index.ts in packages/raft).
  *
- * Pauses. While a member was paused, another process may have taken over its data folder and identity. The member therefore runs no turn
- * and sends nothing until it has confirmed that it still owns the folder [D2].
+ * Pauses. While a member was paused, another process may have taken over its data directory and identity. The member therefore runs no turn
+ * and sends nothing until it has confirmed that it still owns the data directory [D2].
  *
  * Errors. An uncaught error in a turn or in the handling of an input halts the member, because its state may be inconsistent.
  */
@@ -55,12 +55,12 @@ const GATHER_MS_MAX = 1;
 
 export interface DriverSeams extends ReplicaSeams {
   readonly loop: EventLoop;
-  /** The member's renewable lock on its data folder; undefined if no other process can take over the folder. */
+  /** The member's renewable lock on its data directory; undefined if no other process can take over the data directory. */
   readonly ownership?: Ownership | undefined;
 }
 
 export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
-  /** Called when the member cannot go on. The owner must call stop(), and release the network, the files and the folder's lock. */
+  /** Called when the member cannot go on. The owner must call stop(), and release the network, the files and the data directory's lock. */
   halted(reason: HaltReason): void;
 }
 
@@ -213,7 +213,7 @@ export class Driver implements NetworkInput {
     }
   };
 
-  /** Renews the lock on the data folder, then runs the pending iteration of the replica's main loop. */
+  /** Renews the lock on the data directory, then runs the pending iteration of the replica's main loop. */
   #confirm(ownership: Ownership): void {
     ownership.confirm((error) => {
       if (error === undefined) this.#loop.soon(this.#turn);
@@ -221,7 +221,7 @@ export class Driver implements NetworkInput {
     });
   }
 
-  /** Wraps the network to drop outgoing frames while ownership of the data folder is in doubt. The protocol tolerates lost frames. */
+  /** Wraps the network to drop outgoing frames while ownership of the data directory is in doubt. The protocol tolerates lost frames. */
   #guarded(network: Network): Network {
     const ownership = this.#ownership;
     if (ownership === undefined) return network;

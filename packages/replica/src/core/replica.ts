@@ -363,7 +363,7 @@ export class Replica implements NetworkInput {
     const reason =
       this.#storeDuties.reasonToStop ?? reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met);
     // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
-    // needs the answer.
+    // needs the response.
     if (reason === undefined || (reason === removed && this.#requests.forwarded > 0)) return false;
     this.#halt(reason);
     return true;

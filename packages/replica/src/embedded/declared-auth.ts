@@ -24,7 +24,7 @@ export function checkRanges({ roles = [] }: AuthOptions): void {
   for (const [at, { permissions }] of roles.entries()) {
     if (new Set(permissions.map((keys) => JSON.stringify(rangeOf(keys)))).size < permissions.length) {
       throw invalidArgument(
-        `auth.roles[${at}].permissions has the same keys twice: use readwrite to grant both rights`,
+        `auth.roles[${at}].permissions has the same keys twice: use readwrite to grant both permissions`,
       );
     }
   }

@@ -6,7 +6,9 @@ import { toError } from '../member/interface/member-errors.js';
 import { slicedWork } from '../member/sliced-work.js';
 import { keyValueOf, resultOf } from './requests.js';
 
-/** Call this in the turn that gave the answer. Rejects if the walks return more than `resultsMax` key-values, which would fill the heap. */
+/**
+ * Call this in the turn that gave the response. Rejects if the walks return more than `resultsMax` key-values, which would fill the heap.
+ */
 export async function longResultOf({ response, walks }: LongAnswer, resultsMax: number): Promise<OperationResult> {
   const found = new Map<RangeWalk, KeyValue[]>();
   let resultsLeft = resultsMax;

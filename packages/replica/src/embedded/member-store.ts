@@ -68,7 +68,7 @@ export function openStandalone(options?: StandaloneOptions): MemberStore {
 }
 
 /**
- * Opens a member on a data folder: `open({ dir: './data' })`. If the folder is empty, the member creates a single-member cluster,
+ * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a single-member cluster,
  * creates a cluster with the members listed in `cluster`, or joins an existing cluster through `join`.
  */
 export async function open(options: ClusterOptions): Promise<MemberStore> {

@@ -1,7 +1,7 @@
 /**
  * Opens a member and puts its parts together:
  *
- *   lock the folder -> boot (find the identity, read the log) -> listen for other members -> run
+ *   lock the directory -> boot (find the identity, read the log) -> listen for other members -> run
  */
 
 import { nodePlatform } from '../adapters/system/platform.js';
@@ -25,7 +25,7 @@ import { foundingList } from './start/join-answer.js';
 import { OpenFolder } from './start/open-folder.js';
 import { start } from './start/start.js';
 
-/** Opens a member on a data folder. If the folder is empty, the member creates or joins a cluster. */
+/** Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. */
 export async function open(options: OpenOptions): Promise<Member> {
   const settings = memberSettings(options);
   const folder = await OpenFolder.claim(settings.dir);

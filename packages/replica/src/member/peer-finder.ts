@@ -79,7 +79,7 @@ export class PeerFinder {
   async #locate(): Promise<readonly PeerAddress[]> {
     try {
       const members = memberAddresses(
-        'the answer of locate',
+        'the result of locate',
         (await this.#options.locate?.(this.#options.clusterId)) ?? [],
       );
       return members.map(({ id, peerAddress: address }) => ({ id, address }));

@@ -1,4 +1,4 @@
-/** A running member. Wires the replica, network and data folder to the public API. */
+/** A running member. Wires the replica, network and data directory to the public API. */
 
 import { type Command, type Response, type Store, StoreCodecError } from '@quorate/store';
 import { nodeLoop } from '../adapters/system/event-loop.js';
@@ -228,7 +228,7 @@ export class RunningMember implements Member, StoreOwner {
     this.#settleStopped(reason);
   }
 
-  /** Stops the replica and the network. Unlocks the data folder last, after all log writes have finished. */
+  /** Stops the replica and the network. Unlocks the data directory last, after all log writes have finished. */
   async #end(): Promise<void> {
     await this.#stopDriver();
     await this.#network?.close();

@@ -52,7 +52,7 @@ export interface ServedDoor extends MemberDoor {
   /** Set until the member has caught up once since its start. */
   readonly behind?: Behind | undefined;
   store(): ServedStore;
-  /** A large answer may go to `long` instead of to `done`. */
+  /** A large response may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;
   put(command: Uint8Array, waiter: LongWaiter): void;
 }

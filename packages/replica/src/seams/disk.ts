@@ -1,5 +1,5 @@
 /**
- * The Disk seam: files of one data folder, by relative path with `/`.
+ * The Disk seam: files of one data directory, by relative path with `/`.
  *
  * Reads are synchronous and happen only while a member starts, before it serves anybody. Everything that writes is
  * asynchronous: it returns at once and calls `done` later, never from within the call, exactly once, unless the disk hangs
@@ -11,7 +11,10 @@
  * caller must stop.
  */
 export interface Disk {
-  /** Names (not paths) of the files and folders in `directory`, sorted; '' is the data folder itself. Empty if there is no such folder. */
+  /**
+   * Names (not paths) of the files and directories in `directory`, sorted; '' is the data directory itself. Empty if there is no such
+   * directory.
+   */
   list(directory: string): readonly string[];
   /** Size in bytes. Throws DiskError `not-found`. */
   size(path: string): number;
@@ -34,7 +37,7 @@ export interface Disk {
   /** Atomically, replacing `to` if it exists. */
   rename(from: string, to: string, done: DiskDone): void;
   remove(path: string, done: DiskDone): void;
-  /** Makes creations, renames and removals in this folder durable. */
+  /** Makes creations, renames and removals in this directory durable. */
   syncDirectory(directory: string, done: DiskDone): void;
 }
 

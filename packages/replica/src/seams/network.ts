@@ -5,7 +5,7 @@
  * channel. Frames of one channel to one member arrive in order within a connection. Each channel is a connection of its own, so that
  * heartbeats never wait for a large transfer:
  *
- * - `control`: heartbeats, votes, responses, read indexes, forwarded commands and their answers;
+ * - `control`: heartbeats, votes, responses, read indexes, forwarded commands and their responses;
  * - `append`: log entries;
  * - `snapshot`: chunks of snapshots.
  */

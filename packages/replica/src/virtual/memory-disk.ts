@@ -382,7 +382,7 @@ export class MemoryDisk implements Disk {
 
   #error(code: DiskErrorCode, operation: string, path: string): DiskError {
     const details: Record<DiskErrorCode, string> = {
-      'not-found': 'no such file or folder',
+      'not-found': 'no such file or directory',
       full: 'no space left',
       io: 'input/output error',
       denied: 'permission denied',

@@ -1,5 +1,5 @@
 /**
- * The identity of a data folder: a small JSON file with a checksum, readable by operators and replaced as a whole.
+ * The identity of a data directory: a small JSON file with a checksum, readable by operators and replaced as a whole.
  *
  * The cluster id and member id are 0 until the member joins a cluster. After that, every log segment also records these two ids.
  */
@@ -22,7 +22,7 @@ export interface Identity {
   /** The member's id, or 0 until the member has joined a cluster. */
   readonly memberId: number;
   readonly name: string;
-  /** Random id that distinguishes this data folder from the member's earlier data folders. */
+  /** Random id that distinguishes this data directory from the member's earlier data directories. */
   readonly instance: string;
 }
 
@@ -60,8 +60,8 @@ function checksum(platform: Platform, identity: Identity): string {
 }
 
 /**
- * Reads the data folder's identity. Returns undefined for a new folder. Throws a WalError with code `version` or `corrupt` if the identity
- * file is unusable.
+ * Reads the data directory's identity. Returns undefined for a new directory. Throws a WalError with code `version` or `corrupt` if the
+ * identity file is unusable.
  */
 export function readIdentity(disk: Disk, platform: Platform, file: string = IDENTITY_FILE): Identity | undefined {
   if (!disk.list('').includes(file)) return undefined;

@@ -96,7 +96,7 @@ export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
 
 /** The result of recovery, from which the log continues. */
 export interface WalState {
-  /** The log's segments in ascending order. The list is empty for a new folder. */
+  /** The log's segments in ascending order. The list is empty for a new directory. */
   readonly segments: SegmentInfo[];
   /** Offset of the next frame in the last segment. */
   readonly offset: number;

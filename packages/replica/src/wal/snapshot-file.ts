@@ -1,7 +1,7 @@
 /**
  * Snapshot files: a state's metadata and its stream of bytes.
  *
- * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the folder is synced. The
+ * A snapshot is written under a temporary name, synced, and renamed to snapshots/<term>-<index>.snap; then the directory is synced. The
  * caller must wait for finish() to call back before it discards the log entries that the snapshot covers.
  *
  * A .snap file is therefore always fully written, and a checksum mismatch means that the file was corrupted afterwards. Startup fails if
@@ -38,7 +38,7 @@ export const SNAPSHOT_DIRECTORY = 'snapshots';
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 export const TEMPORARY_SUFFIX = '.tmp';
 
-/** A complete snapshot. `file` is its path in the data folder. */
+/** A complete snapshot. `file` is its path in the data directory. */
 export interface SnapshotFile {
   readonly file: string;
   readonly index: number;

@@ -1,4 +1,4 @@
-/** Public interface of the log, the snapshot files and the data folder's identity. */
+/** Public interface of the log, the snapshot files and the data directory's identity. */
 export { WalError, type WalErrorCode } from './format/errors.js';
 export { FORMAT_VERSION, WAL_DIRECTORY } from './format/segment.js';
 export { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from './identity.js';

@@ -111,7 +111,7 @@ describe('[N5] a member goes on', () => {
     assert.equal(other.put('key', 'value').kind, 'put');
   });
 
-  it("and answers its caller when the leader's answer is malformed", () => {
+  it("and answers its caller when the leader's response is malformed", () => {
     for (const [status, reason, body] of REPLIES) {
       for (const kind of ['command', 'admin'] as const) {
         const cluster = new VirtualCluster(3);

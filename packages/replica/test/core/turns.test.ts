@@ -6,7 +6,7 @@ import { HEARTBEAT_MS, VirtualCluster } from './virtual-cluster.js';
 
 const HEARTBEATS = 50;
 
-test('an idle member takes a turn for each heartbeat that it sends or answers, and none for ticks and answers', () => {
+test('an idle member takes a turn for each heartbeat that it sends or answers, and none for ticks and responses', () => {
   const cluster = new VirtualCluster(3);
   cluster.catchUp();
   cluster.run(10 * HEARTBEAT_MS);

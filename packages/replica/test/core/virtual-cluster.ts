@@ -157,7 +157,7 @@ export class VirtualMember {
     return this.replica.state.store;
   }
 
-  /** Initialises the data folder for a member of a new, empty cluster. */
+  /** Initialises the data directory for a member of a new, empty cluster. */
   initialise(): void {
     const members = this.#ids.map((id) => ({
       id,

@@ -7,7 +7,7 @@ import { longResultOf } from '../../src/embedded/long-results.js';
 import { openStandalone } from '../../src/index.js';
 import { nodePlatform } from '../../src/internal.js';
 
-/** Enough keys to split the read into at least ten time slices, even on a fast processor. */
+/** Enough keys to split the read into at least ten time slices, even on a fast CPU. */
 const KEYS = 30_000;
 
 test('other work goes on while many keys are read, and its writes are not in the result', async () => {

@@ -251,7 +251,7 @@ function seen(door: MemberDoor): Uint8Array[] {
 }
 
 describe('a saved state', () => {
-  it('is restored with valid ids, names and numbers; otherwise the folder stays unchanged', async () => {
+  it('is restored with valid ids, names and numbers; otherwise the directory stays unchanged', async () => {
     const pieces: Uint8Array[] = [];
     const snapshot = member.door.snapshot();
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) pieces.push(new Uint8Array(piece));

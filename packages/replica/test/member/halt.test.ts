@@ -25,7 +25,7 @@ function breakStore(member: Member): void {
   });
 }
 
-describe('a folder restored from an older copy', () => {
+describe('a directory restored from an older copy', () => {
   it('stops its member with advice, and the others go on', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
@@ -50,7 +50,7 @@ describe('a folder restored from an older copy', () => {
     );
     assert.ok(reason instanceof QuorateError);
     assert.deepEqual({ name: reason.name, code: reason.code, outcome: reason.outcome }, expected);
-    assert.match(reason.message, /^this member has lost a part of its log: .* start it with an empty folder/);
+    assert.match(reason.message, /^this member has lost a part of its log: .* start it with an empty directory/);
     await first.kv.put('b', 'c');
     await Promise.all([first.close({ timeoutMs: 500 }), third.close({ timeoutMs: 500 })]);
   });

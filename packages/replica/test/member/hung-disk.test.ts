@@ -1,5 +1,5 @@
 /**
- * Tests a member whose disk hangs. close() must still return, a failing start must still report its error, and the data folder must stay
+ * Tests a member whose disk hangs. close() must still return, a failing start must still report its error, and the data directory must stay
  * locked against other members.
  */
 import assert from 'node:assert/strict';
@@ -46,7 +46,7 @@ afterEach(release);
 
 const turnOfTheLoop = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve));
 
-/** Tries again until the folder is free. */
+/** Tries again until the directory is free. */
 async function openLater(dir: string): Promise<Awaited<ReturnType<typeof open>>> {
   for (;;) {
     try {
@@ -59,7 +59,7 @@ async function openLater(dir: string): Promise<Awaited<ReturnType<typeof open>>>
 }
 
 describe('a disk that hangs', () => {
-  it('[D2] delays close() only for a while, and keeps the folder locked', { timeout: 30_000 }, async () => {
+  it('[D2] delays close() only for a while, and keeps the directory locked', { timeout: 30_000 }, async () => {
     const dir = folder();
     const member = await open({ dir });
     await member.kv.put('a', '1');
@@ -72,7 +72,7 @@ describe('a disk that hangs', () => {
     assert.equal(await member.stopped, undefined);
     await assert.rejects(open({ dir }), { code: 'data-folder', message: /already open in this process/ });
     release();
-    // The folder stays locked until the hung write has finished, so retry until the folder can be opened.
+    // The directory stays locked until the hung write has finished, so retry until the directory can be opened.
     const next = await openLater(dir);
     assert.equal((await next.kv.get('a'))?.value.toString(), '2');
     await next.close();

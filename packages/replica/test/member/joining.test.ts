@@ -1,4 +1,4 @@
-/** Tests the values that the `join` callback may return when a member starts with an empty folder. */
+/** Tests the values that the `join` callback may return when a member starts with an empty directory. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -23,7 +23,7 @@ async function start(options: Partial<OpenOptions>): Promise<Member> {
   return member;
 }
 
-/** Returns a `join` callback that resolves to `answer`. The answer may have a wrong type, as it could in plain JavaScript. */
+/** Returns a `join` callback that resolves to `answer`. The response may have a wrong type, as it could in plain JavaScript. */
 function answering(answer: unknown): NonNullable<OpenOptions['join']> {
   return () => Promise.resolve(answer as undefined);
 }
@@ -33,7 +33,7 @@ function rejecting(): Promise<never> {
 }
 
 describe('a member that joins', () => {
-  it('founds no second cluster if `join` has asked one but forgot to return its answer', async () => {
+  it('bootstraps no second cluster if `join` has asked one but forgot to return its response', async () => {
     const first = await start({ name: 'a' });
     const join: OpenOptions['join'] = async (request) => {
       await first.cluster.join(request);
@@ -47,13 +47,13 @@ describe('a member that joins', () => {
     });
   });
 
-  it('founds a cluster if `join` returns nothing and no cluster knows the member', async () => {
+  it('bootstraps a cluster if `join` returns nothing and no cluster knows the member', async () => {
     const member = await start({ join: answering(undefined) });
     await member.ready();
     assert.equal(member.cluster.status().members.length, 1);
   });
 
-  it('founds a cluster alone or with a list of members, as `join` says', async () => {
+  it('bootstraps a cluster alone or with a list of members, as `join` says', async () => {
     const alone = await start({ join: answering({ found: 'alone' }) });
     await alone.ready();
 
@@ -73,18 +73,18 @@ describe('a member that joins', () => {
     );
   });
 
-  it('refuses an invalid answer, and the folder can still be used', async () => {
+  it('refuses an invalid response, and the directory can still be used', async () => {
     const dir = mkdtempSync(path.join(root, 'refused-'));
     const answers: readonly (readonly [unknown, RegExp])[] = [
-      [null, /^the answer of join is null; allowed: an object with clusterId, memberId, members$/],
-      ['<html>', /^the answer of join is '<html>'; /],
-      [{ error: 'not-found' }, /^the answer of join.clusterId is missing; allowed: an integer from 1 /],
-      [{ clusterId: 1, memberId: '2', members: [] }, /^the answer of join.memberId is '2'; /],
+      [null, /^the result of join is null; allowed: an object with clusterId, memberId, members$/],
+      ['<html>', /^the result of join is '<html>'; /],
+      [{ error: 'not-found' }, /^the result of join.clusterId is missing; allowed: an integer from 1 /],
+      [{ clusterId: 1, memberId: '2', members: [] }, /^the result of join.memberId is '2'; /],
       [
         { clusterId: 1, memberId: 2, members: [{ id: 3 }] },
-        /^the answer of join.members\[0\].peerAddress is missing; /,
+        /^the result of join.members\[0\].peerAddress is missing; /,
       ],
-      [{ found: true }, /^the answer of join: found is true; allowed: /],
+      [{ found: true }, /^the result of join: found is true; allowed: /],
     ];
     for (const [answer, message] of answers) {
       const expected = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid', message };

@@ -64,7 +64,7 @@ function leaderOf(members: readonly Member[]): Member {
   return leader;
 }
 
-/** A RAM-backed folder, preferred because the machine's disk may be slow or busy. */
+/** A RAM-backed directory, preferred because the machine's disk may be slow or busy. */
 const QUICK_DISK = '/dev/shm';
 const noQuickDisk = existsSync(QUICK_DISK) ? false : `there is no ${QUICK_DISK} here`;
 
@@ -241,7 +241,7 @@ describe('a cluster of one', () => {
   });
 });
 
-describe('a data folder', () => {
+describe('a data directory', () => {
   it('[D2] is used by one member at a time', async () => {
     const dir = folder();
     await withMember({ dir }, async () => {
@@ -263,7 +263,7 @@ describe('a data folder', () => {
     const dir = folder();
     await withMember({ dir }, ({ kv }) => kv.put('a', 'b'));
     rmSync(path.join(dir, 'wal'), { recursive: true });
-    const advice = /; nothing was changed: start this member with an empty folder, .* or restore a snapshot$/;
+    const advice = /; nothing was changed: start this member with an empty directory, .* or restore a snapshot$/;
     await assert.rejects(open({ dir }), { code: 'data-folder', message: advice });
   });
 

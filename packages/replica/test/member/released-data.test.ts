@@ -1,6 +1,6 @@
 /**
- * Tests opening data folders written by earlier releases. Each file in `fixtures` holds one folder as a gzipped JSON object. The object
- * maps each file's path to its content in Base64.
+ * Tests opening data directories written by earlier releases. Each file in `fixtures` holds one directory as a gzipped JSON object. The
+ * object maps each file's path to its content in Base64.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { directDoor, type Member, open } from '../../src/index.js';
 import { recoverWal } from '../../src/wal/wal.js';
 
-// Tests run from dist, but the fixtures are in the source folder.
+// Tests run from dist, but the fixtures are in the source directory.
 const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
 
 async function withFolder(fixture: string, run: (folder: string) => Promise<void>): Promise<void> {

@@ -102,7 +102,7 @@ describe('a saved state', () => {
     assert.deepEqual(await inspectSnapshot(refilled()), await inspectSnapshot([whole]));
   });
 
-  it('is not restored into a folder that another machine has taken meanwhile', async (t) => {
+  it('is not restored into a directory that another machine has taken meanwhile', async (t) => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
     t.mock.getter(HeldFolder.prototype, 'isDoubtful', () => true);
     t.mock.method(HeldFolder.prototype, 'confirm', (done: (error: Error) => void) =>
@@ -137,7 +137,7 @@ describe('a saved state', () => {
   });
 });
 
-describe('a restored folder', () => {
+describe('a restored directory', () => {
   it('opens as a new cluster with all keys, history and leases, and accepts writes', async () => {
     const [pieces, formerId] = await withFilled((member) =>
       Promise.resolve([save(member), member.cluster.status().clusterId] as const),
@@ -263,8 +263,8 @@ describe('a restored folder', () => {
     const left = folder();
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, -1);
-      // Copy the folder in mid-restore, to simulate a process that was killed at this point. Leave out the lock file, because it names this
-      // test process, which is still alive.
+      // Copy the directory in mid-restore, to simulate a process that was killed at this point. Leave out the lock file, because it names
+      // this test process, which is still alive.
       cpSync(dir, left, { recursive: true, filter: (file) => !path.basename(file).startsWith('lock-') });
       yield whole.subarray(-1);
     }

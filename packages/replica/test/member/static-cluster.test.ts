@@ -1,6 +1,6 @@
 /**
- * Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data folders, and recovering a cluster
- * from its last remaining member.
+ * Tests clusters configured with a static member list, as in etcd. Covers bootstrap, joining, lost data directories, and recovering a
+ * cluster from its last remaining member.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -21,7 +21,7 @@ const MEMBER_IDS = [900_150_130_033_546, 4_346_866_036_667_896];
 
 let clusters = 0;
 
-/** A group of members that run in this process. A member keeps its data folder when it is stopped. */
+/** A group of members that run in this process. A member keeps its data directory when it is stopped. */
 class StaticMembers {
   readonly #members: StaticMember[];
   readonly #folder: string;
@@ -168,7 +168,7 @@ describe('the ids of a static cluster', () => {
 });
 
 describe('a static cluster', () => {
-  it('is founded by all its members at once, without a designated first one', () =>
+  it('is bootstrapped by all its members at once, without a designated first one', () =>
     StaticMembers.use(3, async (cluster) => {
       const members = await cluster.startAll();
       await members[0]?.kv.put('key', 'value');
@@ -198,7 +198,7 @@ describe('a static cluster', () => {
       await waitUntil(() => members.every((member) => member.cluster.status().leaderId !== 0), 'all know a leader');
     }));
 
-  it('is founded by a majority, and the last member may start later', () =>
+  it('is bootstrapped by a majority, and the last member may start later', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
       await first.ready();
@@ -218,7 +218,7 @@ describe('a static cluster', () => {
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
     }));
 
-  it('[M4] refuses a member that has lost its folder, and accepts it as a new member', () =>
+  it('[M4] refuses a member that has lost its directory, and accepts it as a new member', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = (await cluster.startAll()) as [Member, Member, Member];
       await first.kv.put('key', 'value');
@@ -236,7 +236,7 @@ describe('a static cluster', () => {
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
       assert.equal(again.cluster.status().id, added.memberId);
       await published(first, 3);
-      // The member restarts with its bootstrap options, but the existing data folder takes precedence.
+      // The member restarts with its bootstrap options, but the existing data directory takes precedence.
       await cluster.stop('node3');
       const restarted = await cluster.start('node3');
       assert.equal(restarted.cluster.status().id, added.memberId);

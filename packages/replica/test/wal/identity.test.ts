@@ -1,4 +1,4 @@
-/** Tests writing and replacing a data folder's identity file, and reading a damaged file. */
+/** Tests writing and replacing a data directory's identity file, and reading a damaged file. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
@@ -11,8 +11,8 @@ function write(world: World, identity: Identity): void {
   world.succeed((done) => writeIdentity(world.disk, nodePlatform, identity, done));
 }
 
-describe('identity of a data folder', () => {
-  test('a fresh folder has none', () => {
+describe('identity of a data directory', () => {
+  test('a fresh directory has none', () => {
     assert.equal(readIdentity(new World().disk, nodePlatform), undefined);
   });
 

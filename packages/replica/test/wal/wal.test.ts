@@ -9,7 +9,7 @@ function refuses(code: WalErrorCode, detail?: RegExp): (error: unknown) => boole
 }
 
 describe('write-ahead log', () => {
-  test('a new folder gets an empty log, which is there after a restart', () => {
+  test('a new directory gets an empty log, which is there after a restart', () => {
     const world = new World();
     const first = world.open();
     assert.equal(first.fresh, true);
@@ -386,7 +386,7 @@ function filled(): World {
   return world;
 }
 
-describe('write-ahead log: folders that are refused', () => {
+describe('write-ahead log: directories that are refused', () => {
   test('another cluster\u2019s or another member\u2019s log', () => {
     const world = filled();
     assert.throws(() => world.recover({ clusterId: 78 }), refuses('foreign', /member 5 of cluster 77/));

@@ -33,7 +33,7 @@ export interface ConfigSources {
   readonly envFile?: string | undefined;
   /** Returns the file's text, or undefined if there is no such file. Throws if the file cannot be read. */
   readonly readFile: (path: string) => string | undefined;
-  /** Returns the member name stored in a data folder, or undefined if there is none. By default, every folder counts as empty. */
+  /** Returns the member name stored in a data directory, or undefined if there is none. By default, every directory counts as empty. */
   readonly memberIn?: (dir: string) => string | undefined;
   /** Whether logs go to a terminal. If so, the default log format is text. */
   readonly isTerminal?: boolean;
@@ -232,8 +232,8 @@ function find(
 }
 
 /**
- * Resolves an ambiguous value for the data folder or the member name (see readings.ts). Picks the interpretation that matches the data on
- * disk, because a wrong guess would start a new, empty member. Returns undefined for all other settings.
+ * Resolves an ambiguous value for the data directory or the member name (see readings.ts). Picks the interpretation that matches the data
+ * on disk, because a wrong guess would start a new, empty member. Returns undefined for all other settings.
  */
 function usedReading(
   key: SettingKey,
@@ -366,7 +366,7 @@ function checkFounding({ expect, raftLeader, raftJoinAddresses }: Partial<Config
   if (expect === undefined) return;
   if (raftLeader === true) {
     errors.push(
-      'SERVICE_RAFT_LEADER true names one member that founds the cluster, QUORATE_EXPECT lets all of them found it: set only one of the two',
+      'SERVICE_RAFT_LEADER true names one member that bootstraps the cluster, QUORATE_EXPECT lets all of them bootstrap it: set only one of the two',
     );
   }
   if (raftJoinAddresses !== undefined && raftJoinAddresses.length < expect - 1) {

@@ -15,7 +15,7 @@ const HOUR_MS = 60 * MINUTE_MS;
 const MEBIBYTE = 1024 * 1024;
 
 /**
- * Patterns for folder paths and member names. They reject the quotes and trailing comments that some env file parsers leave in a value.
+ * Patterns for directory paths and member names. They reject the quotes and trailing comments that some env file parsers leave in a value.
  */
 const FOLDER = /^(?!(["'`]).*\1$)(?!\s|.*\s(?:#|$))\P{Cc}+$/u;
 const NAME = /^(?!(["'`]).*\1$)[^\s,\p{Cc}]{1,128}$/u;
@@ -119,13 +119,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
-    'this member founds the cluster if its folder is empty and no member in SERVICE_RAFT_JOIN_ADDR belongs to one',
+    'this member bootstraps the cluster if its directory is empty and no member in SERVICE_RAFT_JOIN_ADDR belongs to one',
     { required: 'founder' },
   ),
   raftStoreDir: setting(
     'SERVICE_RAFT_STORE_DIR',
-    text('a folder, without quotes around it or control characters in it', FOLDER),
-    'data folder, created if it is missing',
+    text('a directory, without quotes around it or control characters in it', FOLDER),
+    'data directory, created if it is missing',
     { required: 'raft' },
   ),
   raftAddress: setting('SERVICE_RAFT_ADDR', address(1), 'host:port for the other members', { required: 'raft' }),
@@ -138,18 +138,18 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftJoinAddresses: setting(
     'SERVICE_RAFT_JOIN_ADDR',
     addressList,
-    'HTTP addresses of members to join, separated by commas; used only while the folder is empty',
+    'HTTP addresses of members to join, separated by commas; used only while the directory is empty',
     { default: [] },
   ),
   expect: setting(
     'QUORATE_EXPECT',
     integer('members', 1, 9),
-    'number of members that found the cluster together; each has the same SERVICE_RAFT_JOIN_ADDR, which lists them all, and none needs SERVICE_RAFT_LEADER',
+    'number of members that bootstrap the cluster together; each has the same SERVICE_RAFT_JOIN_ADDR, which lists them all, and none needs SERVICE_RAFT_LEADER',
   ),
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
-    'a member that was removed for its absence, or with --rejoin, joins again when it starts; its old data is kept as <folder>.removed',
+    'a member that was removed for its absence, or with --rejoin, joins again when it starts; its old data is kept as <directory>.removed',
     { default: false },
   ),
   removeAbsentAfterMs: setting(

@@ -33,7 +33,7 @@ export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable
   tlsDir: setting(
     'QUORATE_TLS_DIR',
     file,
-    'folder that `quorate certificates` has made: encrypts both ports, and lets in only who has a certificate',
+    'directory that `quorate certificates` has made: encrypts both ports, and lets in only who has a certificate',
   ),
   tlsCertFile: setting('QUORATE_TLS_CERT_FILE', file, 'certificate for clients, in PEM; they need https then'),
   tlsKeyFile: setting('QUORATE_TLS_KEY_FILE', file, 'private key of that certificate'),

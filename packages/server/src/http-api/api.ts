@@ -51,14 +51,14 @@ function pathOf(target: string): string {
   return mark === -1 ? target : target.slice(0, mark);
 }
 
-/** The server's state until its member is open. 'no-cluster' means that the data folder does not belong to a cluster yet. */
+/** The server's state until its member is open. 'no-cluster' means that the data directory does not belong to a cluster yet. */
 export type Phase = 'starting' | 'no-cluster';
 
 /** The identity that a member reports to others before it belongs to a cluster. */
 export interface Newcomer {
   readonly name: string;
   readonly peerAddress: string;
-  /** Random id stored in the data folder. If a joining member finds its own id in a response, it knows that it has contacted itself. */
+  /** Random id stored in the data directory. If a joining member finds its own id in a response, it knows that it has contacted itself. */
   readonly instance?: string;
 }
 
@@ -92,8 +92,8 @@ export class HttpApi implements RequestHandler {
   /**
    * Connects the API to an open member. From now on, that member handles key and cluster requests.
    *
-   * `founders` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. A founder
-   * that was interrupted while creating the cluster needs the list to complete its startup.
+   * `founders` lists the members that created the cluster. `GET /cluster/status` includes this list while there is no leader. A bootstrap
+   * member that was interrupted while creating the cluster needs the list to complete its startup.
    */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;

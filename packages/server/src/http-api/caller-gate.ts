@@ -25,7 +25,7 @@ import type { KeyCalls } from './key-calls.js';
 type Answer = Promise<HttpResponse> | HttpResponse;
 /**
  * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user ('user'), or root
- * rights ('root').
+ * permissions ('root').
  */
 type Need = 'open' | 'keys' | 'user' | 'root';
 

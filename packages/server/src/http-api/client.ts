@@ -30,7 +30,7 @@ export type FailureKind =
   | 'refused'
   /** Connecting failed because of DNS, routing, TLS or a timeout. The member has not received the request. */
   | 'unreachable'
-  /** The connection was made, but no answer came. The member may have received the request. */
+  /** The connection was made, but no response came. The member may have received the request. */
   | 'lost';
 
 export class RequestFailure extends Error {
@@ -103,7 +103,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         incoming.on('data', (chunk: Buffer) => {
           chunks.push(chunk);
           bytes += chunk.length;
-          if (bytes > ANSWER_BYTES_MAX) incoming.destroy(new Error('the answer is too long'));
+          if (bytes > ANSWER_BYTES_MAX) incoming.destroy(new Error('the response is too long'));
         });
         incoming.once('error', fail);
         incoming.once('end', () => {

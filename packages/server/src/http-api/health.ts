@@ -15,7 +15,7 @@ import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 /** A health check. Resolves with the failure reason, or with undefined if the check passes. */
 type Check = (member: Member) => Promise<string | undefined>;
 
-/** The key that the health checks read. It need not exist, because any answer counts as success. */
+/** The key that the health checks read. It need not exist, because any response counts as success. */
 const PROBE_KEY = 'health';
 const AWAITS_AUTH = 'authentication is not enabled yet';
 

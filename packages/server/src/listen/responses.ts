@@ -46,7 +46,7 @@ export const KEY_NOT_FOUND: HttpResponse = textError(404, 'key not found');
 export const BAD_KEY_ENCODING: HttpResponse = textError(400, 'key is not valid percent-encoding');
 export const BAD_CONSISTENCY: HttpResponse = textError(400, 'consistency must be linearizable or serializable');
 export const BAD_HISTORY: HttpResponse = textError(400, 'history must be true or false');
-/** The answer to an unknown path, with the text of Go's http.NotFound. */
+/** The response to an unknown path, with the text of Go's http.NotFound. */
 export const PAGE_NOT_FOUND: HttpResponse = textError(404, '404 page not found');
 export const HTTPS_ONLY: HttpResponse = textError(400, HTTPS_ONLY_TEXT, {
   connection: 'close',

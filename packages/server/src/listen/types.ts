@@ -1,4 +1,4 @@
-/** Plain data types for requests and answers. Handlers need no socket, so tests and benchmarks can call them. */
+/** Plain data types for requests and responses. Handlers need no socket, so tests and benchmarks can call them. */
 import type { Peer } from './peer.js';
 
 export interface HttpRequest {

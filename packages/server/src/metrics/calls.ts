@@ -147,7 +147,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'etcd_debugging_server_watch_send_loop_control_stream_duration_seconds',
     'histogram',
-    'How long answers to requests of watchers took.',
+    'How long responses to requests of watchers took.',
     ({ counts }) => counts.watchTimes.control.within(CALL_BOUNDS.request),
   ],
   [

@@ -1,4 +1,4 @@
-/** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this folder, then `make reference`. */
+/** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this directory, then `make reference`. */
 
 import type { Member } from '@quorate/replica';
 import { collectDefaultMetrics, Registry } from 'prom-client';

@@ -70,7 +70,7 @@ export const REQUEST_ROWS: readonly MetricRow<RequestMetrics>[] = [
   [
     'quorate_http_requests_total',
     'counter',
-    'HTTP requests by route, method and status code (0: the client disconnected before the answer).',
+    'HTTP requests by route, method and status code (0: the client disconnected before the response).',
     (requests) =>
       requests
         .used()
@@ -82,7 +82,7 @@ export const REQUEST_ROWS: readonly MetricRow<RequestMetrics>[] = [
   [
     'quorate_http_request_duration_seconds',
     'histogram',
-    'Time from the head of an HTTP request to its answer.',
+    'Time from the head of an HTTP request to its response.',
     (requests) => requests.used().map((cell) => ({ value: cell.durations(), labels: cell.labels })),
     ['route', 'method'],
   ],

@@ -47,7 +47,7 @@ const ROWS: readonly MetricRow<ProcessReader>[] = [
     'Connections, timers and files that the event loop waits for.',
     () => process.getActiveResourcesInfo().length,
   ],
-  ['go_sched_gomaxprocs_threads', 'gauge', 'Available processors.', () => availableParallelism()],
+  ['go_sched_gomaxprocs_threads', 'gauge', 'Available CPUs.', () => availableParallelism()],
   ['go_threads', 'gauge', 'Threads of the process.', threads],
   ['os_fd_limit', 'gauge', 'Limit on open file handles.', () => finite(handleLimit())],
   ['os_fd_used', 'gauge', 'Open file handles.', openHandles],

@@ -1,6 +1,7 @@
 /**
- * The list of the members that bootstrapped a cluster together (QUORATE_EXPECT). Each founder stores the list next to its log before it
- * writes the first entry. A founder whose bootstrap was interrupted later fetches the list from another founder.
+ * The list of the members that bootstrapped a cluster together (QUORATE_EXPECT). Each bootstrap member stores the list next to its log
+ * before it writes the first entry. A bootstrap member whose bootstrap was interrupted later fetches the list from another bootstrap
+ * member.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -9,7 +10,7 @@ import { type Cofounder, foundersToken } from '@quorate/replica/core/boot/may-bo
 
 export const FOUNDERS_FILE = 'founders.json';
 
-/** Derives the initial cluster configuration from the founder list. Every founder computes the same result. */
+/** Derives the initial cluster configuration from the bootstrap list. Every bootstrap member computes the same result. */
 export function together(founders: readonly Cofounder[]): StaticCluster {
   const members = founders.map(({ name, peerAddress }) => ({ name, peerUrls: [`http://${peerAddress}`] }));
   return { token: foundersToken(founders), members, state: 'new' };
@@ -19,7 +20,10 @@ export function writeFounders(dir: string, founders: readonly Cofounder[]): void
   writeFileSync(path.join(dir, FOUNDERS_FILE), `${JSON.stringify(founders, undefined, 2)}\n`);
 }
 
-/** Reads the stored founders. Returns undefined if this member is not a founder, or if the file is left over from a failed bootstrap. */
+/**
+ * Reads the stored bootstrap members. Returns undefined if this member is not a bootstrap member, or if the file is left over from a failed
+ * bootstrap.
+ */
 export function foundersOf(dir: string, clusterId: number): readonly Cofounder[] | undefined {
   try {
     const founders = readFounders(JSON.parse(readFileSync(path.join(dir, FOUNDERS_FILE), 'utf8')));
@@ -29,7 +33,7 @@ export function foundersOf(dir: string, clusterId: number): readonly Cofounder[]
   }
 }
 
-/** Validates a founder list from another member or a file. Returns undefined if the list is invalid. */
+/** Validates a bootstrap list from another member or a file. Returns undefined if the list is invalid. */
 export function readFounders(given: unknown): readonly Cofounder[] | undefined {
   if (!Array.isArray(given)) return undefined;
   const founders = given.map(readFounder);

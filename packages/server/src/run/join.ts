@@ -26,7 +26,7 @@ export interface JoinOptions {
   readonly found: boolean;
   /** Number of members that bootstrap the cluster together. They wait for each other indefinitely. */
   readonly expect?: number | undefined;
-  /** Called before the cluster is created, so that the caller can persist the founder list. */
+  /** Called before the cluster is created, so that the caller can persist the bootstrap list. */
   readonly founding?: (founders: readonly Cofounder[]) => void;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
@@ -57,8 +57,8 @@ const ATTEMPT_TIMEOUT_MIN_MS = 500;
 const WAIT_FOR_OTHERS_MS = 5000;
 
 const LONE_FOUNDING =
-  'founding a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
-  'empty its data folder and start it again beside them. QUORATE_EXPECT prevents this';
+  'bootstrapping a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
+  'empty its data directory and start it again beside them. QUORATE_EXPECT prevents this';
 
 export class JoinError extends Error {
   override readonly name = 'JoinError';
@@ -137,7 +137,7 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = expectedOf(options);
-  // Founders do not wait for a silent address after their own, so they make sure that no slow member is there.
+  // Bootstrap members do not wait for a silent address after their own, so they make sure that no slow member is there.
   const unclear = async (reason: string): Promise<Attempt> => ({
     kind: size !== undefined && (await isAlive(common)) ? 'member' : 'silent',
     reason,
@@ -183,7 +183,7 @@ const TURNED_AWAY: ReadonlySet<number> = new Set([401, 403, 429]);
 /**
  * Error codes after which the join is not retried.
  *
- * `member-exists` is left out because it can be temporary. A member that restarts with an empty data folder gets this error while the
+ * `member-exists` is left out because it can be temporary. A member that restarts with an empty data directory gets this error while the
  * cluster still considers the member's old process alive. That ends after one election timeout of silence.
  */
 const FINAL_CODES: ReadonlySet<string> = new Set(['invalid-argument', 'join-refused']);

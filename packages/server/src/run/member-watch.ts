@@ -1,6 +1,6 @@
 /**
  * Checks a running member every few seconds and logs problems that its operator must solve: a full store, a dead follower, no leader, a
- * second process on a copy of a data folder. Each line has the reason and advice. Another line follows when the problem is over.
+ * second process on a copy of a data directory. Each line has the reason and advice. Another line follows when the problem is over.
  */
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
@@ -14,11 +14,11 @@ const NO_LEADER_MS = 10_000;
 const SILENT_MS = 5_000;
 /** Interval between repeated "no leader" warnings. */
 const REPEAT_MS = 60_000;
-/** Time limit for another member's answer. */
+/** Time limit for another member's response. */
 const ASK_MS = 2_000;
 
 const COPY =
-  'If not, two processes run on copies of one data folder: stop one of them, and give it an empty folder and a name of its own';
+  'If not, two processes run on copies of one data directory: stop one of them, and give it an empty directory and a name of its own';
 const COPIED = `nothing to do if it has moved. ${COPY}`;
 const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP =
@@ -171,7 +171,7 @@ export class MemberWatch {
     const leader = memberIdText(leaderId);
     const known = members.find(({ id }) => id === own)?.peerAddress;
     if (known === undefined) {
-      this.#log.error({ leader }, 'this member was removed from its cluster: it can come back with an empty folder');
+      this.#log.error({ leader }, 'this member was removed from its cluster: it can come back with an empty directory');
     } else if (known === peerAddress) {
       const advice = 'check that this address is right, and that nothing between the members blocks connections';
       this.#log.warn({ leader, peerAddress, advice }, 'the other members have a leader and do not reach this member');
@@ -182,7 +182,7 @@ export class MemberWatch {
     }
   }
 
-  /** Logs changes to member addresses. A change can mean that someone started a second process on a copy of a member's data folder. */
+  /** Logs changes to member addresses. A change can mean that someone started a second process on a copy of a member's data directory. */
   #lookAtAddresses({ members }: MemberStatus): void {
     for (const { id, name, peerAddress } of members) {
       const former = this.#addresses.get(id);

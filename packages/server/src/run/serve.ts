@@ -1,6 +1,6 @@
 /**
- * Starts and stops a server: HTTP API, member, metrics. HTTP listens first, so that probes get answers (`/livez` succeeds, `/readyz` fails)
- * while the member reads its log or looks for its cluster.
+ * Starts and stops a server: HTTP API, member, metrics. HTTP listens first, so that probes get responses (`/livez` succeeds, `/readyz`
+ * fails) while the member reads its log or looks for its cluster.
  *
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
@@ -56,9 +56,9 @@ export interface OpenMemberOptions
   extends Omit<OpenOptions, 'join' | GivenOption>,
     Required<Pick<OpenOptions, GivenOption>> {
   readonly peer: PeerOptions & { readonly advertise: string };
-  /** Whether a member with an empty data folder may create a cluster. If `join` is set, that callback decides instead. */
+  /** Whether a member with an empty data directory may create a cluster. If `join` is set, that callback decides instead. */
   readonly found: boolean;
-  /** Called to join a cluster if the data folder is empty. Undefined if no join addresses are configured. */
+  /** Called to join a cluster if the data directory is empty. Undefined if no join addresses are configured. */
   readonly join: ((request: JoinRequest) => Promise<JoinResult | NewCluster>) | undefined;
   readonly log: Log;
   /**
@@ -69,7 +69,7 @@ export interface OpenMemberOptions
 }
 
 export type OpenMember = (options: OpenMemberOptions) => Promise<Member>;
-/** Opens a member without Raft and without a folder, for SERVICE_DEBUG. */
+/** Opens a member without Raft and without a directory, for SERVICE_DEBUG. */
 export type OpenStandalone = (
   options: { readonly name: string; readonly clientAddress: string } & Pick<OpenMemberOptions, 'onFault'>,
 ) => Promise<Member>;
@@ -229,7 +229,7 @@ function watchForSecondCluster(
   return second;
 }
 
-/** The founders that the data folder records. Undefined without QUORATE_EXPECT. */
+/** The bootstrap members that the data directory records. Undefined without QUORATE_EXPECT. */
 function recordedFounders(
   { expect, raftStoreDir = '' }: Config,
   member: Member,

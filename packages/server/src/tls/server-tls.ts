@@ -18,7 +18,7 @@ import { type ClientPort, type TlsPlan, USERS_CA } from './plan.js';
 import { selfSigned } from './self-signed.js';
 
 export interface ServerTlsOptions {
-  /** Data folder, for certificates that the server makes itself. */
+  /** Data directory, for certificates that the server makes itself. */
   readonly dir: string;
   /** Host names and addresses to put in self-signed certificates. */
   readonly hosts: readonly string[];

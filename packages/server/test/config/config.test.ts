@@ -25,7 +25,7 @@ interface Given {
   readonly flags?: Partial<Record<SettingKey, string>>;
   readonly env?: Record<string, string>;
   readonly file?: string;
-  /** Maps each data folder to the name of the member that owns it. */
+  /** Maps each data directory to the name of the member that owns it. */
   readonly members?: Readonly<Record<string, string>>;
 }
 
@@ -355,7 +355,7 @@ LAST.NAME-1=x=y`;
   });
 });
 
-test("members that found a cluster together need no designated founder, and each other's addresses", () => {
+test("members that bootstrap a cluster together need no designated bootstrap member, and each other's addresses", () => {
   const file = SEED_FILE.replace('SERVICE_RAFT_LEADER=false\n', '');
   assert.match(refused({ file }).join(), /^SERVICE_RAFT_LEADER is required/);
   const raftJoinAddresses = 'a:1,b:1,c:1';
@@ -457,7 +457,7 @@ test('quotes, comments and line ends in the environment are no part of a value',
   assert.equal(refused({ flags: { raftStoreDir: '"/data"' } }).length, 1, 'a shell has taken its quotes off');
 });
 
-test('a member that already has a folder with such a name goes on there', () => {
+test('a member that already has a directory with such a name goes on there', () => {
   const env = { SERVICE_RAFT_STORE_DIR: '"/data"', SERVICE_RAFT_NODE_ID: "'n1'" };
   const config = accepted({ env, members: { '"/data"': "'n1'" } });
   assert.deepEqual([config.raftStoreDir, config.raftNodeId], ['"/data"', "'n1'"]);

@@ -53,7 +53,7 @@ for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   });
 }
 
-test('the client does not mistake an applied write with too large an answer for a busy server', () => {
+test('the client does not mistake an applied write with too large a response for a busy server', () => {
   const { code, message } = errorFailure(
     new QuorateError('answer-too-large', 'unknown', 'applied, but its answer has 9'),
   );

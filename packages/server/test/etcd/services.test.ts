@@ -146,7 +146,7 @@ test('requests are not looked at after their bytes are gone', async (t) => {
   );
 });
 
-test('RangeStream: the joined parts equal the answer of Range', async (t) => {
+test('RangeStream: the joined parts equal the response of Range', async (t) => {
   const server = await runEtcd(t);
   for (let index = 0; index < 20; index += 1) {
     await server.member.kv.put(`k${String(index).padStart(2, '0')}`, Buffer.alloc(100_000, index));

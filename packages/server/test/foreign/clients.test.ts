@@ -17,7 +17,7 @@ import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
 import { ClientProgram, GO, JAVA, type Language, PYTHON } from './support/languages.js';
 import { newEtcdTool } from './support/tools.js';
 
-/** The calls that every client makes, each with its expected answer. */
+/** The calls that every client makes, each with its expected response. */
 const SCRIPT: readonly (readonly [call: string, answer: string])[] = [
   ['put jobs/colour blue', 'done'],
   ['get jobs/colour', 'blue'],

@@ -1,4 +1,4 @@
-/** Sends the same random requests to a real etcd and to Quorate, and checks that their answers match in every field. */
+/** Sends the same random requests to a real etcd and to Quorate, and checks that their responses match in every field. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';

@@ -223,7 +223,7 @@ describe('etcdctl', () => {
   it('grants, renews, shows and revokes leases', async (t) => {
     if (!tools(t)) return;
     const leases = new Map<ForeignSystem, string>();
-    // Send the commands to the leader, because an etcd 3.4 follower can give inconsistent answers. A follower lists leases from local
+    // Send the commands to the leader, because an etcd 3.4 follower can give inconsistent responses. A follower lists leases from local
     // state, but asks the leader for the attached keys.
     const leaders = new Map<ForeignSystem, string>();
     for (const system of systems) {

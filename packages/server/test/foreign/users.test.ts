@@ -1,7 +1,7 @@
 /**
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
- * To compare the answers with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js`. The
+ * To compare the responses with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js`. The
  * comparison covers every combination of caller and request in servers/permission-table.ts. Older etcd versions lack some permission checks, so CI
  * builds 3.7.
  */
@@ -80,7 +80,7 @@ describe('with passwords', () => {
     }
   });
 
-  it('GHSA-528j-9r78-wffx: the data folder has these users, but not their password', () => {
+  it('GHSA-528j-9r78-wffx: the data directory has these users, but not their password', () => {
     const stored = readdirSync(servers.folder, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map((entry) => readFileSync(path.join(entry.parentPath, entry.name)));
@@ -98,7 +98,7 @@ describe('with passwords', () => {
 
 function isKnownDifference({ method }: Row, ours: string, etcds: string): boolean {
   // etcd ends a refused Observe stream without an error.
-  if (method.name === 'Observe') return etcds === 'no answer' && ours.includes('etcdserver: ');
+  if (method.name === 'Observe') return etcds === 'no response' && ours.includes('etcdserver: ');
   // etcd's lock and election services report this error as UNKNOWN instead of UNAUTHENTICATED.
   if (etcds === 'UNKNOWN etcdserver: invalid auth token')
     return ours === 'UNAUTHENTICATED etcdserver: invalid auth token';

@@ -91,7 +91,7 @@ const LETTER: readonly (readonly [
   ['GET', '/key/a?other=1', undefined, 200, '{ "a" : "b" }'],
 ];
 
-test("every answer of the key API's page is met to the letter", async () => {
+test("every response of the key API's page is met to the letter", async () => {
   for (const [method, path, body, status, answer] of LETTER) {
     const { api } = setUp();
     await call(api, 'POST', '/key', entry('a'));

@@ -1,5 +1,5 @@
 /**
- * Tests the fast path, which answers simple key requests without node:http. Its answers must match those of node:http, which handles all
+ * Tests the fast path, which answers simple key requests without node:http. Its responses must match those of node:http, which handles all
  * other requests.
  */
 import assert from 'node:assert/strict';
@@ -150,7 +150,7 @@ describe('plain requests', () => {
     assert.deepEqual(statuses, ['HTTP/1.1 201', 'HTTP/1.1 200', 'HTTP/1.1 404']);
   });
 
-  it('are not read from a client that does not read its answers', async (t) => {
+  it('are not read from a client that does not read its responses', async (t) => {
     const { address, member, ordinary } = await run(t);
     const connection = await askedWithoutReading(address, member);
     connection.write(text(get('big')));
@@ -171,7 +171,7 @@ describe('plain requests', () => {
     await drained;
   });
 
-  it('leave an idle connection, which is closed in time, but not one that waits for its answer', async (t) => {
+  it('leave an idle connection, which is closed in time, but not one that waits for its response', async (t) => {
     const { address, member } = await run(t, { keepAliveMs: 40 });
     member.trouble = 'slow';
     const busy = await RawConnection.open(address);

@@ -127,7 +127,7 @@ test('requests are counted by route, method and status; unknown paths do not mak
   }
 });
 
-test('answers of /health are counted', async () => {
+test('responses of /health are counted', async () => {
   const health = new Health();
   const metrics = new Metrics(() => undefined, { process: false });
   metrics.addHealth(health);

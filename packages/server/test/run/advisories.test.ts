@@ -35,13 +35,16 @@ test('advisories of etcd', async (t) => {
     }
   });
 
-  await t.test('GHSA-x35m-3gp4-4fh5: a put in a transaction needs the rights for prev_kv and its lease', async () => {
-    const { ID: lease } = await call(server, LEASES.LeaseGrant, { TTL: 1000 }, root);
-    await call(server, KV.Put, { key: bytes('other'), lease }, root);
-    await transact({ requestPut: { key: MINE, lease: LEASE } });
-    await refuses(transact({ requestPut: { key: MINE, lease } }), 'PermissionDenied');
-    await refuses(transact({ requestPut: { key: MINE, prevKv: true } }), 'PermissionDenied');
-  });
+  await t.test(
+    'GHSA-x35m-3gp4-4fh5: a put in a transaction needs the permissions for prev_kv and its lease',
+    async () => {
+      const { ID: lease } = await call(server, LEASES.LeaseGrant, { TTL: 1000 }, root);
+      await call(server, KV.Put, { key: bytes('other'), lease }, root);
+      await transact({ requestPut: { key: MINE, lease: LEASE } });
+      await refuses(transact({ requestPut: { key: MINE, lease } }), 'PermissionDenied');
+      await refuses(transact({ requestPut: { key: MINE, prevKv: true } }), 'PermissionDenied');
+    },
+  );
 
   await t.test('GHSA-xg4h-6gfc-h4m8: the reader of one key may not watch from that key to the end', async (t) => {
     const watching = new Watching(server, reader);
@@ -81,7 +84,7 @@ test('advisories of etcd', async (t) => {
     await call(server, AUTH.UserAdd, { name: 'anna', password: '12345678' }, root);
   });
 
-  await t.test('etcd#22065: the answer to one user is not repeated to the next', async () => {
+  await t.test('etcd#22065: the response to one user is not repeated to the next', async () => {
     for (const serializable of [true, false]) {
       for (const range of [{ key: MINE }, { key: MINE, rangeEnd: bytes('n'), sortTarget: 'MOD' }] as const) {
         assert.equal((await call(server, KV.Range, { ...range, serializable }, root)).kvs.length, 1);

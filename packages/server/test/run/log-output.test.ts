@@ -21,7 +21,7 @@ import { fileURLToPath } from 'node:url';
 import { waitFor } from '@quorate/testkit/servers/sockets';
 
 const LOG = fileURLToPath(new URL('../../src/run/log.js', import.meta.url));
-const POSIX = process.platform === 'win32' ? 'Windows has no named pipes in folders' : false;
+const POSIX = process.platform === 'win32' ? 'Windows has no named pipes in directories' : false;
 
 function folder(t: TestContext): string {
   const made = mkdtempSync(path.join(tmpdir(), 'quorate-log-'));

@@ -126,7 +126,7 @@ test('a member that has no leader although the others have one gets the reason',
     ['a:1', /^the other members have a leader and do not reach this member: check that this address is right/],
     [
       'x:1',
-      /^the others know this member at another address: .*etcdctl member update [0-9a-f]+ --peer-urls=http:\/\/a:1\. .*two processes run on copies of one data folder/,
+      /^the others know this member at another address: .*etcdctl member update [0-9a-f]+ --peer-urls=http:\/\/a:1\. .*two processes run on copies of one data directory/,
     ],
     ['', /^this member was removed from its cluster/],
   ] as const;
@@ -138,7 +138,7 @@ test('a member that has no leader although the others have one gets the reason',
   }
 });
 
-test('the other members report a copied folder that is started under the same name', () => {
+test('the other members report a copied directory that is started under the same name', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
   scene.member.members = scene.member.members.map((one) => (one.id === 3 ? { ...one, peerAddress: 'x:1' } : one));

@@ -5,7 +5,7 @@
  * The model keeps users and roles in plain lists and checks permissions key by key. It applies the committed log to StoreModel, skipping
  * unauthorized commands. A member that decides differently ends up with a different revision or different keys.
  *
- * The rule `denied answer` covers reads: no caller gets an answer that the committed permissions deny [P1].
+ * The rule `denied answer` covers reads: no caller gets a response that the committed permissions deny [P1].
  */
 import type { Entry, MemberId } from '@quorate/raft';
 import { containsCommand, raisedTo, type StateMachine } from '@quorate/replica/internal';
@@ -48,7 +48,7 @@ export interface AnsweredRead {
   readonly operation: Operation;
   /** Index of the state that answered. */
   readonly appliedIndex: number;
-  /** Index of the last entry that the answer had to respect. */
+  /** Index of the last entry that the response had to respect. */
   readonly knownIndex: number;
 }
 

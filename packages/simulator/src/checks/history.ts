@@ -25,7 +25,7 @@ export interface Operation {
   readonly existed?: boolean | undefined;
   /** Whether the compare-and-swap succeeded. */
   swapped: boolean;
-  /** The store's revision in the answer. */
+  /** The store's revision in the response. */
   revision: number;
   /** The member that the request was sent to. */
   readonly via: string;

@@ -38,7 +38,7 @@ interface Mark {
   readonly leases: number;
 }
 
-/** A member's answer to a read of a range. */
+/** A member's response to a read of a range. */
 export interface RangeRead {
   readonly client: number;
   readonly via: string;
@@ -184,7 +184,7 @@ export class Oracle {
     require(tell(read.answer) === tell(expected), RULE, () => `${describeRead(read)}; the model: ${tell(expected)}`);
   }
 
-  /** Returns the expected answer, or undefined if the model does not have the requested revision. */
+  /** Returns the expected response, or undefined if the model does not have the requested revision. */
   #expected({ operation, revision, compactRevision }: RangeRead): unknown {
     const at = operation.revision > 0 ? operation.revision : revision;
     if (at > revision) return { kind: 'error', code: 'future-revision' };

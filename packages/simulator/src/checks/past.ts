@@ -46,7 +46,7 @@ export class PastReads {
   }
 
   /**
-   * Records a member's answer to a read at a given revision (`at`). The fourth argument holds the member's current and compacted
+   * Records a member's response to a read at a given revision (`at`). The fourth argument holds the member's current and compacted
    * revisions.
    */
   view(

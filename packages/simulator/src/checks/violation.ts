@@ -6,11 +6,11 @@
  *
  *   undecided           the linearizability search had too many possible orders
  *   stale revision      a response shows an older revision than the response to an earlier, completed operation
- *   recovery            a member refuses an undamaged data folder
- *   damage              a member accepts a damaged data folder
+ *   recovery            a member refuses an undamaged data directory
+ *   damage              a member accepts a damaged data directory
  *   one cluster         members created two separate clusters
- *   one identity        a data folder got two ids
- *   stray               a founding member that has lost its data follows another member as leader
+ *   one identity        a data directory got two ids
+ *   stray               a bootstrap member that has lost its data follows another member as leader
  *   equal state         after the faults have ended, the members' states differ
  *   liveness            after the faults have ended, a member does not serve requests
  *   lease too late      after the faults have ended, a lease does not expire

@@ -154,7 +154,7 @@ export class Host {
         done({ kind: 'refused', leader: this.member.raft.leader });
         return;
       }
-      // If an earlier proposal is pending at this index, drop it without an answer, so that its outcome stays unknown. Reporting it as
+      // If an earlier proposal is pending at this index, drop it without a response, so that its outcome stays unknown. Reporting it as
       // refused would be wrong: another member may still have its entry, become leader and commit that entry.
       this.#pending.set(result.index, { term: result.term, done });
     });

@@ -25,7 +25,7 @@ import { RoamingWatcher } from './roaming-watcher.js';
 
 /** Milliseconds between checks that the member is still alive. */
 const LOOK_MS = 50;
-/** Longest wait for an answer, in milliseconds. */
+/** Longest wait for a response, in milliseconds. */
 const PATIENCE_MS = 5_000;
 /** A limit that no key, value or store reaches during a run. */
 const NO_LIMIT = 2 ** 30;

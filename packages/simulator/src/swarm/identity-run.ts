@@ -5,7 +5,8 @@
  *   get NOTICE_ROUNDS to notice it.
  * - `one history`: no member follows a leader from another history, even one with the same ids.
  *
- * The pods have the Helm chart's settings, with or without the load balancer among the join addresses, or those of a single founder.
+ * The pods have the Helm chart's settings, with or without the load balancer among the join addresses, or those of a single bootstrap
+ * member.
  */
 import {
   type BootstrapPlan,
@@ -29,7 +30,7 @@ import { Schedule } from '../world/schedule.js';
 import { failureOf, type RunResult, scenarioOf } from './run.js';
 
 const FOUNDERS = 3;
-/** Rounds that a single founder waits for the other members. */
+/** Rounds that a single bootstrap member waits for the other members. */
 const LAST_CALL_ROUNDS = 3;
 /** Rounds within which one of two clusters must stop being ready. A load balancer shows the other cluster only by chance. */
 const NOTICE_ROUNDS = 40;
@@ -81,7 +82,7 @@ class IdentityRun implements Deployment {
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
     this.#episode = episode;
     this.#choices = this.random.stream('operators');
-    // Without the load balancer, wiped founders cannot see the later pods, which docs/operating/bootstrap.md names as a limit.
+    // Without the load balancer, wiped bootstrap members cannot see the later pods, which docs/operating/bootstrap.md names as a limit.
     const isBlindFine = episode === 'absence' || episode === 'force';
     this.#settings = this.#choices.pick<Settings>([
       'chart',
@@ -125,7 +126,7 @@ class IdentityRun implements Deployment {
     this.#pass(2 * NOTICE_ROUNDS);
   }
 
-  /** The first pods are removed while they are away. They return, perhaps with a wiped founder, and perhaps before the others. */
+  /** The first pods are removed while they are away. They return, perhaps with a wiped bootstrap member, and perhaps before the others. */
   #absence(): void {
     const away = this.pods.slice(0, Math.min(this.#choices.pick([2, FOUNDERS]), this.pods.length - 2));
     const rest = this.pods.slice(away.length);

@@ -63,8 +63,8 @@ const ANSWER_LOST_CHANCE = 0.1;
 /** Timeout of a status query, in milliseconds. */
 const ASK_TIMEOUT_MS = 50;
 /**
- * Milliseconds after which a simulated operator rescues a founding member that is stuck in bootstrap. The operator adds the member to the
- * cluster as a new member. A founding member can get stuck if too many of the other founding members have left.
+ * Milliseconds after which a simulated operator rescues a bootstrap member that is stuck in bootstrap. The operator adds the member to the
+ * cluster as a new member. A bootstrap member can get stuck if too many of the other bootstrap members have left.
  *
  * The operator acts only if the cluster has a leader. A cluster without a leader may need the stuck member for a quorum.
  */
@@ -161,7 +161,7 @@ export class CommonFounding implements Founding {
  * Bootstrap strategy in which the first member creates the cluster alone, deriving the cluster id and member ids from the initial member
  * list.
  *
- * If that member restarted with an empty data folder, it would create a second cluster with the same ids [M6]. The simulated operator
+ * If that member restarted with an empty data directory, it would create a second cluster with the same ids [M6]. The simulated operator
  * normally prevents this by making the member join the existing cluster.
  */
 export class ListedFounding extends CommonFounding {
@@ -174,8 +174,8 @@ export class ListedFounding extends CommonFounding {
   }
 
   /**
-   * Arranges for the founding member to bootstrap the cluster again the next time it starts with an empty disk. Returns false if the member
-   * no longer has its original id.
+   * Arranges for the bootstrap member to bootstrap the cluster again the next time it starts with an empty disk. Returns false if the
+   * member no longer has its original id.
    */
   forget(): boolean {
     this.#isForgotten = this.founder.memberId === this.list.members[0]?.id;

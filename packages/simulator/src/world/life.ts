@@ -9,7 +9,7 @@ export class Life {
   driver: Driver | undefined;
   endpoint: MemoryEndpoint | undefined;
   inbox: Inbox | undefined;
-  /** True once the process has ended. Its frames, disk operations and answers are then dropped. */
+  /** True once the process has ended. Its frames, disk operations and responses are then dropped. */
   over = false;
   /** True while the member's code is executing. */
   entered = false;
@@ -20,7 +20,7 @@ export class Life {
   backlog: (() => void)[] = [];
   /** Timers that expired while the process was paused. */
   dueTimers: (() => void)[] = [];
-  /** True if another process has taken over the data folder. The old process may keep running, but must not give wrong answers. */
+  /** True if another process has taken over the data directory. The old process may keep running, but must not give wrong responses. */
   isFormer = false;
   /** Number of disk and network operations left before an injected crash; undefined if no crash is planned. */
   operationsLeft: number | undefined;

@@ -17,7 +17,7 @@ const MEMBER_OPTIONS: Pick<ReplicaOptions, Same> = {
 };
 
 export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddress' | 'versions'> {
-  /** True if the member's id comes from the initial member list. Such an id is older than the member's data folder. */
+  /** True if the member's id comes from the initial member list. Such an id is older than the member's data directory. */
   readonly isIdGiven: boolean;
 }
 

@@ -1,13 +1,13 @@
 /**
  * One member of the simulated cluster: a name, a disk that survives crashes, and a series of processes (one Life object per start).
  *
- *   down -> starting (identity, found or join, recovery) -> up -> down (crash, kill, halt) -> ...
+ *   down -> starting (identity, bootstrap or join, recovery) -> up -> down (crash, kill, halt) -> ...
  *
  * All input reaches the replica through enter(). That method drops input for a process that has ended, queues input for a paused process,
  * and runs the checks after each step.
  *
  * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, the simulator
- * drops every later frame, disk operation and answer of the process, as if the call had stopped at the crash.
+ * drops every later frame, disk operation and response of the process, as if the call had stopped at the crash.
  */
 import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
 import {
@@ -52,7 +52,7 @@ const STOP_TICKS = 100;
 
 export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
 
-/** Thrown when a starting member rejects its data folder. */
+/** Thrown when a starting member rejects its data directory. */
 class FolderRefused extends Error {}
 
 /** The injected dependencies of one member process, except the network. */
@@ -69,7 +69,7 @@ export class Member implements Resident {
   #wipes = 0;
   #moves = 0;
   readonly #folder: SharedFolder | undefined;
-  /** This member's earlier processes that lost the data folder to a newer process. */
+  /** This member's earlier processes that lost the data directory to a newer process. */
   readonly #formerLives: Life[] = [];
   readonly stall: Stall;
   /** Called with each trace event. */
@@ -85,8 +85,8 @@ export class Member implements Resident {
   /** The damage that the simulator has done to the disk, if any. A member with a damaged disk may refuse to start. */
   #damage: Damage | undefined;
   /**
-   * True if the member is waiting for a simulated operator to replace its data folder. This happens when the member has rejected the
-   * folder, or has stopped after forming a separate cluster.
+   * True if the member is waiting for a simulated operator to replace its data directory. This happens when the member has rejected the
+   * directory, or has stopped after forming a separate cluster.
    */
   refused = false;
   /**
@@ -243,8 +243,8 @@ export class Member implements Resident {
   }
 
   /**
-   * Starts a second process for this member, on another machine that shares the data folder. The second process takes over the folder if
-   * the first stops renewing its folder lock for long enough. `done` reports whether the takeover succeeded.
+   * Starts a second process for this member, on another machine that shares the data directory. The second process takes over the directory
+   * if the first stops renewing its directory lock for long enough. `done` reports whether the takeover succeeded.
    */
   startElsewhere(done: (hasFolder: boolean) => void): void {
     const life = this.#life;
@@ -265,11 +265,13 @@ export class Member implements Resident {
     this.#world.rules.forget(life.memberId, false);
     this.#disk = this.#disk.copy();
     this.#moves += 1;
-    this.#world.log.note('member', this.name, `has lost its folder to a process at ${this.address}`);
+    this.#world.log.note('member', this.name, `has lost its directory to a process at ${this.address}`);
     this.start();
   }
 
-  /** Resumes each paused process whose data folder was taken over. Then reads from the process, to check that it returns no stale data. */
+  /**
+   * Resumes each paused process whose data directory was taken over. Then reads from the process, to check that it returns no stale data.
+   */
   resumeFormer(): void {
     const { claims } = this.#world.rules;
     for (const life of this.#formerLives.splice(0)) {
@@ -344,7 +346,7 @@ export class Member implements Resident {
     if (this.#isStray) {
       const { leader } = life.replica.raft;
       const isAlone = leader === NO_MEMBER || leader === life.memberId;
-      require(isAlone, 'stray', () => `${this.name} follows ${leader} with a folder that has forgotten everything`);
+      require(isAlone, 'stray', () => `${this.name} follows ${leader} with a directory that has forgotten everything`);
       return;
     }
     this.#world.rules.step(life.memberId);
@@ -463,7 +465,7 @@ export class Member implements Resident {
     const { scenario, rules, founding, network, log, releases } = this.#world;
     const versions = releases.versionsOf(this);
     const { clusterId, memberId } = identity;
-    if (isListed) log.note('member', this.name, `founds itself as ${memberId}`);
+    if (isListed) log.note('member', this.name, `bootstraps itself as ${memberId}`);
     const { what = '', mustBeRefused = false } = this.#damage ?? {};
     require(!mustBeRefused, 'damage', () => `${this.name} starts though it has a damaged disk: ${what}`);
     life.memberId = memberId;

@@ -69,7 +69,7 @@ export interface History {
 interface Process {
   isOver: boolean;
   request?: JoiningMember;
-  /** The view with which the process answers other founders. */
+  /** The view with which the process answers other bootstrap members. */
   view?: PeerView;
   /** The history that the process has been admitted to. */
   joined?: History | undefined;

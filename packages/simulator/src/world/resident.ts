@@ -45,7 +45,7 @@ export interface Founding {
   /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
   /**
-   * Decides how a member with an empty data folder starts. In the result, `isAgain` is true if the member is about to create the cluster
+   * Decides how a member with an empty data directory starts. In the result, `isAgain` is true if the member is about to create the cluster
    * for a second time.
    */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };

@@ -16,7 +16,7 @@
  *   disk-hang            the disk does not answer
  *   disk-error           the disk fails a sync
  *   disk-full            the disk has no space
- *   wipe, lost-log       a data folder is lost; its log is lost
+ *   wipe, lost-log       a data directory is lost; its log is lost
  *   lost-segment         a part of the log is lost
  *   bit-rot              a bit on disk is damaged
  *   add, remove          a member is added; a member is removed
@@ -237,8 +237,8 @@ export type StoreAsk = (typeof STORE_ASKS)[number];
 /** Share of runs in which all members bootstrap the cluster together. */
 const TOGETHER_CHANCE = 0.25;
 /**
- * Probability of the fault plan `forgotten-founder`, in which one of the founding members loses its disk. Applies only to runs in which all
- * members create the cluster together.
+ * Probability of the fault plan `forgotten-founder`, in which one of the bootstrap members loses its disk. Applies only to runs in which
+ * all members create the cluster together.
  */
 const FORGOTTEN_CHANCE = 0.15;
 /**
@@ -255,13 +255,13 @@ const OPERATORS_CHANCE = 0.1;
  */
 const TORN_CHANCE = 0.05;
 /**
- * Probability that a run simulates data folders shared between machines. Applies only to runs that have neither operator actions nor the
- * fault plan `torn-write`.
+ * Probability that a run simulates data directories shared between machines. Applies only to runs that have neither operator actions nor
+ * the fault plan `torn-write`.
  */
 const SHARED_CHANCE = 0.04;
 /**
- * Probability that a run starts from a cluster restored from a backup. Applies only to runs without operator actions, shared data folders
- * or the fault plan `torn-write`.
+ * Probability that a run starts from a cluster restored from a backup. Applies only to runs without operator actions, shared data
+ * directories or the fault plan `torn-write`.
  */
 const RESTORED_CHANCE = 0.04;
 
@@ -347,7 +347,7 @@ function withLongWrites(random: Stream, scenario: Scenario): Scenario {
   };
 }
 
-/** Sets up the plan `second-machine`, in which machines share data folders. Other faults that end a process are disabled. */
+/** Sets up the plan `second-machine`, in which machines share data directories. Other faults that end a process are disabled. */
 function withSharedFolders(random: Stream, scenario: Scenario): Scenario {
   const { partition, flap } = scenario.faults;
   const faults = Object.fromEntries(Object.entries({ partition, flap }).filter(([, weight]) => weight !== undefined));

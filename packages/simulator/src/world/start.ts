@@ -31,7 +31,7 @@ export interface StartOwner {
   readonly isForced: boolean;
   readonly halted: (error: HaltReason) => void;
   readonly refuse: (error: WalError) => never;
-  /** Called when a member with an empty folder asks to join. */
+  /** Called when a member with an empty directory asks to join. */
   readonly joining: () => void;
   readonly booted: (result: Booted) => void;
 }
@@ -120,7 +120,7 @@ export class Start {
     });
   }
 
-  /** Simulates an operator who makes the member join the existing cluster instead of founding it. */
+  /** Simulates an operator who makes the member join the existing cluster instead of bootstrapping it. */
   #askInstead(why: string): void {
     const { member, life } = this.#owner;
     this.#world.log.note('member', member.name, `is added anew: ${why}`);
@@ -136,10 +136,10 @@ export class Start {
       if (error instanceof WalError) refuse(error);
       if (!(error instanceof StartRefused)) throw error;
       if (this.#beginning.kind === 'listed') {
-        this.#world.log.note('member', member.name, `must not found itself: ${error.message}`);
+        this.#world.log.note('member', member.name, `must not bootstrap itself: ${error.message}`);
         this.#askInstead('the others know it from before');
       } else {
-        member.crash('kill', `founds no second cluster: ${error.message}`);
+        member.crash('kill', `bootstraps no second cluster: ${error.message}`);
       }
     }
   }

@@ -88,7 +88,7 @@ export class World implements Surroundings {
     if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
     // A one-member cluster uses LoneFounding even if the scenario asks for CommonFounding. CommonFounding needs peers: only they can tell a
     // member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan `forgetful-founder` tests the
-    // case of a sole founder that loses its disk.
+    // case of a sole bootstrap member that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
       ? new LoneFounding(this)
       : new CommonFounding(this, this.members);
@@ -103,7 +103,7 @@ export class World implements Surroundings {
     return oracle;
   }
 
-  /** Starts the members. In a restored cluster, each member waits until its data folder is ready. */
+  /** Starts the members. In a restored cluster, each member waits until its data directory is ready. */
   begin(): void {
     if (this.scenario.founding === 'restored')
       restoreMembers(this.scenario, this.random.stream('restore'), this.members);

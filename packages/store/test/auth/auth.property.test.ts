@@ -223,7 +223,7 @@ describe('users and roles', () => {
     assert.equal(store.auth.revision, 7);
   });
 
-  it('decide about a command with the rights at the time it is applied', () => {
+  it('decide about a command with the permissions at the time it is applied', () => {
     const store = guarded([{ type: 'write', key: 'a', rangeEnd: undefined }]);
     const put: Command = { operation: putOf('a', Uint8Array.of(2)), limits: undefined };
     const codeOf = (author: Author | undefined): string | undefined => {
@@ -261,7 +261,7 @@ describe('users and roles', () => {
   });
 });
 
-test('the short path of a put applies exactly what apply() permits, and notes the same author', () => {
+test('the fast path of a put applies exactly what apply() permits, and notes the same author', () => {
   const anyUser = fc.constantFrom('anna', 'anne', 'ann', 'root', '', undefined);
   const damage = fc.option(fc.tuple(fc.nat(16), fc.constantFrom(0, 1, 2, 3, 4, 0x80)), { freq: 2 });
   const puts = fc.array(fc.tuple(anyKey, anyUser, fc.constantFrom(0, 0, 1), damage), { maxLength: 12 });

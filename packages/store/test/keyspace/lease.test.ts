@@ -247,7 +247,7 @@ test('frozen leases keep their content and order through thousands of changes', 
   for (const { grants, expected } of frozen) assert.deepEqual([...grants], expected);
 });
 
-test('the keys of a lease are not copied for a check of rights', () => {
+test('the keys of a lease are not copied for a check of permissions', () => {
   const leases = new Leases();
   leases.grant(lastingMs(1n, 1000, 0));
   leases.move('key', 0n, 1n);

@@ -89,7 +89,7 @@ test('only large reads are postponed', () => {
   assert.equal(walksOf(ALL, del('k', 'l', true)), 2);
 });
 
-test('a member where nobody awaits the answer reads no range', (t) => {
+test('a member where nobody awaits the response reads no range', (t) => {
   const store = filled(3000);
   const read = t.mock.method(store.keyspace.record, 'read');
   const newest = range('k', 'l', { limit: 1, sortTarget: 'mod', sortOrder: 'descending' });
@@ -111,7 +111,7 @@ test('a transaction of very many operations postpones nothing', () => {
   assert.deepEqual([walksOf(POSTPONING_OPERATIONS_MAX - 3), walksOf(POSTPONING_OPERATIONS_MAX)], [1, undefined]);
 });
 
-/** Runs a command with a large answer, and leaves the answer unread. */
+/** Runs a command with a large response, and leaves the response unread. */
 function stall(store: Store, operation: Command['operation']): RangeWalk {
   const [walk] = store.apply({ operation, limits: undefined }, Number.POSITIVE_INFINITY, true).walks?.values() ?? [];
   assert.ok(walk !== undefined);
@@ -125,7 +125,7 @@ function overwrite(store: Store, prefix: string, from: number, keys: number): vo
   for (let sweeps = 0; sweeps < 20; sweeps++) store.sweep(1000);
 }
 
-test('a series of unread answers of writes ties up no more history than one', () => {
+test('a series of unread responses of writes ties up no more history than one', () => {
   const store = new Store(platform, { slowReadersBytesMax: 100_000 });
   overwrite(store, 'k', 0, 5000);
   const { bytes } = store;

@@ -62,8 +62,8 @@ function sparse(): unknown[] {
 }
 
 /**
- * Values that tests pass as arbitrary arguments. The list has no host names, absolute paths or parent folders, because the code under test
- * might access them.
+ * Values that tests pass as arbitrary arguments. The list has no host names, absolute paths or parent directories, because the code under
+ * test might access them.
  */
 export const ANY_VALUES: readonly (() => unknown)[] = [
   () => undefined,

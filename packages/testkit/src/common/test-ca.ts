@@ -1,4 +1,4 @@
-/** Certificates in a temporary folder, for tests. */
+/** Certificates in a temporary directory, for tests. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ export interface Issued extends KeyPair {
   readonly keyFile: string;
 }
 
-/** A test CA that saves issued certificates in its folder. */
+/** A test CA that saves issued certificates in its directory. */
 export class TestCa {
   readonly dir: string;
   readonly pair: KeyPair;

@@ -38,7 +38,7 @@ function hasCode(code: DiskErrorCode): (error: unknown) => boolean {
 type Case = (disk: Disk) => Promise<void>;
 
 const CASES: Readonly<Record<string, Case>> = {
-  'a missing folder lists as empty, and names are sorted': async (disk) => {
+  'a missing directory lists as empty, and names are sorted': async (disk) => {
     assert.deepEqual(disk.list('a'), []);
     await succeed((done) => disk.makeDirectory('a/deep', done));
     await succeed((done) => disk.makeDirectory('a', done));
@@ -138,7 +138,7 @@ const CASES: Readonly<Record<string, Case>> = {
     const read = disk.read('f', 0, 1500);
     assert.ok(read.every((byte, i) => byte === (i < 700 ? 5 : 0)));
   },
-  'a missing file or folder is reported as not-found': async (disk) => {
+  'a missing file or directory is reported as not-found': async (disk) => {
     assert.throws(() => disk.size('f'), hasCode('not-found'));
     assert.throws(() => disk.read('f', 0, 1), hasCode('not-found'));
     const failures = await Promise.all([

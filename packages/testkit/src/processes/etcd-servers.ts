@@ -1,6 +1,6 @@
 /**
  * Runs a cluster of etcd processes, or of any program that accepts etcd's flags. The processes listen on free ports and keep their data in
- * a temporary folder, which stop() removes.
+ * a temporary directory, which stop() removes.
  */
 import { mkdtempSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
@@ -30,7 +30,7 @@ export interface EtcdServersOptions {
   readonly scheme?: 'http' | 'https';
   /** Scheme of the peer URLs; default http. */
   readonly peerScheme?: 'http' | 'https';
-  /** Called for each member before the cluster starts, for example to populate its data folder. */
+  /** Called for each member before the cluster starts, for example to populate its data directory. */
   readonly prepare?: (name: string, dir: string, initialCluster: string) => Promise<void>;
 }
 
@@ -76,7 +76,7 @@ export class EtcdServers {
     this.endpoints = seats.map(({ address }) => (scheme === 'http' ? address : `${scheme}://${address}`));
   }
 
-  /** Assigns ports and folders to the members without starting them. */
+  /** Assigns ports and directories to the members without starting them. */
   static async create(options: EtcdServersOptions): Promise<EtcdServers> {
     return new EtcdServers(options, await freePorts(2 * (options.members ?? 1)));
   }
@@ -145,7 +145,7 @@ function isOk(url: string): Promise<boolean> {
       response.once('end', () => resolve(response.statusCode === 200));
       response.once('error', reject);
     });
-    request.once('timeout', () => request.destroy(new Error(`no answer within ${ASK_TIMEOUT_MS} ms`)));
+    request.once('timeout', () => request.destroy(new Error(`no response within ${ASK_TIMEOUT_MS} ms`)));
     request.once('error', reject);
   });
 }

@@ -7,7 +7,7 @@ export type OperationKind = 'create' | 'put' | 'delete' | 'read';
 
 /**
  * The outcome of a request:
- * - `acknowledged`: it was executed as the answer says. This includes no-ops: creating a key that exists, or deleting a missing key.
+ * - `acknowledged`: it was executed as the response says. This includes no-ops: creating a key that exists, or deleting a missing key.
  * - `refused`: it was not applied.
  * - `unknown`: it may have been applied, or may still be applied later.
  */
@@ -25,9 +25,9 @@ export interface Operation {
   readonly invokedAtMs: number;
   readonly returnedAtMs: number;
   readonly outcome: OperationOutcome;
-  /** HTTP status; 0 without an answer. */
+  /** HTTP status; 0 without a response. */
   readonly status: number;
-  /** Reason why there was no answer; '' if there was one. */
+  /** Reason why there was no response; '' if there was one. */
   readonly reason: string;
 }
 

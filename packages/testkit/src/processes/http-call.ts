@@ -57,7 +57,7 @@ export function httpCall(call: HttpCall): Promise<HttpResult> {
         resolve({ kind: 'answer', status: incoming.statusCode ?? 0, body: text });
       });
     });
-    const timer = setTimeout(() => outgoing.destroy(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeout(() => outgoing.destroy(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
     outgoing.once('socket', (socket) => {
       if (socket.connecting) socket.once('connect', () => (isConnected = true));
       else isConnected = true;

@@ -1,5 +1,5 @@
 /**
- * A cluster of real processes on this machine, for tests and measurements. Each member gets a temporary folder and free ports, and is
+ * A cluster of real processes on this machine, for tests and measurements. Each member gets a temporary directory and free ports, and is
  * configured through an env file, as in a real deployment. Members can be killed, paused, wiped and restarted.
  *
  *     const cluster = await ProcessCluster.start({ size: 3, command: () => [process.execPath, bin, 'serve'] });
@@ -25,7 +25,7 @@ export interface ProcessClusterOptions {
   readonly size: number;
   /** Command that starts a member; `--env-file <file>` is added. */
   readonly command: () => readonly string[];
-  /** Folder for env files and data folders. Default: a temporary one that stop() removes. */
+  /** Directory for env files and data directories. Default: a temporary one that stop() removes. */
   readonly folder?: string;
   /** Environment variables for all members. They override the harness's defaults. */
   readonly env?: Readonly<Record<string, string>>;
@@ -212,7 +212,7 @@ export class ProcessCluster {
     return [...rows, ...this.members.map((member) => member.logText(LOG_LINES_IN_ERRORS))].join('\n');
   }
 
-  /** Stops all processes and removes the temporary folder. Safe to call twice. */
+  /** Stops all processes and removes the temporary directory. Safe to call twice. */
   async stop(): Promise<void> {
     await Promise.all(
       this.members.map(async (member) => {

@@ -1,4 +1,4 @@
-/** One member as a real process, controlled only through its command line, signals, HTTP interface and data folder. */
+/** One member as a real process, controlled only through its command line, signals, HTTP interface and data directory. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
@@ -29,7 +29,7 @@ export interface ProcessExit {
 const LOG_LINES_MAX = 2000;
 const STATUS_TIMEOUT_MS = 2000;
 
-/** Child processes to kill and folders to remove when this process exits. */
+/** Child processes to kill and directories to remove when this process exits. */
 const running = new Set<ChildProcess>();
 const temporaryFolders = new Set<string>();
 let isGuarded = false;
@@ -131,9 +131,9 @@ export class ProcessMember {
     this.#isPaused = false;
   }
 
-  /** Removes the data folder. */
+  /** Removes the data directory. */
   wipe(): void {
-    if (this.#process !== undefined) throw new Error(`${this.name} is running: its folder cannot be wiped`);
+    if (this.#process !== undefined) throw new Error(`${this.name} is running: its directory cannot be wiped`);
     rmSync(this.dataFolder, { recursive: true, force: true });
   }
 
@@ -225,7 +225,7 @@ function leaveNothing(): void {
   for (const folder of temporaryFolders) removeTemporaryFolder(folder);
 }
 
-/** Removes the folder when this process ends. */
+/** Removes the directory when this process ends. */
 export function keepTemporaryFolder(folder: string): void {
   guard();
   temporaryFolders.add(folder);

@@ -24,7 +24,7 @@ export interface WorkloadOptions {
   readonly clients?: number;
   /** Number of keys, which all clients use; default 40. */
   readonly keys?: number;
-  /** Milliseconds between two operations of a client; default 4. Leaves processor time to the members. */
+  /** Milliseconds between two operations of a client; default 4. Leaves CPU time to the members. */
   readonly thinkMs?: number;
   /** Milliseconds after which a client gives up a request and asks another member; default 2000. */
   readonly requestTimeoutMs?: number;
@@ -232,7 +232,7 @@ export class Workload {
 
   #throwFault(): void {
     if (this.#fault !== undefined)
-      throw new Error('a client got an answer that it does not know', { cause: this.#fault });
+      throw new Error('a client got a response that it does not know', { cause: this.#fault });
   }
 
   #writesSince(fromMs: number): number {
@@ -262,7 +262,7 @@ function requestOf(kind: OperationKind, key: string, value: string | null): Pick
   return { method: kind === 'delete' ? 'DELETE' : 'GET', path: `/key/${key}` };
 }
 
-/** Throws for answers that the HTTP interface does not document. */
+/** Throws for responses that the HTTP interface does not document. */
 function outcomeOf(kind: OperationKind, result: HttpResult): OperationOutcome {
   if (result.kind !== 'answer') return result.kind === 'refused' ? 'refused' : 'unknown';
   const { status, body } = result;

@@ -49,7 +49,7 @@ export class Doors {
     if (method.kind !== 'duplex') stream.end();
     return new Promise((resolve) => {
       stream.on('error', ({ code, details }: StatusObject) => resolve(`${status[code]} ${details}`));
-      stream.on('end', () => resolve('no answer'));
+      stream.on('end', () => resolve('no response'));
       stream.on('data', ({ cancelReason }: Partial<WatchResponse>) => {
         resolve(cancelReason || 'ok');
         if (method.kind !== 'unary') stream.cancel();

@@ -108,7 +108,7 @@ export const ROWS: readonly Row[] = [
     ],
   }),
   row(KV.Put, { key: bytes('shared'), prevKv: true }, WRITER, {
-    name: 'Put, with prev_kv and both rights',
+    name: 'Put, with prev_kv and both permissions',
     http: [
       ['PUT', '/key/shared', { value: '1' }],
       ['POST', '/key', { key: 'shared', value: '1' }],

@@ -123,7 +123,7 @@ export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<M
   return Object.create(door, Object.getOwnPropertyDescriptors(changes)) as Door;
 }
 
-/** Makes the member build the whole answer of a write at once, as a follower does while it asks the leader about lost replies. */
+/** Makes the member build the whole response of a write at once, as a follower does while it asks the leader about lost replies. */
 export const WRITES_AT_ONCE: EtcdOptions = {
   door: (door) => doorWith(door, { execute: (command, done) => door.execute(command, done) }),
 };
@@ -251,7 +251,7 @@ export class Watching extends Conversation<WatchRequest, WatchResponse> {
     return response;
   }
 
-  /** Repeats a progress request until it is answered. Returns all responses up to and including that answer. */
+  /** Repeats a progress request until it is answered. Returns all responses up to and including that response. */
   async untilProgress(): Promise<readonly WatchResponse[]> {
     const responses: WatchResponse[] = [];
     for (;;) {

@@ -1,5 +1,5 @@
 /**
- * Implements the Disk interface on one real data folder. Reads are synchronous and happen only during member startup. Writes use Node's
+ * Implements the Disk interface on one real data directory. Reads are synchronous and happen only during member startup. Writes use Node's
  * thread pool, so that a hanging disk does not stop the main thread.
  *
  * There is one exception, which allowWaiting() enables. While the disk is fast, small writes that need a sync run on the main thread. This
@@ -85,7 +85,7 @@ export class FileDisk implements Disk {
     this.#pace = pace;
   }
 
-  /** Makes each write check `lock` first, in case another process has taken over the data folder. */
+  /** Makes each write check `lock` first, in case another process has taken over the data directory. */
   guardBy(lock: Pick<FolderLock, 'isDoubtful' | 'confirm'>): void {
     this.#lock = lock;
   }
@@ -218,7 +218,7 @@ export class FileDisk implements Disk {
 
   syncDirectory(directory: string, done: DiskDone): void {
     this.#run('sync directory', [directory], done, (finished) => {
-      // Skip the sync on Windows, which cannot open folders. Windows file systems make directory changes durable without a sync.
+      // Skip the sync on Windows, which cannot open directories. Windows file systems make directory changes durable without a sync.
       if (process.platform === 'win32') {
         soon(finished, null);
         return;
@@ -235,7 +235,7 @@ export class FileDisk implements Disk {
 
   #path(path: string): string {
     if (path.startsWith('/') || path.split('/').includes('..')) {
-      throw new Error(`assertion failed: ${path} is not a path within the data folder`);
+      throw new Error(`assertion failed: ${path} is not a path within the data directory`);
     }
     return join(this.#root, path);
   }

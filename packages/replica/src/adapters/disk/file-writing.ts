@@ -16,7 +16,7 @@ const ZEROS_BYTES: number = 1024 * 1024;
  * Default size of one write when a log file is filled with zeros. Writes grow larger only after a slow write (see PIECE_MS).
  *
  * Small writes of zeros make later log appends cheaper. Linux caches a file in blocks (folios) as large as the write that created them, and
- * a synced append must process the whole block that it touches. An append needs a third less processor time with 64 KiB blocks than with 1
+ * a synced append must process the whole block that it touches. An append needs a third less CPU time with 64 KiB blocks than with 1
  * MiB blocks.
  */
 const PIECE_BYTES: number = 64 * 1024;

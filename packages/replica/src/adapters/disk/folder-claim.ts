@@ -1,5 +1,5 @@
 /**
- * A claim is a lock file that a process creates to show that it is using, or acquiring, a data folder.
+ * A claim is a lock file that a process creates to show that it is using, or acquiring, a data directory.
  *
  *   lock-<process id>-<random digits>        the claim: a description of the process, as JSON; renewed each second
  *   lock-<process id>-<random digits>.held   the file that carries the claim's kernel lock (kernel-lock.ts)
@@ -21,7 +21,7 @@ export interface Claim {
   readonly boot: string;
   /** Name of the machine or container. This field, `isLocal` and `isHeld` are absent from lock files written by Quorate 0.1.0. */
   readonly host?: string;
-  /** True if only one machine can mount the folder's file system. */
+  /** True if only one machine can mount the directory's file system. */
   readonly isLocal?: boolean | undefined;
   /** True if the process that wrote the lock file also took a kernel lock. */
   readonly isHeld?: boolean;
@@ -49,7 +49,7 @@ export function ownClaim(folder: string, isHeld: boolean): Claim {
   return { pid, startTime: startTimeOf(pid), boot: currentBoot(), host: hostname(), isLocal: isLocal(folder), isHeld };
 }
 
-/** Names of the lock files (claims) in the folder. */
+/** Names of the lock files (claims) in the directory. */
 export function claimsIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => CLAIM_NAME.test(name));
 }
@@ -80,7 +80,7 @@ export function readClaim(folder: string, name: string, own: Claim): Claim {
 
 /**
  * State of the process or thread that created a lock file:
- * - `alive`: the process uses the folder or is about to.
+ * - `alive`: the process uses the directory or is about to.
  * - `dead`: the process has ended.
  * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is that it renews the
  *   lock file.

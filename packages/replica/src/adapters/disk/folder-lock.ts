@@ -1,14 +1,14 @@
 /**
- * Locks a data folder, so that at most one member uses it. The lock works across threads, processes, containers and machines.
+ * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and machines.
  *
  * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). The process then checks all other
  * claims. If two processes start at the same time, at least the later one sees the other's claim and gives up.
  *
  * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
  *
- * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the folder. To show those
- * machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/ownership.ts). Another machine may revoke the
- * claim only after `stillMs` without such a renewal (core/ownership/takeover.ts).
+ * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the directory. To show
+ * those machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/ownership.ts). Another machine may revoke
+ * the claim only after `stillMs` without such a renewal (core/ownership/takeover.ts).
  */
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
@@ -25,16 +25,16 @@ import { FormerHolders } from './former-holder.js';
 import { toDiskError } from './to-disk-error.js';
 
 export interface FolderLock extends Ownership {
-  /** Releases the folder. A second call does nothing. */
+  /** Releases the directory. A second call does nothing. */
   release(): void;
 }
 
 export interface LockOptions {
-  /** Called once if another process takes over the folder. The caller must then stop using the folder. */
+  /** Called once if another process takes over the directory. The caller must then stop using the directory. */
   readonly lost?: (error: DiskError) => void;
   /**
-   * Milliseconds to wait when this process cannot tell whether the folder's owner is alive. If the owner does not renew its lock file in
-   * that time, this process takes over the folder. Default: 10 s.
+   * Milliseconds to wait when this process cannot tell whether the directory's owner is alive. If the owner does not renew its lock file in
+   * that time, this process takes over the directory. Default: 10 s.
    */
   readonly stillMs?: number;
 }
@@ -42,13 +42,13 @@ export interface LockOptions {
 const STILL_MS = 10_000;
 const LOOK_MS = 250;
 /**
- * Number of attempts to lock the folder, with a random pause between attempts. Retries are needed because two processes that start together
- * can both fail to get the lock.
+ * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two processes that start
+ * together can both fail to get the lock.
  */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 
-/** Locks an existing folder. If the folder is in use, rejects with a `denied` DiskError that names the process using it. */
+/** Locks an existing directory. If the directory is in use, rejects with a `denied` DiskError that names the process using it. */
 export async function lockFolder(root: string, options: LockOptions = {}): Promise<FolderLock> {
   const folder = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
@@ -144,7 +144,7 @@ class ClaimedFolder implements FolderLock {
   }
 
   /**
-   * Removes stale lock files, and throws if another live process is using the folder. If it is unknown whether a lock file's owner is
+   * Removes stale lock files, and throws if another live process is using the directory. If it is unknown whether a lock file's owner is
    * alive, waits up to `stillMs` to see whether the owner renews the file.
    */
   async refuseOthers(stillMs: number): Promise<void> {
@@ -161,7 +161,7 @@ class ClaimedFolder implements FolderLock {
     for (const name of others) removeClaim(this.#folder, name);
   }
 
-  /** Rejects if another process has taken the folder. */
+  /** Rejects if another process has taken the directory. */
   #confirmed(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.confirm((error) => (error === undefined ? resolve() : reject(error)));
@@ -169,8 +169,8 @@ class ClaimedFolder implements FolderLock {
   }
 
   /**
-   * Takes the folder from other processes: revokes their lock files if none is renewed within `stillMs`. If a file is renewed during that
-   * wait, its owner is alive, and this method throws at once.
+   * Takes the directory from other processes: revokes their lock files if none is renewed within `stillMs`. If a file is renewed during
+   * that wait, its owner is alive, and this method throws at once.
    */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const takeover = new Takeover(former, names, stillMs, performance.now());

@@ -1,5 +1,5 @@
 /**
- * Takes over a data folder from a previous owner that may still be alive. That owner may be merely paused, with a disk write still in
+ * Takes over a data directory from a previous owner that may still be alive. That owner may be merely paused, with a disk write still in
  * flight.
  *
  * Kernel locks cannot show whether an owner is alive if it ran on another machine, or ran Quorate 0.1.0 in another container.
@@ -51,11 +51,11 @@ export class FormerHolders implements ForeignClaims {
   }
 
   /**
-   * Protects the log from late writes by the folder's former owner. The newest log files are replaced with copies, so a late write reaches
-   * only an unlinked original. If an earlier takeover of the folder crashed halfway, this call completes that takeover.
+   * Protects the log from late writes by the directory's former owner. The newest log files are replaced with copies, so a late write
+   * reaches only an unlinked original. If an earlier takeover of the directory crashed halfway, this call completes that takeover.
    *
-   * `confirm()` is called before each file is replaced, and must reject if this process no longer owns the folder. Otherwise a stale copy
-   * could overwrite the next owner's log.
+   * `confirm()` is called before each file is replaced, and must reject if this process no longer owns the directory. Otherwise a stale
+   * copy could overwrite the next owner's log.
    */
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
@@ -78,7 +78,7 @@ export class FormerHolders implements ForeignClaims {
       await sync(copy, 'r+');
       await confirm();
       await rename(copy, path);
-      // Windows cannot sync folders and does not need to.
+      // Windows cannot sync directories and does not need to.
       if (process.platform !== 'win32') await sync(log, 'r');
     }
     removeClaim(this.#folder, mark);

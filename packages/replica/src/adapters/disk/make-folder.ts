@@ -1,22 +1,22 @@
 /**
- * Makes a folder and its missing parents, durably.
+ * Makes a directory and its missing parents, durably.
  *
  * This module avoids Node's recursive mkdir, which has two problems:
- * - It can hang if the parent exists but the folder cannot be made there, as in /proc.
+ * - It can hang if the parent exists but the directory cannot be made there, as in /proc.
  * - It reports a read-only file system as a missing file.
  */
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Creates the folder. On failure, rejects with an error that names the path and the cause. */
+/** Creates the directory. On failure, rejects with an error that names the path and the cause. */
 export async function makeFolder(folder: string): Promise<void> {
   const missing = await missingFolders(folder, isFolder);
   for (const one of missing) await makeOne(one);
-  // Sync even if the folder already existed: its creator may not have synced the directory entry.
+  // Sync even if the directory already existed: its creator may not have synced the directory entry.
   for (const one of new Set([...missing, folder])) await syncNameOf(one);
 }
 
-/** Returns the path's missing folders, outermost first. Tests replace `parentOf` to simulate other platforms. */
+/** Returns the path's missing directories, outermost first. Tests replace `parentOf` to simulate other platforms. */
 export async function missingFolders(
   folder: string,
   isPresent: (path: string) => Promise<boolean>,
@@ -35,15 +35,15 @@ async function makeOne(folder: string): Promise<void> {
   try {
     await mkdir(folder);
   } catch (error) {
-    // An existing folder is not an error. Another process may have made the folder meanwhile, or the path may end in `..`.
+    // An existing directory is not an error. Another process may have made the directory meanwhile, or the path may end in `..`.
     if (codeOf(error) === 'EEXIST' && (await isFolder(folder))) return;
     throw error;
   }
 }
 
 /**
- * Syncs the parent directory to make the new folder durable (not needed on Windows). Ignores errors other than EIO, because some systems do
- * not allow syncing a directory.
+ * Syncs the parent directory to make the new directory durable (not needed on Windows). Ignores errors other than EIO, because some systems
+ * do not allow syncing a directory.
  */
 async function syncNameOf(folder: string): Promise<void> {
   if (process.platform === 'win32') return;
@@ -59,7 +59,7 @@ async function syncNameOf(folder: string): Promise<void> {
   }
 }
 
-/** Returns true for a folder and false for a missing path. Throws if the path exists but is not a folder. */
+/** Returns true for a directory and false for a missing path. Throws if the path exists but is not a directory. */
 async function isFolder(path: string): Promise<boolean> {
   try {
     if ((await stat(path)).isDirectory()) return true;
@@ -67,7 +67,7 @@ async function isFolder(path: string): Promise<boolean> {
     if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return false;
     throw error;
   }
-  throw new Error(`${path} is not a folder`);
+  throw new Error(`${path} is not a directory`);
 }
 
 function codeOf(error: unknown): string | undefined {

@@ -11,17 +11,17 @@ const CODES: Readonly<Record<string, DiskErrorCode>> = {
   EROFS: 'denied',
 };
 
-/** Errors from file systems that do not support syncing, such as some VM shared folders. */
+/** Errors from file systems that do not support syncing, such as some VM shared directories. */
 const UNSUPPORTED: ReadonlySet<string> = new Set(['EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP']);
 
-/** `root` is the data folder's path, used in the error message. */
+/** `root` is the data directory's path, used in the error message. */
 export function toDiskError(operation: string, path: string, error: unknown, root: string = ''): DiskError {
   if (error instanceof DiskError) return error;
   const systemCode = (error as NodeJS.ErrnoException).code ?? '';
   const { message } = error as Error;
   const isUnsupported = root !== '' && UNSUPPORTED.has(systemCode);
   const detail = isUnsupported
-    ? `the file system of ${root} cannot keep a log, since it does not make data durable: use a folder on a local disk (${message})`
+    ? `the file system of ${root} cannot keep a log, since it does not make data durable: use a directory on a local disk (${message})`
     : message;
   const disk = new DiskError(CODES[systemCode] ?? 'io', operation, path, detail);
   disk.cause = error;

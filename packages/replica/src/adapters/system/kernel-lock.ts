@@ -2,7 +2,7 @@
  * Implements locks that the kernel releases when the owning process or thread ends, even in a crash.
  *
  * Node.js has no file locks. On Linux the lock is a listening Unix socket: if a connection to it succeeds, the lock is
- * held. This also works across containers that share the folder. On other systems, a flag of open() locks the file.
+ * held. This also works across containers that share the directory. On other systems, a flag of open() locks the file.
  */
 import { chmodSync, closeSync, constants, existsSync, openSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';

@@ -1,5 +1,5 @@
 /**
- * The handshake on a new connection. The dialling member sends a hello, and the accepting member sends an answer. Both messages have this
+ * The handshake on a new connection. The dialling member sends a hello, and the accepting member sends a response. Both messages have this
  * form:
  *
  * 4 bytes magic, u32 length, u32 CRC-32 of the body, body of at most HANDSHAKE_BYTES_MAX bytes
@@ -9,7 +9,7 @@
  * the dialling member then retries with a version 1 hello (tcp/link.ts).
  *
  * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster (tcp/query.ts).
- * Members that have a join token prove it before the answer or the view (tcp/proof.ts).
+ * Members that have a join token prove it before the response or the view (tcp/proof.ts).
  *
  * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
  */
@@ -177,7 +177,7 @@ export function decodeAnswer(body: Uint8Array): Answer {
   return { speaks, from, refusal: REFUSALS[code] };
 }
 
-/** Returns the versions that the body of a hello or an answer offers. Throws a WireError if the body is malformed. */
+/** Returns the versions that the body of a hello or a response offers. Throws a WireError if the body is malformed. */
 export function offerOf(body: Uint8Array): Versions {
   return readVersions(frameReader(body));
 }

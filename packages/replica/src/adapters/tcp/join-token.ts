@@ -29,7 +29,7 @@ export class JoinToken {
   /** Returns the cluster version. A member that has no state yet makes no exception for old releases. */
   clusterVersion: () => number = () => PROOF_VERSION;
   readonly #options: JoinTokenOptions;
-  /** Ids of the dialled members whose last answer came from an old release. */
+  /** Ids of the dialled members whose last response came from an old release. */
   readonly #oldPeers = new Set<number>();
   readonly #reports = new RareReports(() => performance.now());
 

@@ -18,7 +18,7 @@
  * reading the receipts that arrived during the pause.
  *
  * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
- * dials again, and tcp/network.ts reports the refusal. An answer from the wrong member (`other-member`) is not reported as a refusal: the
+ * dials again, and tcp/network.ts reports the refusal. A response from the wrong member (`other-member`) is not reported as a refusal: the
  * intended peer just counts as unreachable.
  */
 import type { Socket } from 'node:net';

@@ -36,7 +36,7 @@ export interface TcpNetworkOptions {
   readonly presentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
-  /** Answers queries from processes that are not members yet (tcp/query.ts); default: an empty answer. */
+  /** Answers queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
   readonly view?: ((about: number) => Uint8Array) | undefined;
   /** Creates the connections between members. Default: plain TCP. */
   readonly transport?: Transport | undefined;
@@ -305,7 +305,7 @@ export class TcpNetwork implements Network {
       this.#trace.event('network.other-cluster', { clusterId: hello.clusterId, address: hello.address });
       return 'other-cluster';
     }
-    // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data folder.
+    // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
     return this.#options.isRemoved(hello.from) ? 'removed' : undefined;
   }

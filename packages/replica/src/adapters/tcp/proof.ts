@@ -53,7 +53,7 @@ export class DiallingHandshake {
     end.socket.write(first);
   }
 
-  /** Returns the answer or the view, or undefined if more bytes are needed. Throws a WireError if the other side is refused. */
+  /** Returns the response or the view, or undefined if more bytes are needed. Throws a WireError if the other side is refused. */
   push(chunk: Uint8Array): Received | undefined {
     const message = this.#reader.push(chunk);
     if (message === undefined) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Membership queries: a process with a new data folder asks a peer for that peer's view of the cluster. Both running and bootstrapping
+ * Membership queries: a process with a new data directory asks a peer for that peer's view of the cluster. Both running and bootstrapping
  * members respond. A response reveals no more than `GET /cluster/members` does.
  */
 import type { Server, Socket } from 'node:net';
@@ -31,7 +31,7 @@ export function askPeer(
       forget(timer);
       signal?.removeEventListener('abort', onAbort);
       socket.destroy();
-      if (view === undefined) reject(error ?? new Error('closed without an answer'));
+      if (view === undefined) reject(error ?? new Error('closed without a response'));
       else resolve(view);
     };
     const timer = later(() => end(new Error('no answer in time')), timeoutMs);
@@ -108,7 +108,7 @@ export class QueryListener {
       forget(timer);
       this.#sockets.delete(socket);
     });
-    // A hello needs no proof here: it gets no answer, and can only keep this process from creating a second cluster.
+    // A hello needs no proof here: it gets no response, and can only keep this process from creating a second cluster.
     const reader = new AcceptingHandshake(
       { platform: this.#platform, socket, token: this.#transport.token },
       undefined,

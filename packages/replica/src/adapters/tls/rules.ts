@@ -134,7 +134,7 @@ function isFor(certificate: X509Certificate, host: string): boolean {
   try {
     return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
   } catch {
-    // The host may be an answer of the name server, and Node.js throws if it is malformed.
+    // The host may be a response of the name server, and Node.js throws if it is malformed.
     return false;
   }
 }

@@ -83,14 +83,14 @@ export interface Consulted {
   readonly problems: string;
 }
 
-/** The identity and initial state of a member that starts from an empty data folder. */
+/** The identity and initial state of a member that starts from an empty data directory. */
 export interface Membership {
   readonly identity: Identity;
   /** The initial log entries. */
   readonly batch: WalBatch | undefined;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
-  /** True if the member id was assigned before the data folder was created. */
+  /** True if the member id was assigned before the data directory was created. */
   readonly isListed: boolean;
 }
 
@@ -98,7 +98,7 @@ export function written(begin: (done: DiskDone) => void): BootStep {
   return { kind: 'write', begin };
 }
 
-/** Thrown when the data folder or the options make it unsafe or invalid to start the member. */
+/** Thrown when the data directory or the options make it unsafe or invalid to start the member. */
 export class StartRefused extends Error {
   readonly failure: Failure;
 

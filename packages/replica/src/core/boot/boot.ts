@@ -1,12 +1,12 @@
 /**
  * A member's boot sequence, written as a generator. It yields steps, and the caller performs the I/O for each step.
  *
- *   does the folder belong to a member? --(no)--> create a cluster, alone or with others, or join one
+ *   does the data directory belong to a member? --(no)--> create a cluster, alone or with others, or join one
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
  * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then resumes from whatever
- * was written to the folder (bootstrap.ts).
+ * was written to the data directory (bootstrap.ts).
  */
 import { type Clock, type Disk, DiskError, type PeerAddress, type Random } from '../../seams/index.js';
 import { WAL_DIRECTORY } from '../../wal/format/segment.js';
@@ -31,7 +31,7 @@ import { mayBootstrap } from './may-bootstrap.js';
 import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
 import { planSoleMember } from './sole-member.js';
 
-/** How a member with an empty data folder finds or creates its cluster. */
+/** How a member with an empty data directory finds or creates its cluster. */
 export type Beginning =
   | { readonly kind: 'found' }
   | { readonly kind: 'ask' }
@@ -58,7 +58,7 @@ export interface Booted {
   readonly identity: Identity;
   /** Members to connect to until the log contains the configuration. */
   readonly peers: readonly PeerAddress[];
-  /** True if the folder was initialised during this boot, with a preassigned member id. */
+  /** True if the data directory was initialised during this boot, with a preassigned member id. */
   readonly isListed: boolean;
   readonly recovered: RecoveredState;
 }
@@ -68,7 +68,7 @@ export interface Booted {
  * connect within this time, because its members retry their connections within a second (tcp/limits.ts).
  */
 const CALLER_MS = 1_500;
-/** Number of random hexadecimal groups in an instance id, which identifies a data folder. */
+/** Number of random hexadecimal groups in an instance id, which identifies a data directory. */
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
@@ -78,7 +78,9 @@ const FORCED_FILE = 'forced';
 /** The files and directories that hold a member's data, apart from its identity. */
 export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];
 
-/** Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the folder has lost acknowledged data. */
+/**
+ * Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the data directory has lost acknowledged data.
+ */
 export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const { segmentBytes, onSync, onWrite } = options;
   const present = yield* claimFolder(options.name, seams);
@@ -100,7 +102,7 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   return { identity, peers, isListed, recovered };
 }
 
-const RESTORE_ADVICE = 'if a restore was interrupted, delete the folder and restore again';
+const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
 const ETCD_DATA =
   "the data directory holds etcd's data (member/snap/db or member/wal), which Quorate cannot read, and an empty store would hide it. " +
@@ -117,18 +119,20 @@ function holdsEtcdData(disk: Disk): boolean {
   }
 }
 
-/** Returns the folder's identity. If the folder is empty, creates an identity from the member's name and a new instance id. */
+/**
+ * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and a new instance id.
+ */
 function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
   const present = readIdentity(disk, platform);
   if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA);
   if (present === undefined) {
     if (disk.list(WAL_DIRECTORY).length > 0) {
-      throw new StartRefused(`the data folder has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
+      throw new StartRefused(`the data directory has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
     }
     // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would make it seem that
     // the restored data was lost.
     if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
-      throw new StartRefused(`the data folder has a snapshot but no identity: ${RESTORE_ADVICE}`);
+      throw new StartRefused(`the data directory has a snapshot but no identity: ${RESTORE_ADVICE}`);
     }
     if (/\p{Cc}/u.test(name)) {
       throw new StartRefused(`a new member's name has no control characters: ${JSON.stringify(name)}`);
@@ -139,12 +143,12 @@ function* claimFolder(name: string, { disk, platform, random }: BootSeams): Boot
   }
   if (present.name !== name) {
     const [owner, given] = [present.name, name].map((one) => JSON.stringify(one));
-    throw new StartRefused(`the data folder belongs to member ${owner}, it cannot be started as ${given}`);
+    throw new StartRefused(`the data directory belongs to member ${owner}, it cannot be started as ${given}`);
   }
   return present;
 }
 
-/** Joins or creates a cluster for a member whose data folder is empty. */
+/** Joins or creates a cluster for a member whose data directory is empty. */
 function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
   for (;;) {
     const membership = yield* findOnce(options, seams, identity);
@@ -184,7 +188,7 @@ function* refuseIfKnown(): Booting<void> {
   if (caller === undefined) return;
   throw new StartRefused(
     `join returned nothing, but member ${caller.from} of cluster ${caller.clusterId} knows this member already: ` +
-      "let join return the answer of cluster.join(), or { found: 'alone' } where there is no cluster",
+      "let join return the result of cluster.join(), or { found: 'alone' } where there is no cluster",
   );
 }
 
@@ -211,7 +215,7 @@ function drawInstance(random: Random): string {
   return parts.map((part) => part.toString(16).padStart(INSTANCE_DIGITS, '0')).join('');
 }
 
-/** Reads the folder in slices, so that the process can do other work. */
+/** Reads the data directory in slices, so that the process can do other work. */
 function* recoverInSlices(seams: RecoverySeams, options: WalOptions): Booting<RecoveredState> {
   const recovery = recover(seams, options);
   for (let step = recovery.next(); ; step = recovery.next()) {
@@ -248,6 +252,6 @@ function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions): Booting<v
   }
   yield written((done) => wal.close(done));
   if (plan.kind === 'stranger') {
-    throw new StartRefused('the log in the data folder has no cluster with this member: there is nothing to force');
+    throw new StartRefused('the log in the data directory has no cluster with this member: there is nothing to force');
   }
 }

@@ -1,14 +1,14 @@
 /**
- * Initialises an empty data folder on a member's first start. The writes happen in this order:
+ * Initialises an empty data directory on a member's first start. The writes happen in this order:
  *
- * 1. The identity file, with the member's name and the folder's instance id, but without cluster id and member id.
- * 2. The log, with cluster id and member id. A founding member also writes its first entry.
+ * 1. The identity file, with the member's name and the data directory's instance id, but without cluster id and member id.
+ * 2. The log, with cluster id and member id. A bootstrap member also writes its first entry.
  * 3. The identity file again, now with cluster id and member id.
  *
  * This order makes a lost log detectable: an identity file with both ids proves that the log once existed. A member that has lost its log
  * refuses to start (WalOptions.mustExist), because it has forgotten its votes and must not vote again [B35].
  *
- * The founding members of a static cluster all write identical first entries in term 1, derived only from the member list. No member can
+ * The bootstrap members of a static cluster all write identical first entries in term 1, derived only from the member list. No member can
  * have different entries at those indexes, so the entries count as committed without a leader. The first election, in term 2, needs a
  * majority as usual.
  */
@@ -49,7 +49,7 @@ export function foundingBatch(memberId: MemberId, founder: Founder, instance: st
   };
 }
 
-/** One of the founding members of a static cluster. */
+/** One of the bootstrap members of a static cluster. */
 export interface FoundingMember {
   readonly id: MemberId;
   readonly name: string;
@@ -57,7 +57,7 @@ export interface FoundingMember {
   readonly peerUrls: readonly string[];
 }
 
-/** Builds a founding member's initial record in the member list. The member publishes its own details later. */
+/** Builds a bootstrap member's initial record in the member list. The member publishes its own details later. */
 export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember {
   const peerAddress = dialAddress(peerUrls[0] ?? '') ?? '';
   return {
@@ -91,8 +91,8 @@ export function commonFoundingBatch(members: readonly FoundingMember[]): WalBatc
 }
 
 /**
- * Initialises the data folder: creates the log, containing `batch` if given, then writes `identity`. Any log left by an earlier attempt is
- * deleted first, which is safe because none of its entries were acknowledged.
+ * Initialises the data directory: creates the log, containing `batch` if given, then writes `identity`. Any log left by an earlier attempt
+ * is deleted first, which is safe because none of its entries were acknowledged.
  */
 export function initialiseFolder(
   seams: FolderSeams,

@@ -1,9 +1,9 @@
 /**
- * Decides whether a member with an empty data folder may bootstrap a static cluster, or join a running cluster that has added it. The
+ * Decides whether a member with an empty data directory may bootstrap a static cluster, or join a running cluster that has added it. The
  * decision is based on the other members' views of the cluster (peer-view.ts). A bootstrap gets here through may-bootstrap.ts.
  *
- * Bootstrapping cannot create two clusters, because all founding members compute the same ids and write the same entries. The danger is a
- * lost data folder [B35]. A member could then bootstrap again under its old id, having forgotten its votes and the writes that it
+ * Bootstrapping cannot create two clusters, because all bootstrap members compute the same ids and write the same entries. The danger is a
+ * lost data directory [B35]. A member could then bootstrap again under its old id, having forgotten its votes and the writes that it
  * acknowledged.
  *
  * To guard against this, a member bootstraps only if all of these conditions hold:
@@ -13,12 +13,12 @@
  *
  * Waiting for a majority costs nothing, because electing a leader needs a majority anyway.
  *
- * A member that lost its data folder may still pass these checks (docs/internals/decisions/0010-static-founding.md describes the risk):
- * - The member stops later, when the log shows that its id belongs to another data folder.
+ * A member that lost its data directory may still pass these checks (docs/internals/decisions/0010-static-founding.md describes the risk):
+ * - The member stops later, when the log shows that its id belongs to another data directory.
  * - If the static member list has only one entry, the member has no peer to ask and bootstraps again. It stops when a member of the old
  *   cluster connects to it (stop-conditions.ts).
  *
- * The founding members' first entries must never change between releases [M5]. A test checks their bytes.
+ * The bootstrap members' first entries must never change between releases [M5]. A test checks their bytes.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
@@ -37,7 +37,7 @@ export interface FoundingPlan {
 }
 
 /**
- * Decides whether this member may bootstrap. This normally needs an answer from every member. After a timeout, the caller sets
+ * Decides whether this member may bootstrap. This normally needs a response from every member. After a timeout, the caller sets
  * `isLastCall`, and a majority is enough.
  */
 export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<undefined> {
@@ -101,7 +101,7 @@ function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'r
   for (const view of views) {
     if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted)) continue;
     return refuse(
-      `member ${memberId} has already been bootstrapped: its data folder has been lost, and its votes with it. ` +
+      `member ${memberId} has already been bootstrapped: its data directory has been lost, and its votes with it. ` +
         'Remove it from the cluster, add it again, and start it with --initial-cluster-state existing',
     );
   }

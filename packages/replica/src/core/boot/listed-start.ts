@@ -1,5 +1,5 @@
 /**
- * Bootstraps a member of a static cluster from an empty data folder. All members are given the same list of names and peer URLs, as with
+ * Bootstraps a member of a static cluster from an empty data directory. All members are given the same list of names and peer URLs, as with
  * etcd's `--initial-cluster`.
  *
  * Creating the cluster needs a majority, so members that start together must wait for each other. Each member polls the others for their
@@ -24,15 +24,15 @@ import { mayBootstrap } from './may-bootstrap.js';
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
 export interface FoundingTimes {
-  /** How long to wait for every member to answer. After that, answers from a majority are enough. */
+  /** How long to wait for every member to answer. After that, responses from a majority are enough. */
   readonly lastCallMs: number;
   /** How long to keep retrying while the cluster reports that it has not added this member. */
   readonly joinLastCallMs: number;
-  /** How long to wait for any answer from the cluster being joined. */
+  /** How long to wait for any response from the cluster being joined. */
   readonly joinTimeoutMs: number;
   /**
    * How long to trust a member list returned by the `join` callback. The list can go stale, because members may restart elsewhere with new
-   * data folders.
+   * data directories.
    */
   readonly listTimeoutMs: number;
   /** Initial backoff between rounds of queries. Grows up to `pauseMaxMs`. */
@@ -122,7 +122,7 @@ function* consult<T>(
 ): Booting<T> {
   const begunMs = clock.nowMs();
   const isJoining = question.own.clusterId === 0;
-  // Keep each peer's latest answer across polling rounds. A peer closes its port briefly while it starts, so it may miss a later round.
+  // Keep each peer's latest response across polling rounds. A peer closes its port briefly while it starts, so it may miss a later round.
   const views = new Map<number, PeerView>();
   let lastReason = '';
   for (let pauseMs = 0; ; pauseMs = nextPause(pauseMs, times)) {

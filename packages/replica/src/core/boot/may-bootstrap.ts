@@ -10,7 +10,7 @@
  * other members must be known to be empty:
  *
  *     alone      SERVICE_RAFT_LEADER     a majority, because the rest are too few to have acknowledged a write
- *     together   QUORATE_EXPECT=3        all founders: the members at the first three join addresses
+ *     together   QUORATE_EXPECT=3        all bootstrap members: the members at the first three join addresses
  *     listed     --initial-cluster       a majority of the list (founding.ts)
  */
 import type { PeerView } from '../members/peer-view.js';
@@ -31,8 +31,8 @@ export type Finding =
   /** The member at the address has never belonged to a cluster. */
   | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined }
   /**
-   * The member belongs or belonged to a cluster, or may do so: it is still reading its data, or it refuses to be asked. A founder without a
-   * leader reports its `founders`.
+   * The member belongs or belonged to a cluster, or may do so: it is still reading its data, or it refuses to be asked. A bootstrap member
+   * without a leader reports its `founders`.
    */
   | { readonly kind: 'member'; readonly founders?: readonly Cofounder[] | undefined }
   /** The address refused the connection. */
@@ -53,7 +53,7 @@ export type BootstrapPlan =
   | ({ readonly kind: 'listed'; readonly views: readonly PeerView[]; readonly isLastCall: boolean } & FoundingPlan);
 
 export interface Bootstrap {
-  /** All founders, for the plan `together`. */
+  /** All bootstrap members, for the plan `together`. */
   readonly founders?: readonly Cofounder[];
   /** True if the members that could not be reached might form a cluster already. */
   readonly isDoubtful?: boolean;
@@ -64,8 +64,8 @@ const FORMER_MEMBER =
   'backup or empty the data directory';
 const WAITING_TO_JOIN = 'waiting for a member to join';
 const WAITING_FOR_OTHERS =
-  'the data folder is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
-  'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER founds one at once';
+  'the data directory is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
+  'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER bootstraps one at once';
 
 /** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
 export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict<Bootstrap> {
@@ -87,15 +87,15 @@ function alone(findings: readonly Finding[], isLastCall: boolean): Verdict<Boots
 
 function together(size: number, self: Cofounder, findings: readonly Finding[]): Verdict<Bootstrap> {
   const members = findings.filter((finding) => finding.kind === 'member');
-  // A founder list with this instance proves that this member was interrupted before it wrote a log, so it has never voted.
+  // A bootstrap list with this instance proves that this member was interrupted before it wrote a log, so it has never voted.
   const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
   if (written?.founders !== undefined) return { kind: 'go', value: { founders: written.founders } };
-  const waiting = wait(`waiting for ${size} members to found a cluster`);
+  const waiting = wait(`waiting for ${size} members to bootstrap a cluster`);
   if (members.length > 0) return waiting;
   const listed = findings.map((found) =>
     found.kind === 'self' ? self : found.kind === 'empty' ? found.founder : undefined,
   );
-  // A member may leave its own address out of a list that has only the other founders.
+  // A member may leave its own address out of a list that has only the other bootstrap members.
   const founders = listed.length < size && !listed.includes(self) ? [self, ...listed] : listed.slice(0, size);
   const known = founders.filter((founder) => founder !== undefined);
   return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
@@ -103,7 +103,7 @@ function together(size: number, self: Cofounder, findings: readonly Finding[]): 
 
 /**
  * Merges a round of findings into the earlier ones. A member that stops answering is remembered, because its cluster outlives a restart.
- * With `isTogether`, so is a founder, which may only be busy starting.
+ * With `isTogether`, so is a bootstrap member, which may only be busy starting.
  */
 export function remembered(
   earlier: readonly Finding[],
@@ -117,7 +117,9 @@ export function remembered(
   });
 }
 
-/** The token from which all founders derive the same ids. It contains their instances, so every bootstrap gives a new cluster id. */
+/**
+ * The token from which all bootstrap members derive the same ids. It contains their instances, so every bootstrap gives a new cluster id.
+ */
 export function foundersToken(founders: readonly Cofounder[]): string {
   const instances = founders.map(({ instance }) => instance).toSorted();
   return `quorate ${instances.join(' ')}`;

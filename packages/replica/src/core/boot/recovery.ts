@@ -1,5 +1,5 @@
 /**
- * Reads a member's data folder at its start: the newest snapshot, then the log after it.
+ * Reads a member's data directory at its start: the newest snapshot, then the log after it.
  *
  * Committed entries are final, so they are applied as the log is read, which bounds memory use. Raft is initialised with the uncommitted
  * entries, plus the most recently applied entries for followers that lag slightly.
@@ -18,7 +18,7 @@ import { StateMachine } from '../state/state-machine.js';
 /** Limits how much memory is preallocated for replaying the log, relative to the size of the snapshot. */
 const LOG_BYTES_PER_SNAPSHOT_BYTE = 2;
 
-/** The contents of the data folder. */
+/** The contents of the data directory. */
 export interface RecoveredState {
   readonly state: StateMachine;
   readonly initial: InitialState;
@@ -33,7 +33,7 @@ export interface RecoverySeams {
   readonly trace: Tracer;
 }
 
-/** Recovers the state from the data folder, yielding so that other work can run. Throws a WalError if acknowledged data is missing. */
+/** Recovers the state from the data directory, yielding so that other work can run. Throws a WalError if acknowledged data is missing. */
 export function* recover(seams: RecoverySeams, options: WalOptions): Generator<void, RecoveredState> {
   const [snapshot] = listSnapshots(seams.disk);
   const state = yield* loadSnapshot(seams, options, snapshot);

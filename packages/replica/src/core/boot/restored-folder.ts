@@ -1,4 +1,4 @@
-/** Writes the data folder of a member of a restored cluster. */
+/** Writes the data directory of a member of a restored cluster. */
 import type { SnapshotMetadata } from '@quorate/raft';
 import type { DiskDone } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
@@ -9,8 +9,8 @@ import type { StateMachine } from '../state/state-machine.js';
 import { type FolderSeams, initialiseFolder } from './bootstrap.js';
 
 /**
- * Writes a restored data folder: first the snapshot, then the log, then the identity file. The identity file comes last so that no member
- * can start from a half-written folder.
+ * Writes a restored data directory: first the snapshot, then the log, then the identity file. The identity file comes last so that no
+ * member can start from a half-written data directory.
  */
 export class RestoredFolder {
   readonly #seams: FolderSeams;

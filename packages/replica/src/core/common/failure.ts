@@ -41,7 +41,7 @@ export type FailureCode =
   /** The caller of a membership change lacks the role `root`. */
   | 'permission-denied'
   | 'invalid-argument'
-  /** The data folder cannot be used: it is locked, belongs to another member or cluster, is corrupt, or has an unknown format. */
+  /** The data directory cannot be used: it is locked, belongs to another member or cluster, is corrupt, or has an unknown format. */
   | 'data-folder'
   | 'removed';
 

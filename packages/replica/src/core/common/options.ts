@@ -41,11 +41,11 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** URLs for clients; default: the URL of `clientAddress`. */
   readonly clientUrls?: readonly string[] | undefined;
   /**
-   * The random id of this member's data folder (its instance id). Set this option only if the member id was assigned before the first
+   * The random id of this member's data directory (its instance id). Set this option only if the member id was assigned before the first
    * start, by a static member list or by `member add`.
    *
-   * Several data folders could claim such a preassigned member id. The cluster accepts only the first folder that publishes its instance
-   * id.
+   * Several data directories could claim such a preassigned member id. The cluster accepts only the first data directory that publishes its
+   * instance id.
    *
    * Setting this option has a second effect: the member does not replace its peer URLs in the member list with its own address.
    */
@@ -92,7 +92,7 @@ export function raftOptions(options: ReplicaOptions, limits: ReplicaLimits, rand
   };
 }
 
-/** Maximum number of key-values in the answer to one write, and of watch events in one revision. */
+/** Maximum number of key-values in the response to one write, and of watch events in one revision. */
 export function resultsMaxOf({ heapQuotaBytes = Number.MAX_SAFE_INTEGER }: QuotaOptions): number {
   return Math.ceil(heapQuotaBytes / RESULT_HEAP_BYTES);
 }

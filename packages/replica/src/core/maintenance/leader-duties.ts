@@ -112,7 +112,7 @@ export class LeaderDuties {
         break;
       case 'places':
         // A `places` request asks for the log indexes of the commands that the requester has forwarded. Only the leader's own request gets
-        // here, because the router answers those of other members. A leader forwards no commands, so the answer is empty.
+        // here, because the router answers those of other members. A leader forwards no commands, so the response is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }

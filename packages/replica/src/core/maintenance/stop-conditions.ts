@@ -1,5 +1,5 @@
 /**
- * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data folder that recorded its
+ * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data directory that recorded its
  * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
  *
  * Removal [M7]: a peer's report that this member was removed may be wrong. A peer started with `--force-new-cluster` considers all other
@@ -9,7 +9,7 @@
  * - This member has had no leader for a long time (REMOVAL_PATIENCE_ELECTIONS). This case covers a member that was removed while offline,
  *   and that can reach only one peer that knows of the removal.
  *
- * Unknown members [M6]: if the member that created a cluster loses its data folder, it can bootstrap the cluster again with the same ids
+ * Unknown members [M6]: if the member that created a cluster loses its data directory, it can bootstrap the cluster again with the same ids
  * (decision 0010). The new log reuses the old log's indexes and terms for different entries, so the two logs must never mix. A cluster's
  * only voter therefore ignores messages from unknown members. Briefly ignoring a legitimate member is as harmless as losing a message.
  *
@@ -62,14 +62,14 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
 }
 
 /**
- * Returns a failure if this member's id was first used with a different data folder. Only that folder records the votes cast under this id,
- * so this member could vote twice in one term.
+ * Returns a failure if this member's id was first used with a different data directory. Only that data directory records the votes cast
+ * under this id, so this member could vote twice in one term.
  */
 export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (folderOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';
   if (taken === '' || taken === folderOfGivenId) return undefined;
-  const reason = `member ${memberId} has already been bootstrapped, from another data folder; remove it and add it again`;
+  const reason = `member ${memberId} has already been bootstrapped, from another data directory; remove it and add it again`;
   return failure('data-folder', 'rejected', reason);
 }
 
@@ -100,7 +100,7 @@ function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterab
     return failure(
       'data-folder',
       'rejected',
-      `member ${id} belongs to this cluster and is unknown to member ${self}, which is alone in it: its data folder was lost after ` +
+      `member ${id} belongs to this cluster and is unknown to member ${self}, which is alone in it: its data directory was lost after ` +
         'others had been added. Remove it there and add it again',
     );
   }

@@ -4,7 +4,7 @@
  * A configuration change adds a member's record, and `publish` entries update the addresses. A departing member must stay reachable during
  * joint consensus, so its record is deleted only after the joint configuration ends.
  *
- * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data folder [B12] [B35].
+ * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data directory [B12] [B35].
  */
 import { type ConfigChange, type ConfigState, configMembers, type MemberId } from '@quorate/raft';
 import {
@@ -36,7 +36,7 @@ export interface DirectoryMember {
   /** host:port of the HTTP interface; '' until the member has published it. */
   readonly clientAddress: string;
   /**
-   * Random id of the member's data folder. It is initially empty for a member that was added by a static member list or by `member add`.
+   * Random id of the member's data directory. It is initially empty for a member that was added by a static member list or by `member add`.
    * Such a member publishes the id itself later.
    */
   readonly instance: string;
@@ -59,7 +59,7 @@ export interface Publication {
   readonly clientAddress?: string;
   readonly peerUrls?: readonly string[];
   readonly clientUrls?: readonly string[];
-  /** Instance id of the sender's data folder. Set only if the member id was preassigned. */
+  /** Instance id of the sender's data directory. Set only if the member id was preassigned. */
   readonly instance?: string;
 }
 
@@ -209,12 +209,13 @@ export class Directory {
   /**
    * Updates a member's name and addresses, unless the member has been removed. Ignores peer URLs that another member now uses.
    *
-   * An update may carry the id of the member's data folder (`instance`). The first such update binds the member id to that folder.
+   * An update may carry the id of the member's data directory (`instance`). The first such update binds the member id to that data
+   * directory.
    */
   applyPublication(publication: Publication): void {
     const member = this.#members.get(publication.id);
     if (member === undefined) return;
-    // Ignore the update if this member id is already bound to a different data folder.
+    // Ignore the update if this member id is already bound to a different data directory.
     if (publication.instance !== undefined && member.instance !== '' && publication.instance !== member.instance)
       return;
     const { peerAddress, clientAddress, ...rest } = publication;

@@ -1,8 +1,8 @@
 /**
  * What a request to change the membership means, decided at the leader from the directory and the configuration.
  *
- * A member's name is its operator's; its id is given once. A data folder says who it is by its instance: the same name with
- * another instance is a member that lost its folder. It must not vote as if it still had its log [B35] [B66], so its
+ * A member's name is its operator's; its id is given once. A data directory says who it is by its instance: the same name with
+ * another instance is a member that lost its data directory. It must not vote as if it still had its log [B35] [B66], so its
  * old identity is removed and a new one added in the same configuration change.
  */
 
@@ -23,7 +23,7 @@ export interface AddRequest {
   readonly name: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
-  /** '' if the caller names no data folder. */
+  /** '' if the caller names no data directory. */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
   /** The member's id before its removal, if it rejoins by itself. */
@@ -84,7 +84,7 @@ export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequ
   const present = view.directory.byName(request.name);
   if (present !== undefined && isSameFolder(present, request)) return { kind: 'exists', member: present };
   if (present !== undefined && view.isActive(present.id) && !view.isUnreachable(present.id)) {
-    return refused('member-exists', `${request.name} is a member already and is running from another data folder`);
+    return refused('member-exists', `${request.name} is a member already and is running from another data directory`);
   }
   const neighbour = view.directory.byPeerAddress(request.peerAddress);
   if (neighbour !== undefined && neighbour.name !== request.name) {

@@ -1,10 +1,10 @@
 /**
- * Maintains a member's claim to its data folder. The claim is a lock file, because on shared storage a kernel lock cannot keep other
+ * Maintains a member's claim to its data directory. The claim is a lock file, because on shared storage a kernel lock cannot keep other
  * machines out.
  *
- * The member renews its claim periodically. Another process may take over the folder only after `stillMs` without a renewal (takeover.ts),
- * so each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm that it still
- * owns the folder before doing anything else:
+ * The member renews its claim periodically. Another process may take over the data directory only after `stillMs` without a renewal
+ * (takeover.ts), so each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm
+ * that it still owns the data directory before doing anything else:
  *
  *     renewed ---- safe: half of stillMs ----> doubtful -- confirm() --> renewed: goes on
  *                                                                    --> the claim is gone: halts
@@ -13,28 +13,28 @@ import { type Clock, DiskError, type EventLoop, type Timer } from '../../seams/i
 
 export interface Ownership {
   /**
-   * True if another process may have taken over the data folder. This is assumed once the lock file has not been renewed for half of the
+   * True if another process may have taken over the data directory. This is assumed once the lock file has not been renewed for half of the
    * takeover timeout (`stillMs`).
    */
   readonly isDoubtful: boolean;
-  /** Renews the lock file. Reports an error if another process has taken over the folder, or if ownership cannot be checked. */
+  /** Renews the lock file. Reports an error if another process has taken over the data directory, or if ownership cannot be checked. */
   confirm(done: (error: DiskError | undefined) => void): void;
 }
 
 export interface OwnershipOptions {
   readonly clock: Clock;
   readonly loop: Pick<EventLoop, 'timer'>;
-  /** Another process may take over the folder if the lock file is not renewed for this many milliseconds. */
+  /** Another process may take over the data directory if the lock file is not renewed for this many milliseconds. */
   readonly stillMs: number;
   /** Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the lock. */
   readonly renew: (done: (error: DiskError | undefined) => void) => void;
-  /** Called once if another process takes over the data folder. */
+  /** Called once if another process takes over the data directory. */
   readonly lost: (error: DiskError) => void;
 }
 
 /**
- * Number of lock file renewals per `stillMs`, the time without a renewal after which another process may take over the data folder. The
- * member therefore keeps the folder even if several renewals fail or are late.
+ * Number of lock file renewals per `stillMs`, the time without a renewal after which another process may take over the data directory. The
+ * member therefore keeps the data directory even if several renewals fail or are late.
  */
 const RENEWALS = 10;
 
@@ -82,8 +82,9 @@ export class HeldFolder implements Ownership {
 
   #lose(): void {
     if (this.#loss !== undefined) return;
-    const detail = 'this member has lost the folder: its claim is gone, so another process may use the folder now';
-    this.#loss = new DiskError('denied', 'lock', 'the data folder', detail);
+    const detail =
+      'this member has lost the directory: its claim is gone, so another process may use the directory now';
+    this.#loss = new DiskError('denied', 'lock', 'the data directory', detail);
     this.#options.lost(this.#loss);
   }
 }

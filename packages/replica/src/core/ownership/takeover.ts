@@ -1,5 +1,5 @@
 /**
- * Takes over a data folder from its owner, a process on another machine that may have died. A live owner keeps renewing its lock file,
+ * Takes over a data directory from its owner, a process on another machine that may have died. A live owner keeps renewing its lock file,
  * called a claim. This process revokes a claim that is not renewed in time.
  *
  * The owner may only be paused, and could renew its claim at any moment. Revoking takes two steps to handle this race:
@@ -7,7 +7,7 @@
  * 2. Check whether the owner renewed the claim just before step 1. If so, restore the claim.
  */
 
-/** The lock files (claims) that other processes have created in a data folder. */
+/** The lock files (claims) that other processes have created in a data directory. */
 export interface ForeignClaims {
   /** Returns a value that changes whenever the lock file is renewed, or undefined if the file is gone. */
   signOf(claim: string): string | undefined;

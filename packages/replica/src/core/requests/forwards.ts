@@ -24,7 +24,7 @@
  * treats kind 2 as kind 0.
  *
  * After a lost connection, the follower asks for the status of its commands, with the JSON `{kind: "places", term, requestIds}`. The
- * `places` array in the answer has one value per command:
+ * `places` array in the response has one value per command:
  * - a positive number: the index of the command's entry
  * - 0: not proposed yet
  * - -1: never arrived, and refused from now on

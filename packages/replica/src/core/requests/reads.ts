@@ -6,7 +6,7 @@
  * state machine has applied that index.
  *
  * Safety. The context of a batch is issued after all its reads arrived, so the confirmation is later than the beginning of
- * each of them: every write acknowledged before is at or below the index. A batch that got no answer is issued again under a
+ * each of them: every write acknowledged before is at or below the index. A batch that got no response is issued again under a
  * NEW context, because confirmations of the old one that are still under way would be older than reads that joined
  * meanwhile [B7]. A read never joins a batch that has been issued.
  */
@@ -49,7 +49,7 @@ export class Reads {
   #waiting: Read[] = [];
   /** Issued, not yet answered, by context. */
   readonly #issued = new NumberWindow<Batch>();
-  /** Answered with an index that is not applied yet, in the order of the answers. */
+  /** Answered with an index that is not applied yet, in the order of the responses. */
   #confirmed: ConfirmedBatch[] = [];
   readonly #owner: ReadsOwner;
   #context: number;
@@ -57,12 +57,12 @@ export class Reads {
   /** Whether a read has been served since the start, which proves that this member has caught up once. */
   hasServed = false;
   failedTotal = 0;
-  /** Requests for a read index that were made again, for want of an answer. */
+  /** Requests for a read index that were made again, for want of a response. */
   reissuedTotal = 0;
   /** Serializable reads, which ask nobody and are served at once: counted by those who serve them. */
   serializableTotal = 0;
 
-  /** `firstContext`: where contexts begin; drawn anew at each start, so that an answer to a former life confirms nothing. */
+  /** `firstContext`: where contexts begin; drawn anew at each start, so that a response to a former life confirms nothing. */
   constructor(firstContext: number, owner: ReadsOwner) {
     this.#context = firstContext;
     this.#owner = owner;
@@ -127,7 +127,7 @@ export class Reads {
 
   /**
    * Ends the reads whose time is up, wherever they stand: while a leader is known that never answers, they are waiting only from
-   * reissue() to the next issue(). A batch that is left without reads goes with its answer, or with reissue().
+   * reissue() to the next issue(). A batch that is left without reads goes with its response, or with reissue().
    */
   expire(nowTick: number): void {
     if (this.#count === 0) return;

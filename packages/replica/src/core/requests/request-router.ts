@@ -303,7 +303,7 @@ export class RequestRouter {
     }
     const isSensible =
       request.kind === 'admin' ? this.#receiveAdminReply(request, reply) : this.#receiveCommandReply(request, reply);
-    // The answer is malformed, so the outcome is unknown.
+    // The response is malformed, so the outcome is unknown.
     if (!isSensible) requests.end(request, outcomeUnknown);
   }
 
@@ -333,7 +333,7 @@ export class RequestRouter {
     return answer !== undefined;
   }
 
-  /** Delays the answer until this member has applied the entry at `index`. Otherwise the client's next read could return older state. */
+  /** Delays the response until this member has applied the entry at `index`. Otherwise the client's next read could return older state. */
   #answerAfter(index: number, { deadlineTick }: Request, answer: () => void): void {
     if (index <= this.#owner.appliedIndex()) answer();
     else this.#owner.requests.delay(index, deadlineTick, answer);

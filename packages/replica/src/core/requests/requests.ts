@@ -4,7 +4,7 @@
  *   waiting     not proposed: no leader is known, the leader is handing leadership over, or pending writes have reserved the quota
  *   forwarded   sent to the leader, which answers with its log position or its outcome
  *   proposed    in the log at an index and a term; the outcome depends on which entry is applied at that index
- *   delayed     answered, but this member has not yet applied the entry that the answer depends on
+ *   delayed     answered, but this member has not yet applied the entry that the response depends on
  *
  * If the entry applied at a proposal's index has a different term, the proposal was overwritten. Raft's log matching property guarantees
  * that it can never commit, so the request had no effect and returns to `waiting`.
@@ -28,12 +28,12 @@ interface RequestBase {
   readonly isForwarded?: boolean;
 }
 
-/** Receives an answer whose large reads are postponed. `resultsMax` is the number of key-values that the heap can hold as objects. */
+/** Receives a response whose large reads are postponed. `resultsMax` is the number of key-values that the heap can hold as objects. */
 export type LongListener = (answer: LongAnswer, resultsMax: number) => void;
 
 export interface CommandWaiter {
   done(result: Result<Response>): void;
-  /** If this listener is given, a large answer may go to the listener instead of to done(). */
+  /** If this listener is given, a large response may go to the listener instead of to done(). */
   readonly long?: LongListener | undefined;
   /**
    * Called once the command is in the log. If this method returns a listener, the log entry's outcome goes to that listener instead of to
@@ -151,7 +151,7 @@ interface Forwarded {
   lostTick: number;
   /** Tick at which to stop querying the leader for the request's status. */
   giveUpTick: number;
-  /** Parts of the answer received so far. */
+  /** Parts of the response received so far. */
   readonly parts: Uint8Array[];
 }
 
@@ -299,12 +299,12 @@ export class Requests {
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
   }
 
-  /** Holds back an answer until this member has applied the entry at `index`, but no later than `deadlineTick`. */
+  /** Holds back a response until this member has applied the entry at `index`, but no later than `deadlineTick`. */
   delay(index: number, deadlineTick: number, answer: () => void): void {
     this.#delayed.push({ index, deadlineTick, answer });
   }
 
-  /** Sends the delayed answers that were waiting for entries up to `appliedIndex` to be applied. */
+  /** Sends the delayed responses that were waiting for entries up to `appliedIndex` to be applied. */
   release(appliedIndex: number): void {
     if (this.#delayed.length > 0) this.#answerDelayed(({ index }) => index <= appliedIndex);
   }

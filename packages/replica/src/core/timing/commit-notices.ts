@@ -7,7 +7,7 @@
  * notice.
  *
  *     waiting --(next append or snapshot to that member)--> dropped
- *     waiting --(an answer to that member)--> sent
+ *     waiting --(a response to that member)--> sent
  *     waiting --(two calls of sendOld())--> sent
  *
  * Delaying or dropping a notice is safe, because Raft tolerates late and lost messages. A notice is harmless even if the term has changed

@@ -1,16 +1,16 @@
 /**
  * Reduces the number of messages for linearizable reads: the leader confirms a read with only the fastest members that form a quorum.
  *
- * Raft sends each round of heartbeats to all members, but needs answers only from a quorum. A heartbeat is called a spare if the previous
- * round reached its quorum without the recipient's answer. The leader delays a spare briefly, and drops it if the other members confirm the
- * round in the meantime. In a cluster of three, this halves the number of messages per read. The cost: when a follower stalls, one round of
- * reads is delayed by 1 to 2 ms.
+ * Raft sends each round of heartbeats to all members, but needs responses only from a quorum. A heartbeat is called a spare if the previous
+ * round reached its quorum without the recipient's response. The leader delays a spare briefly, and drops it if the other members confirm
+ * the round in the meantime. In a cluster of three, this halves the number of messages per read. The cost: when a follower stalls, one
+ * round of reads is delayed by 1 to 2 ms.
  *
  *     waiting --(two calls of sendOld(), round confirmed)--> dropped
  *     waiting --(two calls of sendOld(), round still open)--> sent
  *
  * Under light load, a leader without TLS delays no heartbeats: there is enough CPU time, and asking every follower gets the earliest
- * answer. With TLS, the leader delays spares even then, because each message costs much more.
+ * response. With TLS, the leader delays spares even then, because each message costs much more.
  *
  * Delaying is safe, because Raft tolerates late and lost messages. Two kinds of heartbeat are never delayed:
  * - the first heartbeat after a tick, which keeps followers from starting elections;
@@ -41,7 +41,7 @@ export class SpareHeartbeats {
   readonly #followers = new Map<MemberId, Follower>();
   readonly #rounds: Rounds;
   readonly #send: (message: HeartbeatMessage) => void;
-  /** The members whose answers formed the quorum for the last confirmed round. */
+  /** The members whose responses formed the quorum for the last confirmed round. */
   #quorum: MemberId[] = [];
   #confirmed = 0;
 

@@ -37,7 +37,7 @@ export interface NewCluster {
 
 /** Options of open() that have a default. */
 export interface Tuning {
-  /** Member name, unique within the cluster and stored in the data folder. Default 'default'. */
+  /** Member name, unique within the cluster and stored in the data directory. Default 'default'. */
   readonly name: string;
   /**
    * Limit on learners: adding a learner by its peer URLs fails if the cluster already has this many. Only the leader's setting applies.
@@ -51,7 +51,7 @@ export interface Tuning {
    * to about a third. Default 500; must be at least 5 heartbeats, so that one lost heartbeat does not trigger an election.
    */
   readonly electionMs: number;
-  /** Milliseconds after which a request without an answer fails. Default 20,000. */
+  /** Milliseconds after which a request without a response fails. Default 20,000. */
   readonly requestTimeoutMs: number;
   /**
    * How the leader confirms that it is still the leader before serving a read.
@@ -123,7 +123,7 @@ export interface Tuning {
 }
 
 export interface OpenOptions extends Partial<Tuning> {
-  /** The member's data folder, which cannot be shared. Created if missing, and locked while the member is open. */
+  /** The member's data directory, which cannot be shared. Created if missing, and locked while the member is open. */
   readonly dir: string;
   /** Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port. */
   readonly peer?: PeerOptions;
@@ -146,18 +146,18 @@ export interface OpenOptions extends Partial<Tuning> {
    *
    * Other members connect to the peer URLs in this list, not to the addresses in `peer`.
    *
-   * If the data folder is empty, open() waits until this member has either created the cluster with the others or joined the cluster.
+   * If the data directory is empty, open() waits until this member has either created the cluster with the others or joined the cluster.
    */
   readonly cluster?: StaticCluster;
   /**
    * Disaster recovery: permanently removes all other members from the cluster, while this member keeps its data. Every entry in this
-   * member's log counts as committed. Has no effect if the data folder is empty.
+   * member's log counts as committed. Has no effect if the data directory is empty.
    */
   readonly forceNewCluster?: boolean;
   /** Cancels open() while it is waiting for other members. */
   readonly signal?: AbortSignal;
   /**
-   * Callback that finds a cluster when the data folder is empty. Without the callback, the member creates a new cluster. The callback
+   * Callback that finds a cluster when the data directory is empty. Without the callback, the member creates a new cluster. The callback
    * returns one of these values:
    * - The result of calling `cluster.join(request)` on an existing member.
    * - A NewCluster, to create that cluster. If its members cannot reach each other within ten seconds, the callback runs again.
@@ -243,7 +243,7 @@ export function memberSettings(given: OpenOptions): MemberSettings {
 }
 
 export const folder: Check<string> = checks.kind(
-  'the path of a folder',
+  'the path of a directory',
   (value) => typeof value === 'string' && value !== '' && !value.includes('\0'),
 );
 

@@ -24,9 +24,9 @@ export interface RestoredMember {
 
 export interface RestoreOptions {
   readonly source: SavedState;
-  /** Data folder to write; made if it does not exist. It must be empty. */
+  /** Data directory to write; made if it does not exist. It must be empty. */
   readonly dir: string;
-  /** Name of the member that will use this data folder; it must be listed in `members`. Default 'default', as for open(). */
+  /** Name of the member that will use this data directory; it must be listed in `members`. Default 'default', as for open(). */
   readonly name?: string;
   /**
    * All members of the new cluster. Every member must be restored from the same snapshot, with the same member list and ids. Default: a
@@ -107,7 +107,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
   const isComplete = options.clusterId !== undefined && members.every((one) => one.id !== undefined);
   if (members.length > 1 && !isComplete) {
     throw invalidArgument(
-      'a cluster of several members needs clusterId and the ids of all members, the same for each folder',
+      'a cluster of several members needs clusterId and the ids of all members, the same for each directory',
     );
   }
   const recorded = members.map(recordOf);
@@ -124,7 +124,7 @@ export function planRestore(given: RestoreOptions): RestorePlan {
 }
 
 function recordOf({ id: given = randomId(), clientAddress = '', ...rest }: RestoredMember): RecordedMember {
-  // Leave `instance` empty. That field is the id of the member's data folder, which does not exist yet.
+  // Leave `instance` empty. That field is the id of the member's data directory, which does not exist yet.
   return { ...rest, id: given, clientAddress, instance: '', promoteWhenCaughtUp: false };
 }
 

@@ -63,7 +63,7 @@ export interface RangeOptions extends GetOptions {
   readonly to?: Bytes;
   /** Selects all keys that begin with these bytes. Cannot be combined with `from` or `to`. */
   readonly prefix?: Bytes;
-  /** Largest number of keys in the answer; default: no limit. */
+  /** Largest number of keys in the response; default: no limit. */
   readonly limit?: number;
   readonly keysOnly?: boolean;
 }
@@ -185,8 +185,8 @@ export interface JoinRequest {
   readonly peerAddress: string;
   readonly clientAddress?: string;
   /**
-   * Random id of the joining member's data folder, used to detect data loss. If an existing member joins again with a different `instance`,
-   * the cluster gives it a new member id in a single configuration change.
+   * Random id of the joining member's data directory, used to detect data loss. If an existing member joins again with a different
+   * `instance`, the cluster gives it a new member id in a single configuration change.
    *
    * If `instance` is omitted, an existing member is recognized by its name and address.
    */
@@ -367,8 +367,8 @@ export interface MemberDoor {
   /** The current state of this member. */
   store(): StoreReader;
   /**
-   * Returns the users, roles and permissions. Calls through `member.door` run with full rights, so a server must use this data to check its
-   * own clients' access.
+   * Returns the users, roles and permissions. Calls through `member.door` run with full permissions, so a server must use this data to
+   * check its own clients' access.
    *
    * Commands sent through directDoor() are the exception. While authentication is enabled, each of them must name a permitted user as its
    * `author`.
@@ -421,8 +421,8 @@ export interface Member {
   /**
    * Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
    *
-   * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway, and the folder stays
-   * locked until the disk answers or the process ends.
+   * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway, and the directory
+   * stays locked until the disk answers or the process ends.
    */
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }

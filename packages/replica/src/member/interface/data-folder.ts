@@ -1,4 +1,4 @@
-/** Helpers for work on a data folder. */
+/** Helpers for work on a data directory. */
 import { randomInt } from 'node:crypto';
 import type { DiskDone } from '../../seams/index.js';
 import { QuorateError } from './api.js';
@@ -10,7 +10,7 @@ export function randomId(): number {
 
 export function unusable(error: unknown, advice = ''): QuorateError {
   const detail = error instanceof Error ? error.message : String(error);
-  return new QuorateError('data-folder', 'rejected', `the data folder cannot be used: ${detail}${advice}`, {
+  return new QuorateError('data-folder', 'rejected', `the data directory cannot be used: ${detail}${advice}`, {
     cause: error,
   });
 }

@@ -38,7 +38,7 @@ export function haltError(reason: HaltReason): QuorateError {
 }
 
 const DAMAGE_ADVICE =
-  '; nothing was changed: start this member with an empty folder, so that it joins again and gets everything from the others, or restore a snapshot';
+  '; nothing was changed: start this member with an empty directory, so that it joins again and gets everything from the others, or restore a snapshot';
 
 function isDamage({ code }: WalError): boolean {
   return code === 'corrupt' || code === 'gap' || code === 'missing';

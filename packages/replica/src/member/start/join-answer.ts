@@ -5,7 +5,7 @@ import type { FoundingList, JoinAnswer } from '../../core/boot/boot-steps.js';
 import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 
-const NAME = 'the answer of join';
+const NAME = 'the result of join';
 
 const joined = checks.foreignRecord({
   clusterId: checks.integer(1),
@@ -16,7 +16,7 @@ const joined = checks.foreignRecord({
   ),
 });
 
-/** Throws a QuorateError `invalid-argument` for an answer of the wrong form. */
+/** Throws a QuorateError `invalid-argument` for a response of the wrong form. */
 export function checkedAnswer(given: unknown): JoinAnswer {
   if (given === undefined) return { kind: 'nothing' };
   if (isObject(given) && 'found' in given) {

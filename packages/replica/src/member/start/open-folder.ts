@@ -1,4 +1,4 @@
-/** A data folder locked by this process, accessed through the Disk interface. */
+/** A data directory locked by this process, accessed through the Disk interface. */
 import { isAbsolute, resolve } from 'node:path';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { type FolderLock, lockFolder } from '../../adapters/disk/folder-lock.js';
@@ -9,7 +9,7 @@ import { unusable } from '../interface/data-folder.js';
 export class OpenFolder {
   readonly disk: FileDisk;
   readonly #lock: FolderLock;
-  /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the folder. */
+  /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the directory. */
   escaped: (error: unknown) => void = () => {};
 
   private constructor(lock: FolderLock, disk: FileDisk) {
@@ -19,12 +19,12 @@ export class OpenFolder {
     this.disk = disk;
   }
 
-  /** This member's renewable lock on the data folder. */
+  /** This member's renewable lock on the data directory. */
   get ownership(): Ownership {
     return this.#lock;
   }
 
-  /** Creates the folder if necessary, and locks it. Rejects with a QuorateError if the folder is unusable or already in use. */
+  /** Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or already in use. */
   static async claim(dir: string): Promise<OpenFolder> {
     try {
       const root = absolute(dir);
@@ -39,8 +39,8 @@ export class OpenFolder {
   }
 
   /**
-   * Waits for all disk operations to finish, and then unlocks the folder. This order keeps a write from landing after another process has
-   * taken over the folder.
+   * Waits for all disk operations to finish, and then unlocks the directory. This order keeps a write from landing after another process
+   * has taken over the directory.
    */
   leave(): Promise<void> {
     return new Promise((resolve) => {
@@ -54,7 +54,7 @@ export class OpenFolder {
 
 /**
  * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and `.` can be different
- * folders if `link` is a symbolic link.
+ * directories if `link` is a symbolic link.
  */
 function absolute(dir: string): string {
   if (isAbsolute(dir)) return dir;

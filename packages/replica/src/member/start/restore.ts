@@ -1,4 +1,4 @@
-/** Reads backups (saved-state.ts) and restores them into data folders for a new cluster. */
+/** Reads backups (saved-state.ts) and restores them into data directories for a new cluster. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
@@ -58,7 +58,7 @@ export interface RestoreResult {
 
 const DIGEST_MISSING =
   "the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
-/** Names of the files and folders that restore() creates. */
+/** Names of the files and directories that restore() creates. */
 const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 /** Bytes read or written at a time. */
 const PIECE_BYTES = 1024 * 1024;
@@ -79,8 +79,8 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
 }
 
 /**
- * Restores a backup into a new data folder. If the restore is interrupted, the folder's files are safe to delete, because no member owns
- * the folder yet.
+ * Restores a backup into a new data directory. If the restore is interrupted, the directory's files are safe to delete, because no member
+ * owns the directory yet.
  */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const plan = planRestore(options);
@@ -172,7 +172,7 @@ interface OpenTarget {
   readonly folder: RestoredFolder;
 }
 
-/** The data folder being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
+/** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
 class Target {
   readonly #plan: RestorePlan;
   #open: OpenTarget | undefined;
@@ -197,7 +197,8 @@ class Target {
       });
       this.#writing.push(writing);
     }
-    // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from founding an empty cluster here.
+    // Wait until the unfinished snapshot exists. If the restore is killed, that file stops a member from bootstrapping an empty cluster
+    // here.
     if (isFirst) await this.#writing[0];
   }
 
@@ -207,12 +208,12 @@ class Target {
     await this.#close();
   }
 
-  /** Deletes everything written so far, so that a retry starts with an empty folder. */
+  /** Deletes everything written so far, so that a retry starts with an empty directory. */
   async abort(): Promise<void> {
     const { dir } = this.#plan;
     await Promise.allSettled(this.#writing);
     await this.#close(async ({ lock }) => {
-      // Delete nothing if another machine may have taken over the folder while this process was paused.
+      // Delete nothing if another machine may have taken over the directory while this process was paused.
       if (lock.isDoubtful) return;
       for (const name of WRITTEN) await rm(join(dir, name), { recursive: true, force: true });
     });
@@ -226,7 +227,7 @@ class Target {
     const disk = new FileDisk(dir);
     disk.guardBy(lock);
     try {
-      // Check again, because another process may have written files just before this process locked the folder.
+      // Check again, because another process may have written files just before this process locked the directory.
       requireEmpty(dir);
     } catch (error) {
       disk.close(() => lock.release());
@@ -260,20 +261,20 @@ async function claim(dir: string): Promise<FolderLock> {
   }
 }
 
-/** Throws unless the folder is empty. Ignores `lost+found` and the leftovers of an interrupted restore. */
+/** Throws unless the directory is empty. Ignores `lost+found` and the leftovers of an interrupted restore. */
 function requireEmpty(dir: string): void {
   const [first, ...others] = readdirSync(dir).filter(
     (name) => name !== 'lost+found' && !isClaim(name) && !isUnfinished(dir, name),
   );
   if (first === undefined) return;
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;
-  const message = `the data folder is not empty: ${dir} holds ${found}; a state is restored into an empty one`;
+  const message = `the data directory is not empty: ${dir} holds ${found}; a state is restored into an empty one`;
   throw new QuorateError('data-folder', 'rejected', message);
 }
 
 /**
- * Returns true if `name` is a snapshot folder that holds only temporary files from an interrupted restore. Such files are harmless, because
- * the next restore overwrites them.
+ * Returns true if `name` is a snapshot directory that holds only temporary files from an interrupted restore. Such files are harmless,
+ * because the next restore overwrites them.
  */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;
@@ -282,7 +283,7 @@ function isUnfinished(dir: string, name: string): boolean {
 
 function asDiskError(error: unknown): QuorateError {
   const { message } = error as DiskError;
-  return new QuorateError('disk', 'rejected', `the folder could not be written: ${message}`, { cause: error });
+  return new QuorateError('disk', 'rejected', `the directory could not be written: ${message}`, { cause: error });
 }
 
 async function written(operation: Parameters<typeof done>[0]): Promise<void> {

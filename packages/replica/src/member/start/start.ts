@@ -36,7 +36,7 @@ export async function start(booting: Booting<Booted>, options: StartOptions): Pr
   }
 }
 
-/** Runs a boot step. Rejects immediately if the data folder fails or is lost, even while the step is waiting for something else. */
+/** Runs a boot step. Rejects immediately if the data directory fails or is lost, even while the step is waiting for something else. */
 function carriedOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
   return new Promise((resolve, reject) => {
     options.folder.escaped = reject;

@@ -1,7 +1,7 @@
-/** Errors for a data folder that cannot be used. Nothing is changed on disk; the repair is left to the operator. */
+/** Errors for a data directory that cannot be used. Nothing is changed on disk; the repair is left to the operator. */
 
 /**
- * The reason why a data folder cannot be used:
+ * The reason why a data directory cannot be used:
  * - `corrupt`: durable bytes have changed, or contradict each other.
  * - `version`: a file has a format that this program does not read.
  * - `foreign`: a file belongs to another cluster or member.
@@ -10,7 +10,7 @@
  */
 export type WalErrorCode = 'corrupt' | 'version' | 'foreign' | 'gap' | 'missing';
 
-/** An error that prevents startup. `file` is a path in the data folder, and `offset` is in bytes. */
+/** An error that prevents startup. `file` is a path in the data directory, and `offset` is in bytes. */
 export class WalError extends Error {
   readonly code: WalErrorCode;
   readonly file: string;

@@ -7,7 +7,7 @@ import { WalError } from './errors.js';
 import { SECTOR_DATA_BYTES } from './sectors.js';
 
 export const WAL_DIRECTORY = 'wal';
-/** Format version of all files in a data folder. This program cannot read any other version. */
+/** Format version of all files in a data directory. This program cannot read any other version. */
 export const FORMAT_VERSION = 1;
 /** File magic: 'QUORWAL' plus a line feed, which detects corruption by text-mode file transfers. */
 const MAGIC: readonly number[] = [0x51, 0x55, 0x4f, 0x52, 0x57, 0x41, 0x4c, 0x0a];

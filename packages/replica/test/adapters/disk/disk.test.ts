@@ -272,7 +272,7 @@ describe('file disk', () => {
     }
   });
 
-  test('paths that leave the folder fail an assertion', () => {
+  test('paths that leave the directory fail an assertion', () => {
     const disk = new FileDisk(tmpdir());
     assert.throws(() => disk.size('../x'), /not a path within/);
     assert.throws(() => disk.size('/etc/passwd'), /not a path within/);

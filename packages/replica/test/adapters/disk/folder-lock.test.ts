@@ -1,5 +1,6 @@
 /**
- * Tests that only one member at a time can hold a data folder's lock. This includes cases where the holder dies or runs on another machine.
+ * Tests that only one member at a time can hold a data directory's lock. This includes cases where the holder dies or runs on another
+ * machine.
  */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -121,8 +122,8 @@ function currentBoot(): string {
   return fs.readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
 }
 
-describe('data-folder lock', () => {
-  test('[D2] a folder can be locked once in a process, and again after its release', () =>
+describe('data directory lock', () => {
+  test('[D2] a directory can be locked once in a process, and again after its release', () =>
     withFolder(async (folder) => {
       const lock = await lockFolder(folder);
       await assert.rejects(lockFolder(join(folder, '.')), refusedFor(process.pid));
@@ -165,7 +166,7 @@ describe('data-folder lock', () => {
       assert.deepEqual(fs.readdirSync(folder), [claim]);
     }));
 
-  test('[D2] a folder with a long path is locked alike', () =>
+  test('[D2] a directory with a long path is locked alike', () =>
     withFolder(async (root) => {
       const folder = join(root, 'a'.repeat(100), 'b'.repeat(100));
       fs.mkdirSync(folder, { recursive: true });
@@ -175,7 +176,7 @@ describe('data-folder lock', () => {
       await lockAndRelease(folder);
     }));
 
-  test('[D2] a container is refused while another one has the folder', { skip: containerSkip }, () =>
+  test('[D2] a container is refused while another one has the directory', { skip: containerSkip }, () =>
     withFolder((folder) =>
       withHolder(folder, CONTAINER, async () => {
         // The lock holder and this second process run in separate containers, so both have process id 1.
@@ -223,7 +224,7 @@ describe('data-folder lock', () => {
     }));
 });
 
-describe('data-folder lock: claims of version 0.1.0', { skip: linuxSkip }, () => {
+describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, () => {
   test('[D2] that of a process that runs is respected', () =>
     withFolder(async (folder) => {
       const pid = process.ppid;
@@ -273,7 +274,7 @@ describe('data-folder lock: claims of version 0.1.0', { skip: linuxSkip }, () =>
     }));
 });
 
-describe('data-folder lock: a holder on another machine', () => {
+describe('data directory lock: a holder on another machine', () => {
   const far = { pid: 1, startTime: '7', boot: 'that machine\u2019s', host: 'far', isLocal: false, isHeld: true };
   const NAME = 'lock-1-4711';
 
@@ -318,14 +319,14 @@ describe('data-folder lock: a holder on another machine', () => {
       for (const name of fs.readdirSync(folder)) if (name.startsWith('lock-')) fs.unlinkSync(join(folder, name));
       const error = await create('after');
       assert.equal(error?.code, 'denied');
-      assert.match(error.message, /lost the folder/);
+      assert.match(error.message, /lost the directory/);
       assert.deepEqual(fs.readdirSync(folder), ['before']);
       await waitUntil(() => lost.length > 0, 'it is told');
       await new Promise<void>((resolve) => disk.close(resolve));
       lock.release();
     }));
 
-  test('[D2] a process that stood still while it took the folder leaves the log of the next holder alone', () =>
+  test('[D2] a process that stood still while it took the directory leaves the log of the next holder alone', () =>
     withFolder(async (folder) => {
       const taken = join(folder, `${NAME}.taken`);
       fs.writeFileSync(taken, JSON.stringify(far));

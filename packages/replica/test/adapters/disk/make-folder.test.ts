@@ -1,4 +1,4 @@
-/** Tests the creation of data folders. Missing parents are created. A failure is reported immediately, with the path and the cause. */
+/** Tests the creation of data directories. Missing parents are created. A failure is reported immediately, with the path and the cause. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ describe('makeFolder()', () => {
   });
   after(() => rmSync(root, { recursive: true, force: true }));
 
-  test('makes missing parents, and leaves an existing folder unchanged', async () => {
+  test('makes missing parents, and leaves an existing directory unchanged', async () => {
     const deep = path.join(root, 'a', 'b', 'c');
     for (const folder of [deep, deep, `${root}/d/e/`, `${root}/f/../g`]) await makeFolder(folder);
     await Promise.all([makeFolder(`${root}/h/i`), makeFolder(`${root}/h/i`), makeFolder(`${root}/h/j`)]);
@@ -36,14 +36,14 @@ describe('makeFolder()', () => {
     const file = path.join(root, 'file');
     writeFileSync(file, '');
     for (const folder of [file, path.join(file, 'x'), path.join(file, 'x', 'y')]) {
-      await assert.rejects(makeFolder(folder), { message: `${file} is not a folder` });
+      await assert.rejects(makeFolder(folder), { message: `${file} is not a directory` });
     }
     const link = path.join(root, 'link');
     symlinkSync(path.join(root, 'nowhere'), link);
     await assert.rejects(makeFolder(link), { code: 'EEXIST', path: link });
   });
 
-  test('fails at once where no folder can be made', { skip: procSkip }, async () => {
+  test('fails at once where no directory can be made', { skip: procSkip }, async () => {
     for (const folder of ['/proc/nothing', '/proc/nothing/below', '/proc/self/nothing/../..']) {
       const message = /mkdir '\/proc\/(?:self\/)?nothing'/;
       await assert.rejects(makeFolder(folder), { code: 'ENOENT', message });

@@ -156,7 +156,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('an error names the file system that cannot make a folder durable, with advice', () =>
+  test('an error names the file system that cannot make a directory durable, with advice', () =>
     withFolder(async (dir) => {
       const restore = replace(['fsync'], failing('EINVAL', Number.POSITIVE_INFINITY));
       try {
@@ -170,7 +170,7 @@ describe('a disk on other systems', () => {
       }
     }));
 
-  test('a folder on a missing drive is refused at once', async () => {
+  test('a directory on a missing drive is refused at once', async () => {
     await assert.rejects(
       missingFolders(
         'Q:\\data\\one',
@@ -183,7 +183,7 @@ describe('a disk on other systems', () => {
     );
   });
 
-  test('the parents of new folders are synced', () =>
+  test('the parents of new directories are synced', () =>
     withFolder(async (root) => {
       const synced: string[] = [];
       const promises = fsPromises as { open: typeof fsPromises.open };

@@ -86,14 +86,14 @@ describe('a query', () => {
   it('fails, and leaves the member running, if the view is too long', async () => {
     const member = await TestMember.start(1, { view: (about) => Buffer.alloc(about, 'x') });
     ends.push(() => member.network.close());
-    await assert.rejects(ask(member.port, DIRECTORY_BYTES_MAX), /closed without an answer|ECONNRESET/);
+    await assert.rejects(ask(member.port, DIRECTORY_BYTES_MAX), /closed without a response|ECONNRESET/);
     assert.equal((await ask(member.port, 70_000)).length, 70_000);
   });
 
   it('fails if no process listens, none answers, or another program does', async () => {
     const [nobody = 0] = await freePorts(1);
     await assert.rejects(ask(nobody), /ECONNREFUSED/);
-    await assert.rejects(ask(await parrot(Buffer.alloc(0))), /closed without an answer/);
+    await assert.rejects(ask(await parrot(Buffer.alloc(0))), /closed without a response/);
     await assert.rejects(ask(await parrot(Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n'))), /wrong magic/);
     const damaged = Buffer.from(encodeView(platform, Buffer.from('view')));
     damaged[damaged.length - 1] = 0;
@@ -102,7 +102,10 @@ describe('a query', () => {
     await new Promise<void>((resolve) => void silent.listen(0, '127.0.0.1', resolve));
     ends.push(() => new Promise((resolve) => void silent.close(resolve)));
     const bound = silent.address();
-    await assert.rejects(ask(typeof bound === 'object' && bound !== null ? bound.port : 0, 7, 50), /no answer in time/);
+    await assert.rejects(
+      ask(typeof bound === 'object' && bound !== null ? bound.port : 0, 7, 50),
+      /no answer in time/,
+    );
   });
 
   it('another version is refused with the version, in both directions', async () => {

@@ -205,10 +205,10 @@ describe('a member that is refused', () => {
     assert.deepEqual(leaving.log.refused[0], { peer: 2, reason: 'removed' });
   });
 
-  test('keeps its connection while it is still a peer, and gets its last answers', async () => {
+  test('keeps its connection while it is still a peer, and gets its last responses', async () => {
     const { host, leaving } = await removedWhileConnected();
     host.network.setPeers([leaving]);
-    for (const text of ['its last answer', 'and another one']) {
+    for (const text of ['its last response', 'and another one']) {
       host.send(leaving.id, 'control', text);
       await waitUntil(() => leaving.texts('control').includes(text), 'it has come');
     }

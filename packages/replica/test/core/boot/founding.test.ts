@@ -1,6 +1,6 @@
 /**
- * Tests whether a member with an empty data folder may create or join a cluster (judgeFounding, judgeJoining). Also tests the log entries
- * that bootstrap a cluster.
+ * Tests whether a member with an empty data directory may create or join a cluster (judgeFounding, judgeJoining). Also tests the log
+ * entries that bootstrap a cluster.
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
@@ -40,8 +40,8 @@ function known(id: number, isStarted: boolean): KnownMember {
   return { id, name: `node${id}`, peerUrls: [`http://host${id}:1`], isStarted };
 }
 
-describe('a founder', () => {
-  it('starts when all members have answered, founded or not', () => {
+describe('a bootstrap member', () => {
+  it('starts when all members have answered, bootstrapped or not', () => {
     assert.equal(judgeFounding(plan, [founder(2), founder(3)], false).kind, 'go');
     assert.equal(judgeFounding(plan, [member(2), founder(3)], false).kind, 'go');
     assert.equal(judgeFounding({ ...plan, size: 1 }, [], false).kind, 'go');
@@ -74,7 +74,7 @@ describe('a founder', () => {
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
 
-  it('does not count founders of another cluster, joining members, and a second answer of one member', () => {
+  it('does not count bootstrap members of another cluster, joining members, and a second response of one member', () => {
     for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
       assert.equal(judgeFounding(plan, [view], true).kind, 'wait');
     }
@@ -118,11 +118,11 @@ describe('a member that was added', () => {
   });
 });
 
-describe('a list of founders', () => {
+describe('a list of bootstrap members', () => {
   const members = [1, 2, 3].map((id) => ({ id, name: `node${id}`, peerUrls: [`http://host${id}:1`] }));
   const identity = { clusterId: 0, memberId: 0, name: 'node1', instance: 'x' };
 
-  /** Simulates a member that gets no answers from its peers. Returns how many seconds the member waits before it gives up. */
+  /** Simulates a member that gets no responses from its peers. Returns how many seconds the member waits before it gives up. */
   function waitAlone(isFromJoin: boolean): number | undefined {
     let seconds = 0;
     const seams = { clock: { nowMs: () => seconds * 1000 }, trace: noTrace };
@@ -148,7 +148,7 @@ describe('a list of founders', () => {
   });
 });
 
-describe('the entries of founders', () => {
+describe('the entries of bootstrap members', () => {
   const members = [
     { id: 9, name: 'b', peerUrls: ['http://b:2380'] },
     { id: 4, name: 'a', peerUrls: ['http://a:2380', 'http://a:7001'] },

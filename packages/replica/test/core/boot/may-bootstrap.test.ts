@@ -21,7 +21,7 @@ const silent: Finding = { kind: 'silent' };
 const member: Finding = { kind: 'member' };
 const empty = (founder: Cofounder): Finding => ({ kind: 'empty', founder });
 
-/** Returns the founders with which `self` bootstraps a cluster of three after these rounds, if it does. */
+/** Returns the bootstrap members with which `self` bootstraps a cluster of three after these rounds, if it does. */
 function founders(self: Cofounder, ...rounds: readonly (readonly Finding[])[]): readonly Cofounder[] | undefined {
   const findings = rounds.reduce((earlier, round) => remembered(earlier, round, true), []);
   const verdict = mayBootstrap({ kind: 'together', size: 3, self, findings }, false);
@@ -72,7 +72,7 @@ describe('members that bootstrap together', () => {
     assert.deepEqual(founders(one, [itself, empty(two), empty(three)]), [one, two, three]);
   });
 
-  it('remember a founder that has answered once, unless it has become a member', () => {
+  it('remember a bootstrap member that has answered once, unless it has become a member', () => {
     const first = [itself, empty(two), absent];
     assert.deepEqual(founders(one, first, [itself, absent, empty(three)]), [one, two, three]);
     assert.equal(founders(one, first, [itself, member, empty(three)]), undefined);
@@ -95,7 +95,7 @@ describe('members that bootstrap together', () => {
     for (const last of [absent, silent, itself]) assert.deepEqual(founders(one, [...all, last]), [one, two, three]);
   });
 
-  it('take the list of a quicker founder after an interruption, but not after losing the data directory', () => {
+  it('take the list of a quicker bootstrap member after an interruption, but not after losing the data directory', () => {
     const quicker: Finding = { kind: 'member', founders: [one, two, three] };
     assert.deepEqual(founders(three, [quicker, absent, itself]), [one, two, three]);
     assert.equal(founders({ ...three, instance: 'another' }, [quicker, empty(two), itself]), undefined);

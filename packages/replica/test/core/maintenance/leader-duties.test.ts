@@ -1,4 +1,4 @@
-/** Membership requests always get an answer, whatever happens to the leader. */
+/** Membership requests always get a response, whatever happens to the leader. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { AdminOperation } from '../../../src/core/requests/admin.js';
@@ -15,7 +15,7 @@ function setUp(): { cluster: VirtualCluster; leader: VirtualMember; follower: Vi
   return { cluster, leader, follower };
 }
 
-/** Sends an admin request. The returned object receives the answer when it arrives. */
+/** Sends an admin request. The returned object receives the response when it arrives. */
 function ask({ replica }: VirtualMember, operation: AdminOperation): { answer?: string } {
   const asked: { answer?: string } = {};
   replica?.administer(operation, (result) => {

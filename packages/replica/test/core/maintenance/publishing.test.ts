@@ -40,10 +40,10 @@ describe('a member that joined by its own call', () => {
   });
 });
 
-describe('a member whose id existed before its folder', () => {
+describe('a member whose id existed before its directory', () => {
   const given = { ...self, folderOfGivenId: 'folder' };
 
-  it('claims the id for its folder, and leaves its peer URLs to the directory', () => {
+  it('claims the id for its directory, and leaves its peer URLs to the directory', () => {
     const said = publish(given, { ...known, name: '', instance: '', clientAddress: '', clientUrls: [] });
     assert.deepEqual(said, {
       id: 2,

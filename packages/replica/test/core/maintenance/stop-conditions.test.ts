@@ -27,7 +27,7 @@ function configOf(voters: readonly number[], learners: readonly number[] = []): 
 
 /**
  * Builds a cluster state. `ids` lists everyone who has ever been a member, and `config` holds the current members. `instance` identifies
- * the data folder of member 1.
+ * the data directory of member 1.
  */
 function stateOf(config: ConfigState, ids: readonly number[] = [1], instance = 'folder'): State {
   const members = ids.map((id) => ({
@@ -75,8 +75,8 @@ describe('a member that others refuse as removed', () => {
   });
 });
 
-describe('a member whose id existed before its folder', () => {
-  it('[M4] stops if another folder has the id', () => {
+describe('a member whose id existed before its directory', () => {
+  it('[M4] stops if another directory has the id', () => {
     assert.equal(impostorOf(self, stateOf(configOf([1])).directory), undefined);
     assert.equal(impostorOf(self, stateOf(configOf([1]), [1], '').directory), undefined);
     assert.equal(impostorOf(self, new Directory()), undefined);
@@ -85,7 +85,7 @@ describe('a member whose id existed before its folder', () => {
     assert.match(found?.message ?? '', /member 1 has already been bootstrapped/);
   });
 
-  it('does not check the folder if it joined by its own call: then the folder existed before the id', () => {
+  it('does not check the directory if it joined by its own call: then the directory existed before the id', () => {
     const state = stateOf(configOf([1]), [1], 'another');
     assert.equal(impostorOf({ memberId: 1, folderOfGivenId: undefined }, state.directory), undefined);
   });

@@ -94,17 +94,17 @@ describe('planAdd', () => {
     assert.deepEqual(plan.kind === 'change' && plan.change.changes, [{ type: 'add-learner', member: NEW_ID }]);
   });
 
-  it('answers a repeated request of the same folder with the same member', () => {
+  it('answers a repeated request of the same directory with the same member', () => {
     const plan = planAdd(cluster(), request({ name: 'node2', peerAddress: 'host2:1', instance: 'folder2' }), NEW_ID);
     assert.deepEqual([plan.kind, plan.kind === 'exists' && plan.member.id], ['exists', 2]);
   });
 
-  it("answers the key API's call, which names no folder, with the member of that name and address", () => {
+  it("answers the key API's call, which names no directory, with the member of that name and address", () => {
     const plan = planAdd(cluster(), request({ name: 'node2', peerAddress: 'host2:1', instance: '' }), NEW_ID);
     assert.equal(plan.kind, 'exists');
   });
 
-  it('[M1] replaces a member that lost its folder, in one change', () => {
+  it('[M1] replaces a member that lost its directory, in one change', () => {
     const view = cluster({ active: [1, 3] });
     const plan = planAdd(view, request({ name: 'node2', peerAddress: 'host2:1', instance: 'another' }), NEW_ID);
     assert.equal(plan.kind, 'change');
@@ -294,9 +294,9 @@ describe('the directory', () => {
     assert.equal(known.get(2)?.peerAddress, 'host2:1');
   });
 
-  it('[M4] leaves an id to the first folder that took it', () => {
+  it('[M4] leaves an id to the first directory that took it', () => {
     const known = cluster().directory;
-    known.applyPublication({ id: 2, name: 'thief', clientAddress: 'x:1', instance: 'another folder' });
+    known.applyPublication({ id: 2, name: 'thief', clientAddress: 'x:1', instance: 'another directory' });
     assert.equal(known.get(2)?.name, 'node2');
     assert.equal(known.get(2)?.instance, 'folder2');
   });

@@ -1,4 +1,4 @@
-/** Tests a member's lock on a data folder that several machines share, while another process tries to take the folder. */
+/** Tests a member's lock on a data directory that several machines share, while another process tries to take the directory. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { HeldFolder } from '../../../src/core/ownership/ownership.js';
@@ -7,7 +7,7 @@ import { DiskError } from '../../../src/seams/disk.js';
 
 const STILL_MS = 1_000;
 
-/** Simulates a process that holds the folder lock. The test controls its clock and its lock renewals. */
+/** Simulates a process that holds the directory lock. The test controls its clock and its lock renewals. */
 class Held {
   nowMs = 0;
   isThere = true;
@@ -58,8 +58,8 @@ class Claims implements ForeignClaims {
   }
 }
 
-describe('the holder of a shared folder', () => {
-  test('is in doubt when its claim was not renewed for half the time after which another process takes the folder', () => {
+describe('the holder of a shared directory', () => {
+  test('is in doubt when its claim was not renewed for half the time after which another process takes the directory', () => {
     const held = new Held();
     held.nowMs = STILL_MS / 2;
     assert.equal(held.folder.isDoubtful, false);
@@ -82,7 +82,7 @@ describe('the holder of a shared folder', () => {
   });
 });
 
-describe('a process that wants a shared folder', () => {
+describe('a process that wants a shared directory', () => {
   test('takes the claims when none has changed for long enough', () => {
     const claims = new Claims();
     const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);

@@ -44,7 +44,7 @@ describe('a write through a follower', () => {
     }
   });
 
-  it('may have an answer that is too large for one frame', () => {
+  it('may have a response that is too large for one frame', () => {
     const { cluster, follower } = setUp();
     const value = Buffer.alloc(1024 * 1024);
     for (const key of names('key', 33)) follower.ask(putOf(key, value));
@@ -67,7 +67,7 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 
-  it("[R6] is answered although the connection has lost the leader's answer", () => {
+  it("[R6] is answered although the connection has lost the leader's response", () => {
     const { cluster, leader, follower } = setUp();
     const keys = names('key', 60);
     const answers: Answer[] = [];

@@ -54,7 +54,7 @@ describe('Reads', () => {
     assert.deepEqual(answers, ['early']);
   });
 
-  it('[R3] asks again under a new context, and ignores the answer to the former one', () => {
+  it('[R3] asks again under a new context, and ignores the response to the former one', () => {
     const { reads, contexts, answers, source } = setUp();
     reads.add(() => answers.push('served'), FAR);
     reads.issue(source, 1);

@@ -133,7 +133,7 @@ describe('RequestRouter', () => {
     assert.deepEqual(outcomes, ['unknown', true]);
   });
 
-  it('sends an answer in parts if it is too large for one frame', () => {
+  it('sends a response in parts if it is too large for one frame', () => {
     assert.ok(FORWARD_PART_BYTES_MAX + 1024 < TCP_LIMITS.frameBytesMax);
     assert.ok(FORWARD_ANSWER_BYTES_MAX + 1024 < TCP_LIMITS.queues.append.bytes);
     const replies = answerOf(40, 'followed');
@@ -149,7 +149,7 @@ describe('RequestRouter', () => {
     assert.equal(answer?.ok === true && answer.value.kind === 'delete' && answer.value.previous?.length, 40);
   });
 
-  it('reports that the write was applied if its answer is too large to send', () => {
+  it('reports that the write was applied if its response is too large to send', () => {
     for (const [kind, limit] of [
       ['answered', 32505856],
       ['followed', 58720256],

@@ -127,7 +127,7 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
-  it('delays an answer until its entry is applied here, or until the deadline', () => {
+  it('delays a response until its entry is applied here, or until the deadline', () => {
     const told: number[] = [];
     const requests = new Requests();
     for (const index of [5, 6, 7]) requests.delay(index, 10 * index, () => told.push(index));
@@ -175,7 +175,7 @@ describe('Requests', () => {
     assert.deepEqual(ends, ['a outcome-unknown/unknown']);
   });
 
-  it('accepts one answer, from the member that was asked', () => {
+  it('accepts one response, from the member that was asked', () => {
     const requests = new Requests();
     const id = requests.forward(command([]), 2, 1, FAR) ?? 0;
     assert.equal(requests.takeForwarded(id, 3), undefined);

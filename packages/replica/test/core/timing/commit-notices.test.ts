@@ -36,7 +36,7 @@ test('a notice that is replaced between two calls waits for two more', () => {
   assert.deepEqual(sent, [notice(2, 6)]);
 });
 
-test('another message to a member drops its notice, and an answer sends it first', () => {
+test('another message to a member drops its notice, and a response sends it first', () => {
   const { notices, sent } = collecting();
   notices.postpone(notice(2, 5));
   notices.postpone(notice(3, 5));
@@ -68,7 +68,7 @@ test('followers get the last commit index without another write, long before the
   assert.ok(waitedMs < HEARTBEAT_MS / 2, `${waitedMs} ms`);
 });
 
-test('a read at a follower does not wait for the pause: the notice is sent before the answer', () => {
+test('a read at a follower does not wait for the pause: the notice is sent before the response', () => {
   const cluster = new VirtualCluster(3);
   const leader = cluster.theLeader;
   const [follower] = cluster.followers as [VirtualMember, VirtualMember];

@@ -83,7 +83,7 @@ test('a member that sees another candidate waits again', () => {
   assert.equal(dueTick(election, { ...restarted, term: 8 }, [1, 2, 3], 15), 15 + 3 * HEARTBEAT_TICKS);
 });
 
-test('the election waits until all founding entries are applied', () => {
+test('the election waits until all bootstrap entries are applied', () => {
   const election = electionOf(1, new Set([2]));
   assert.equal(election.isDue(founding, applied([], 0), 1), false);
   assert.equal(election.isDue(founding, applied([1], 1), 2), false);

@@ -1,5 +1,5 @@
 /**
- * Under load, the leader confirms reads by sending heartbeats only to the fastest followers, just enough for a quorum. If their answers
+ * Under load, the leader confirms reads by sending heartbeats only to the fastest followers, just enough for a quorum. If their responses
  * are late, it sends heartbeats to the other followers too.
  */
 import assert from 'node:assert/strict';

@@ -138,7 +138,7 @@ export class AuthService {
     });
   }
 
-  /** Judges the caller again after the read, because the answer reveals whether a user exists. */
+  /** Judges the caller again after the read, because the response reveals whether a user exists. */
   #readAsRoot(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState) => void): void {
     this.#read(reply, (auth) => {
       const refusal = this.#owner.refusalOf?.({ kind: 'root' });

@@ -1,4 +1,4 @@
-/** The header of every answer: cluster, member, revision and term. */
+/** The header of every response: cluster, member, revision and term. */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { ResponseHeader } from '@quorate/proto';

@@ -38,12 +38,12 @@ export interface CallContext {
   onCancel(listener: () => void): void;
 }
 
-/** The answer to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
+/** The response to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
 export interface List extends LongAnswer {
   readonly header: ResponseHeader;
-  /** Call this before each slice. Returns the reason if the answer cannot be completed. */
+  /** Call this before each slice. Returns the reason if the response cannot be completed. */
   failure(): RpcFailure | undefined;
-  /** The error for an answer that exceeds the transport's limit. */
+  /** The error for a response that exceeds the transport's limit. */
   tooLarge(bytes: number, bytesMax: number): RpcFailure;
   /** Call this when the results are no longer needed. A second call does nothing. */
   release(): void;

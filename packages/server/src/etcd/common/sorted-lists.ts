@@ -3,7 +3,7 @@
  * request waits if the total number of sorted keys in memory would exceed KEYS_MAX. Requests for ascending key order need no sorting and
  * never wait.
  *
- * A reservation is only an estimate: a range at an earlier revision may have more keys than now. The answer of a write reserves nothing,
+ * A reservation is only an estimate: a range at an earlier revision may have more keys than now. The response of a write reserves nothing,
  * because an applied write must not wait. So every request also reports what it has really sorted, and fails if the memory runs out.
  */
 

@@ -114,6 +114,6 @@ const RIGHTS: Readonly<Record<string, Right>> = {
 /** Throws if the method is missing from RIGHTS. */
 export function rightOf(path: string): Right {
   const right = RIGHTS[path];
-  if (right === undefined) throw new Error(`${path} has no row in the table of rights, so it is not served`);
+  if (right === undefined) throw new Error(`${path} has no row in the permission table, so it is not served`);
   return right;
 }

@@ -1,4 +1,4 @@
-/** Holds the memory of an answer that is sent in slices, and ends the answer if it takes too much. */
+/** Holds the memory of a response that is sent in slices, and ends the response if it takes too much. */
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
 import type { LongAnswer, RangeWalk, Response } from '@quorate/store';
 import { messageTooLarge } from '../common/errors.js';
@@ -31,7 +31,7 @@ export class OpenList implements List {
   readonly #reservation: SortReservation;
   readonly #isWrite: boolean;
 
-  /** The answer's walks must be kept already, or have been created in the current event loop turn. */
+  /** The response's walks must be kept already, or have been created in the current event loop turn. */
   constructor(header: ResponseHeader, { response, walks }: LongAnswer, reservation: SortReservation, isWrite = false) {
     this.header = header;
     this.response = response;

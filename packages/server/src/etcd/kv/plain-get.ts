@@ -28,7 +28,7 @@ const VALUE = 0x2a;
 const COUNT = 0x20;
 /** Maximum key size whose length prefix fits in one byte. */
 const KEY_BYTES_MAX = 0x7f;
-/** Maximum size of an answer without its key and value, that is, of the header, tags, lengths and numbers. */
+/** Maximum size of a response without its key and value, that is, of the header, tags, lengths and numbers. */
 const OTHER_BYTES_MAX = 128;
 
 /** Buffer for encoding responses. It is safe to reuse, because gRPC copies each response. */

@@ -353,7 +353,7 @@ class HttpReply<Response> implements Reply<Response> {
   fail(failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#ends(failure.code);
-    // A list has sent its status already, so only a broken connection can tell the client that the answer is incomplete.
+    // A list has sent its status already, so only a broken connection can tell the client that the response is incomplete.
     if (this.#outgoing.headersSent) this.#outgoing.destroy();
     else answerFailure(this.#outgoing, failure, this.#options.isLast());
     this.#call.over();

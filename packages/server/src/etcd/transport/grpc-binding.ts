@@ -1,4 +1,4 @@
-/** Serves the services over gRPC: decodes requests and encodes answers. */
+/** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
 import { encodingFailed } from '../common/errors.js';

@@ -1,5 +1,5 @@
 /**
- * Sends an answer with many key-values over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
+ * Sends a response with many key-values over gRPC. The response may not fit in memory, so it is encoded in slices as the client reads.
  *
  * A gRPC message starts with its length, so encoding takes two passes: the first computes the size and the second writes the results. A
  * response that fits in one slice needs only one pass.

@@ -1,4 +1,4 @@
-/** Lays out the protobuf encoding of an answer whose key-values are still to be read, once their encoded size is known. */
+/** Lays out the protobuf encoding of a response whose key-values are still to be read, once their encoded size is known. */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import {
@@ -22,7 +22,7 @@ const RESPONSES = 0x1a;
 const NESTED_TAGS = { range: 0x0a, delete: 0x1a, txn: 0x22 } as const;
 type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_TAGS }>;
 
-/** Splits the answer into pieces, in sending order. All walks must be done, and `resultBytes` must hold the size of their results. */
+/** Splits the response into pieces, in sending order. All walks must be done, and `resultBytes` must hold the size of their results. */
 export function piecesOf(list: List, resultBytes: ReadonlyMap<RangeWalk, number>): Piece[] {
   const { walks } = list;
   const split = (response: Response, header: MessageInit<ResponseHeader>): Piece[] => {

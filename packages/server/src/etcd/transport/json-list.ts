@@ -1,5 +1,6 @@
 /**
- * Sends an answer with many key-values as JSON. The key-values are encoded slice by slice, at the pace of the client. Two example responses:
+ * Sends a response with many key-values as JSON. The key-values are encoded slice by slice, at the pace of the client. Two example
+ * responses:
  *
  *     {"header":{...},"kvs":[{...},{...}],"more":true,"count":"2"}
  *     {"header":{...},"succeeded":true,"responses":[{"response_range":{"header":{...},"kvs":[...],"count":"2"}}]}

@@ -90,7 +90,7 @@ function clientOf(t: TestContext, { address }: RunningServer, user?: string): Cl
 
 const isVoter = ({ member }: RunningServer): boolean => !member.door.isLearner();
 
-describe('the table of permissions', () => {
+describe('the permission table', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-rights-'));
   const servers: RunningServer[] = [];
   let first: RunningServer;
@@ -169,7 +169,7 @@ describe('the table of permissions', () => {
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
 
-  it('holds at a member that has missed the deletion of an administrator, except for answers from its old state', async (t) => {
+  it('holds at a member that has missed the deletion of an administrator, except for responses from its old state', async (t) => {
     const { auth } = clientOf(t, first, 'root');
     const operation = { kind: 'auth', change: 'add-user', user: 'former', passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) =>

@@ -13,10 +13,10 @@ import { wrongAnswers } from './verdicts.js';
 const AUTH = SERVICES['etcdserverpb.Auth'];
 const KV = SERVICES['etcdserverpb.KV'];
 
-test('GHSA-q8m4-xhhv-38mg: every method has a row in the table of rights, and none starts without one', async (t) => {
+test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and none starts without one', async (t) => {
   const { etcd } = await runEtcd(t);
   for (const { method } of etcd.services) assert.ok(rightOf(method.path));
-  assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the table of rights/u);
+  assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
   // Only Authenticate is missing from the table, because logging in requires no permission.
@@ -39,7 +39,7 @@ describe('every call through every door', () => {
 });
 
 describe('streams', () => {
-  it('watches are refused in an answer, as etcd does', async (t) => {
+  it('watches are refused in a response, as etcd does', async (t) => {
     const server = await runEtcd(t);
     const tokens = await guard(server);
     const expectations: readonly (readonly [TokenCaller, string])[] = [

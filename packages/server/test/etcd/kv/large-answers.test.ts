@@ -25,7 +25,7 @@ import { JsonSender } from '../../../src/etcd/transport/json-sender.js';
 const KV = SERVICES['etcdserverpb.KV'];
 const FOO = base64('foo');
 
-test('as JSON, an answer may be longer than all that may wait', async (t) => {
+test('as JSON, a response may be longer than all that may wait', async (t) => {
   const server = await runEtcd(t, { waitingBytesMax: 100_000 });
   const value = Buffer.alloc(1_000_001, 'v');
   const key = { key: FOO };
@@ -64,7 +64,7 @@ async function askWithoutReading({ address }: RunningEtcd, path: string, body: s
   return socket;
 }
 
-test('as JSON, clients that do not read delay nobody, and lose their answers in time', async (t) => {
+test('as JSON, clients that do not read delay nobody, and lose their responses in time', async (t) => {
   const givenUp = t.mock.method(JsonSender.prototype, 'giveUp').mock;
   const server = await runEtcd(t, { waitingBytesMax: 1_000_000, unreadMs: 1000 });
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
@@ -115,7 +115,7 @@ test('as JSON, a stream whose client has read everything has no time limit', asy
   leaders.request.destroy();
 });
 
-test('as JSON, where too much text waits, others wait until the client has lost its answer that does not read', async (t) => {
+test('as JSON, where too much text waits, others wait until the client has lost its response that does not read', async (t) => {
   const server = await runEtcd(t, { ...WRITES_AT_ONCE, waitingBytesMax: 1_000_000 });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
@@ -138,11 +138,11 @@ const finding = (door: MemberDoor, keyValue: object): MemberDoor => {
   const store = { range: () => response, alarms: () => [] } as unknown as Store;
   return doorWith(door, { store: () => store });
 };
-/** Wraps the member so that its answers cannot be encoded. */
+/** Wraps the member so that its responses cannot be encoded. */
 const atOnce = (door: MemberDoor): MemberDoor => finding(door, { ...FOUND, version: 0.5, value: bytes('') });
 const FOUND = { key: 'foo', createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 
-test('over gRPC, an answer larger than any client takes is refused', async (t) => {
+test('over gRPC, a response larger than any client takes is refused', async (t) => {
   // The value needs only a `length`, because the encoder rejects the response as too large before it reads any bytes.
   const value = { length: 2 ** 31 };
   const server = await runEtcd(t, { door: (door) => finding(door, { ...FOUND, value }) });
@@ -153,7 +153,7 @@ test('over gRPC, an answer larger than any client takes is refused', async (t) =
   assert.match(error.details, /^grpc: trying to send message larger than max \(\d+ vs\. 2147483647\)$/);
 });
 
-test('a fault in making an answer is answered and reported, in the turn of the member too', async (t) => {
+test('a fault in making a response is answered and reported, in the turn of the member too', async (t) => {
   const thrown: unknown[] = [];
   const inTurn = (door: MemberDoor): MemberDoor =>
     doorWith(atOnce(door), {

@@ -1,4 +1,4 @@
-/** The large answer of a write is sent in slices, and equals the answer that is built at once. */
+/** The large response of a write is sent in slices, and equals the response that is built at once. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DeleteRangeRequest, GRPC_CODES, type MessageInit, SERVICES, TxnRequest } from '@quorate/proto';
@@ -68,7 +68,7 @@ function audited({ entries }: RunningEtcd): unknown[] {
 }
 
 for (const [name, send] of Object.entries(CALLS)) {
-  test(`${name} gives the same answer and audit entry in slices as at once`, async (t) => {
+  test(`${name} gives the same response and audit entry in slices as at once`, async (t) => {
     const [server, reference] = [
       await filled(t, { isAudited: true }),
       await filled(t, { ...WRITES_AT_ONCE, isAudited: true }),
@@ -76,14 +76,14 @@ for (const [name, send] of Object.entries(CALLS)) {
     const store = server.member.door.store() as Store;
     const freeze = t.mock.method(store.readers, 'open');
     assert.deepEqual(await send(server), await send(reference));
-    assert.ok(freeze.mock.callCount() > 0, 'the answer came from a frozen view');
+    assert.ok(freeze.mock.callCount() > 0, 'the response came from a frozen view');
     assert.equal(store.viewCount, 0);
     assert.equal(server.entries.length, 1);
     assert.deepEqual(audited(server), audited(reference));
   });
 }
 
-test('an answer that cannot be completed says whether a write was applied', () => {
+test('a response that cannot be completed says whether a write was applied', () => {
   const response = unreadRange(1);
   const header = { clusterId: 0n, memberId: 0n, raftTerm: 0, revision: 1 };
   const failureOf = (walk: Partial<RangeWalk>, isWrite: boolean): unknown[] => {

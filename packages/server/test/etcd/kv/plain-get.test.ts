@@ -17,7 +17,7 @@ function isPlain(bytes: Uint8Array): boolean {
   return true;
 }
 
-test('a short key without options takes the short path, and nothing else does', () => {
+test('a short key without options takes the fast path, and nothing else does', () => {
   const options = [
     { limit: 1 },
     { revision: 1 },
@@ -34,13 +34,13 @@ test('a short key without options takes the short path, and nothing else does', 
   }
 });
 
-test('malformed reads never take the short path', () => {
+test('malformed reads never take the fast path', () => {
   const rest = fc.array(fc.constantFrom(0, 1, 2, 0x0a, 0x38, 0x81), { maxLength: 6 });
   const taken = fc.sample(rest, { numRuns: 3_000, seed: 18 }).filter((bytes) => isPlain(Uint8Array.of(0x0a, ...bytes)));
   assert.ok(taken.length > 0);
 });
 
-test("the bytes of a read's answer are those of the message", () => {
+test("the bytes of a read's response are those of the message", () => {
   const number = fc.constantFrom(1, 127, 128, 2 ** 31, Number.MAX_SAFE_INTEGER);
   const keyValue = fc.record({
     key: fc.constantFrom(1, 49, 127).map((length) => '\xff'.repeat(length)),

@@ -41,7 +41,7 @@ const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
 const key = sized([0, 1, 127, 128, 300, 16_383, 16_384]);
 const value = sized([0, 1, 127, 128, 16_383, 16_384, 70_000, 2 ** 21 - 1, 2 ** 21]);
 
-test('a key and a value take the short path, whatever their sizes, with the same command as the ordinary path', () => {
+test('a key and a value take the fast path, whatever their sizes, with the same command as the ordinary path', () => {
   fc.assert(
     fc.property(key, value, (aKey, aValue) => {
       const isShort = check(PutRequest.encode({ key: aKey, value: aValue }));
@@ -111,7 +111,7 @@ const refusal = (code: Failure['code']): Failure => ({
 const identity = fc.oneof(fc.nat(2 ** 31 - 1), fc.maxSafeNat());
 const number = fc.oneof(fc.constantFrom(0, 127, 128, 16_383, 16_384, 2 ** 31 - 1, 2 ** 31, 2 ** 32), fc.maxSafeNat());
 
-test('the bytes of an answer are those of the message', () => {
+test('the bytes of a response are those of the message', () => {
   fc.assert(
     fc.property(identity, identity, fc.array(fc.tuple(number, number)), (clusterId, memberId, answers) => {
       const state = { clusterId, memberId, revision: 0, raftTerm: 0 };
@@ -125,7 +125,7 @@ test('the bytes of an answer are those of the message', () => {
   );
 });
 
-test('a plain put gets the same answer on both paths, however the member ends it', async (t) => {
+test('a plain put gets the same response on both paths, however the member ends it', async (t) => {
   let end: Result<Response> | number = 0;
   const answering = (door: MemberDoor): MemberDoor =>
     doorWith(door, {

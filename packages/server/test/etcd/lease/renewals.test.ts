@@ -54,7 +54,7 @@ class Member {
     this.deadlineMs = this.moment.monotonicMs + 1000 * ttlSeconds + slackMs;
   }
 
-  /** Renews the lease at the given time and returns the answer. */
+  /** Renews the lease at the given time and returns the response. */
   renew(monotonicMs: number, wallMs: number = monotonicMs): string {
     this.moment = { monotonicMs, wallMs };
     let answer = 'none';

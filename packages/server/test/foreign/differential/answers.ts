@@ -1,9 +1,9 @@
-/** Makes answers comparable: removes the fields that differ between any two clusters, and keeps all others. */
+/** Makes responses comparable: removes the fields that differ between any two clusters, and keeps all others. */
 import { isDeepStrictEqual } from 'node:util';
 import type { JsonObject, JsonValue, Method } from '@quorate/proto';
 import type { Outcome } from '../support/grpc-client.js';
 
-/** An answer as plain data. */
+/** A response as plain data. */
 export interface Answer {
   readonly code: number;
   readonly message: string;
@@ -30,7 +30,7 @@ export function masked(value: JsonValue): JsonValue {
   return Object.fromEntries(kept.map(([name, field]) => [name, masked(field)]));
 }
 
-/** Whether two answers to the gRPC method `name` are equivalent. */
+/** Whether two responses to the gRPC method `name` are equivalent. */
 export function isSame(name: string, one: Answer, other: Answer): boolean {
   if (name === 'LeaseTimeToLive') return isDeepStrictEqual(...timeToLivePair(one, other));
   return isDeepStrictEqual(one, other);

@@ -5,7 +5,7 @@ import type { GrpcClient, Status } from '../support/grpc-client.js';
 /** Methods that block on an empty request instead of answering, both in Quorate and in etcd. */
 const WAITING: ReadonlySet<string> = new Set(['/v3lockpb.Lock/Lock', '/v3electionpb.Election/Campaign']);
 
-/** Allowed differences: methods that etcd 3.4 lacks, and answers that newer versions have changed. */
+/** Allowed differences: methods that etcd 3.4 lacks, and responses that newer versions have changed. */
 const NEWER: ReadonlySet<string> = new Set([
   '/etcdserverpb.Maintenance/Downgrade',
   '/etcdserverpb.Auth/AuthStatus',

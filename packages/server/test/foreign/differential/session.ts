@@ -1,7 +1,7 @@
 /**
- * Sends the same random requests to a real etcd and to Quorate, one at a time, and compares every answer.
+ * Sends the same random requests to a real etcd and to Quorate, one at a time, and compares every response.
  *
- * Requests are generated from the seed and from earlier answers. Once the two servers have answered differently, the seed no longer
+ * Requests are generated from the seed and from earlier responses. Once the two servers have answered differently, the seed no longer
  * reproduces the rest of the run.
  */
 import { type MessageInit, type ResponseHeader, SERVICES, type WatchCreateRequest } from '@quorate/proto';
@@ -89,7 +89,7 @@ export class DifferentialSession {
     const outcomes = await Promise.all(
       this.#clients.map((client, i) =>
         ask(client, call).catch((cause: unknown) => {
-          throw new Error(`request ${step}: no answer from ${SYSTEMS[i]} to ${showCall(call)}`, { cause });
+          throw new Error(`request ${step}: no response from ${SYSTEMS[i]} to ${showCall(call)}`, { cause });
         }),
       ),
     );
@@ -184,8 +184,8 @@ async function ask(client: GrpcClient, { method, request, path, bytes }: Call): 
 }
 
 /**
- * If the server chose the id of a granted lease, returns that id and masks it in the answer. etcd and Quorate choose different ids, so
- * their answers would otherwise never match.
+ * If the server chose the id of a granted lease, returns that id and masks it in the response. etcd and Quorate choose different ids, so
+ * their responses would otherwise never match.
  */
 function grantedByServer(call: Call, outcome: Outcome<unknown>): bigint | undefined {
   if (call.method.name !== 'LeaseGrant' || (call.request as { ID?: bigint }).ID !== 0n) return undefined;

@@ -83,7 +83,7 @@ export async function etcdctl(
   return command.ended();
 }
 
-/** Normalizes output so that Quorate and etcd can be compared. Addresses, folders and run-specific values become placeholders. */
+/** Normalizes output so that Quorate and etcd can be compared. Addresses, directories and run-specific values become placeholders. */
 export function comparable(system: ForeignSystem, text: string): string {
   let shown = text.replaceAll(system.folder, 'FOLDER');
   for (const { name, endpoint, peerUrl } of system.members) {

@@ -1,4 +1,4 @@
-/** A small gRPC client on node:http2. It shows a server's answers exactly, and can send requests that no other client would. */
+/** A small gRPC client on node:http2. It shows a server's responses exactly, and can send requests that no other client would. */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { GRPC_PREFIX_BYTES, type MessageInit, type Method } from '@quorate/proto';
 
@@ -141,7 +141,7 @@ export class GrpcClient {
   callBytes(path: string, message: Uint8Array): Promise<Status & { readonly bytes: Buffer | undefined }> {
     return new Promise((resolve, reject) => {
       const stream = this.#open(path);
-      const timer = setTimeout(() => stream.destroy(new Error(`${path}: no answer`)), CALL_TIMEOUT_MS);
+      const timer = setTimeout(() => stream.destroy(new Error(`${path}: no response`)), CALL_TIMEOUT_MS);
       const unframer = new Unframer();
       let bytes: Buffer | undefined;
       stream.on('data', (chunk: Buffer) => {

@@ -1,6 +1,6 @@
 /**
  * Installs and runs etcd's client libraries for other languages. Each library is driven by a small program in ../clients, which makes
- * calls and prints the answers. The language's package manager installs the library into a temporary folder.
+ * calls and prints the responses. The language's package manager installs the library into a temporary directory.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { cp } from 'node:fs/promises';
@@ -61,7 +61,7 @@ export const JAVA: Language = {
 export const GO: Language = {
   tools: ['go'],
   install: async (folder) => {
-    // Build in a copy of the source folder, because Go modifies the module files.
+    // Build in a copy of the source directory, because Go modifies the module files.
     await cp(path.join(SOURCES, 'go'), folder, { recursive: true });
     const program = path.join(folder, 'program');
     // tools/install-test-tools.sh builds etcd with the same caches, so most packages are compiled already.
@@ -92,7 +92,7 @@ export class ClientProgram {
     this.#child.once('close', (code) => this.#lost(new Error(`${program} ended with ${code}:\n${this.#errors}`)));
   }
 
-  /** Sends one line to the program and resolves with its answer. Rejects if the program exits first. */
+  /** Sends one line to the program and resolves with its response. Rejects if the program exits first. */
   ask(line: string): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ resolve, reject });

@@ -39,7 +39,7 @@ export class ForeignMember {
     await this.#process.kill(signal);
   }
 
-  /** The member's answer to Status; undefined if it does not answer. */
+  /** The member's response to Status; undefined if it does not answer. */
   async status(): Promise<StatusResponse | undefined> {
     const client = new GrpcClient(this.endpoint);
     try {
@@ -97,7 +97,7 @@ export class ForeignSystem {
     return system;
   }
 
-  /** A temporary folder for the members' data and the files of a test. */
+  /** A temporary directory for the members' data and the files of a test. */
   get folder(): string {
     return this.#servers.folder;
   }

@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import { TOOLS } from '@quorate/testkit/common/tools';
 
 /**
- * Returns the path of etcd or etcdctl 3.7. The path comes from the environment variable `ETCD` or `ETCDCTL`, and defaults to the folder
+ * Returns the path of etcd or etcdctl 3.7. The path comes from the environment variable `ETCD` or `ETCDCTL`, and defaults to the directory
  * where CI builds these programs.
  *
  * If the program is missing, skips the test and returns undefined. Unlike optionalTool(), this function does not fail in CI.

@@ -229,7 +229,7 @@ export class Client {
     return true;
   }
 
-  /** Copies the parts of the answer that the history needs. */
+  /** Copies the parts of the response that the history needs. */
   #learn(operation: Operation, response: Response): void {
     if (response.kind === 'error') {
       throw new Violation('answer', `${operation.kind} ${operation.key}: ${response.code}`);

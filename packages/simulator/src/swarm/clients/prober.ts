@@ -3,7 +3,7 @@
  * - members that have just learnt of a leader;
  * - members that are still in an old term when a newer leader commits.
  *
- * claims.ts checks that no answer is stale. Refusing the read or not answering is allowed.
+ * claims.ts checks that no response is stale. Refusing the read or not answering is allowed.
  */
 import type { Member } from '../../world/member.js';
 import type { World } from '../../world/world.js';

@@ -146,7 +146,7 @@ export class StoreClient {
     schedule.after(this.#random.between(0, CALL_MS_MAX), () => {
       this.#noteArrival(question, member);
       const isThere = member.execute(data, (result) => {
-        // Copy the answer, because its values are views into memory that may change.
+        // Copy the response, because its values are views into memory that may change.
         if (result.ok && question.outcome === 'pending') question.answer = comparable(result.value);
         this.#answerLater(end, outcomeOf(result));
       });

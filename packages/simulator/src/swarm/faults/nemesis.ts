@@ -298,7 +298,7 @@ export class Nemesis {
   }
 }
 
-/** Wipes the disk of a member that has rejected its data folder, as an operator would. */
+/** Wipes the disk of a member that has rejected its data directory, as an operator would. */
 function replaceIfRefused(member: Member): void {
   if (member.refused) member.wipe();
 }

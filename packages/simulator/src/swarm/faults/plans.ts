@@ -257,7 +257,7 @@ function* jointChanges(stage: Stage): Plan {
   if (isJoint()) stage.membership.reconfigure();
 }
 
-/** Corrupts a stopped member's disk. If the member then rejects its data folder, an operator replaces the member. */
+/** Corrupts a stopped member's disk. If the member then rejects its data directory, an operator replaces the member. */
 function* damagedDisk(stage: Stage): Plan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -315,7 +315,7 @@ function* retiringLeader(stage: Stage): Plan {
 }
 
 /**
- * Fault plan: a founding member must not bootstrap the cluster again after losing its disk.
+ * Fault plan: a bootstrap member must not bootstrap the cluster again after losing its disk.
  *
  * The member loses its disk just after the cluster has committed the entry that records the member's first start. The other members then
  * restart, before they have persisted the new commit index.

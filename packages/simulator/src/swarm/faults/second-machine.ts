@@ -1,7 +1,7 @@
 /**
- * Simulates two processes that use one data folder. The first process is paused or wrongly presumed dead, and a second machine starts the
- * same member. If the second process acquires the folder, it takes over in the cluster. Later the first process resumes, with its frames,
- * writes and client requests still pending.
+ * Simulates two processes that use one data directory. The first process is paused or wrongly presumed dead, and a second machine starts
+ * the same member. If the second process acquires the directory, it takes over in the cluster. Later the first process resumes, with its
+ * frames, writes and client requests still pending.
  */
 import type { Plan, Stage } from './stage.js';
 

@@ -1,5 +1,5 @@
 /**
- * Corrupts the durable data of a stopped member. On restart, the member must either reject its data folder or recover everything that it
+ * Corrupts the durable data of a stopped member. On restart, the member must either reject its data directory or recover everything that it
  * had considered durable (the check named `kept promises`).
  *
  * This file injects only damage that a member can detect, such as a flipped bit anywhere. A member cannot detect the loss of the log's last

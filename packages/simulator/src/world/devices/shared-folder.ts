@@ -1,7 +1,7 @@
 /**
- * Simulates a data folder shared by several machines. The operating system cannot tell whether the process that owns such a folder is
- * alive. The owner therefore renews its lock on the folder periodically. Another process may take over the folder if the renewals stop for
- * long enough.
+ * Simulates a data directory shared by several machines. The operating system cannot tell whether the process that owns such a directory is
+ * alive. The owner therefore renews its lock on the directory periodically. Another process may take over the directory if the renewals
+ * stop for long enough.
  */
 import {
   DiskError,
@@ -15,12 +15,12 @@ import type { Scenario } from '../scenario.js';
 import type { Schedule } from '../schedule.js';
 
 /**
- * Number of election timeouts after which a data folder's lock expires unless its owner renews it. Another process may then take over the
- * folder.
+ * Number of election timeouts after which a data directory's lock expires unless its owner renews it. Another process may then take over
+ * the directory.
  */
 const STILL_ELECTIONS = 3;
 /**
- * Number of times that a process checks the owner's lock while waiting to take over the data folder. The wait lasts STILL_ELECTIONS
+ * Number of times that a process checks the owner's lock while waiting to take over the data directory. The wait lasts STILL_ELECTIONS
  * election timeouts.
  */
 const LOOKS = 40;
@@ -29,7 +29,7 @@ export interface FolderUser {
   readonly loop: EventLoop;
   /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if the process has ended. */
   readonly enter: (run: () => void) => void;
-  /** Called when another process has taken over the folder. */
+  /** Called when another process has taken over the directory. */
   readonly lost: (error: DiskError) => void;
 }
 
@@ -46,7 +46,7 @@ export class SharedFolder {
     this.#renewMs = diskLatencyMinMs;
   }
 
-  /** Claims the folder unconditionally. Used after a restart on the same machine or after a successful takeover. */
+  /** Claims the directory unconditionally. Used after a restart on the same machine or after a successful takeover. */
   claim({ loop, enter, lost }: FolderUser): Ownership {
     this.#claimed += 1;
     const claim = `${this.#claimed}`;
@@ -64,7 +64,7 @@ export class SharedFolder {
     });
   }
 
-  /** Tries to take over the folder from another machine, and reports success to `done`. Gives up when `isOver` returns true. */
+  /** Tries to take over the directory from another machine, and reports success to `done`. Gives up when `isOver` returns true. */
   take(isOver: () => boolean, done: (isTaken: boolean) => void): void {
     const takeover = new Takeover(this.#claims, this.#claims.names, this.#stillMs, this.#schedule.nowMs);
     const look = (): void => {
@@ -76,7 +76,7 @@ export class SharedFolder {
   }
 }
 
-/** Tracks in memory which processes claim to own the folder. Each claim has a renewal counter that serves as a heartbeat. */
+/** Tracks in memory which processes claim to own the directory. Each claim has a renewal counter that serves as a heartbeat. */
 class Claims implements ForeignClaims {
   readonly #renewals = new Map<string, number>();
   readonly #taken = new Map<string, number>();
@@ -90,7 +90,7 @@ class Claims implements ForeignClaims {
     this.#renewals.set(claim, 0);
   }
 
-  /** Renews a process's lock on the folder. Returns false if another process has taken over the folder. */
+  /** Renews a process's lock on the directory. Returns false if another process has taken over the directory. */
   renew(claim: string): boolean {
     const renewals = this.#renewals.get(claim);
     if (renewals !== undefined) this.#renewals.set(claim, renewals + 1);
