@@ -7,8 +7,8 @@ export { nodePlatform } from './adapters/system/platform.js';
 export { type Beginning, type Booted, type BootOptions, boot } from './core/boot/boot.js';
 export {
   type BootAnswer,
+  type BootstrapList,
   type Caller,
-  type FoundingList,
   type JoinAnswer,
   type JoiningMember,
   StartRefused,
@@ -23,7 +23,7 @@ export {
   remembered,
 } from './core/boot/may-bootstrap.js';
 export type { RecoveredState } from './core/boot/recovery.js';
-export { writeRestoredFolder } from './core/boot/restored-folder.js';
+export { writeRestoredDirectory } from './core/boot/restored-directory.js';
 export type { Failure, Result } from './core/common/failure.js';
 export { REPLICA_LIMITS, type ReplicaLimits } from './core/common/limits.js';
 export type { ReplicaOptions } from './core/common/options.js';
@@ -32,7 +32,7 @@ export type { AddRequest } from './core/members/membership.js';
 export type { PeerView } from './core/members/peer-view.js';
 export { RESTORED_PREFIX, restoredMarks } from './core/members/restores.js';
 export { type ClusterReport, secondCluster } from './core/members/second-cluster.js';
-export { HeldFolder, type Ownership } from './core/ownership/ownership.js';
+export { HeldDirectory, type Ownership } from './core/ownership/ownership.js';
 export { type ForeignClaims, Takeover } from './core/ownership/takeover.js';
 export type { Replica } from './core/replica.js';
 export type { AdminAnswer, AdminOperation } from './core/requests/admin.js';

@@ -19,7 +19,7 @@ export const rights: readonly Mutant[] = [
     bug: 'B78',
     name: 'users-sleep-after-a-snapshot',
     planted: 'store: after a restart or a snapshot, permissions count only from the next change of users or roles on',
-    edits: [inStore('auth/rights', 'new Judge(this.#state,', 'new Judge({ ...NO_AUTH },')],
+    edits: [inStore('auth/permissions', 'new Judge(this.#state,', 'new Judge({ ...NO_AUTH },')],
   },
   {
     ...found,

@@ -29,8 +29,8 @@ export const operators: readonly Mutant[] = [
     planted:
       'bootstrap: a member with an empty directory bootstraps the cluster on its list once nobody else has answered for a while',
     kind: 'safety',
-    edits: [inReplica('core/boot/founding', 'isLastCall && answered >= quorum', 'isLastCall')],
-    test: replicaTest('core/boot/founding'),
+    edits: [inReplica('core/boot/static-bootstrap', 'isLastCall && answered >= quorum', 'isLastCall')],
+    test: replicaTest('core/boot/static-bootstrap'),
   },
   {
     bug: 'own',

@@ -10,8 +10,8 @@ export const storage: readonly Mutant[] = [
     name: 'living-holder-overlooked',
     planted: 'directory lock: a process takes a directory that another one has open',
     kind: 'safety',
-    edits: [inReplica('adapters/disk/folder-lock', "if (state === 'alive')", "if (state === 'nobody')")],
-    test: replicaTest('adapters/disk/folder-lock'),
+    edits: [inReplica('adapters/disk/directory-lock', "if (state === 'alive')", "if (state === 'nobody')")],
+    test: replicaTest('adapters/disk/directory-lock'),
     outOfReach: LOCKS,
   },
   {
@@ -20,7 +20,7 @@ export const storage: readonly Mutant[] = [
     planted: 'disk: a process that stood still writes on, though another one may have taken its directory meanwhile',
     kind: 'safety',
     edits: [inReplica('adapters/disk/file-disk', 'if (this.#lock?.isDoubtful !== true)', 'if (this.#lock !== null)')],
-    test: replicaTest('adapters/disk/folder-lock'),
+    test: replicaTest('adapters/disk/directory-lock'),
     outOfReach: LOCKS,
   },
   {
@@ -70,7 +70,7 @@ export const storage: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inReplica(
-        'core/boot/founding',
+        'core/boot/static-bootstrap',
         'if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted))',
         'if (true)',
       ),
@@ -81,11 +81,11 @@ export const storage: readonly Mutant[] = [
       ),
       inReplica(
         'core/maintenance/stop-conditions',
-        "if (taken === '' || taken === folderOfGivenId)",
+        "if (taken === '' || taken === directoryOfGivenId)",
         'if (taken !== undefined)',
       ),
     ],
-    test: replicaTest('core/boot/founding'),
+    test: replicaTest('core/boot/static-bootstrap'),
   },
   {
     bug: 'B35',

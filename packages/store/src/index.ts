@@ -21,7 +21,7 @@ export * from './model/auth-types.js';
 export type { StoreOptions } from './model/options.js';
 export type { Platform } from './model/platform.js';
 export * from './model/types.js';
-export { isUnread, type LongAnswer, unreadRange } from './read/long-answer.js';
+export { isUnread, type LongAnswer, unreadRange } from './read/long-response.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './read/range.js';
 export { AbortedRead, type RangeWalk } from './read/range-walk.js';
 export type { StoreLoader } from './snapshot/loader.js';

@@ -16,7 +16,7 @@
  */
 
 import type { Demand } from './auth/judge.js';
-import { Rights } from './auth/rights.js';
+import { Rights } from './auth/permissions.js';
 import { unreachable } from './bytes/bytes.js';
 import { type ControlOperation, isControl } from './codec/control.js';
 import { PlainPutReader } from './codec/plain-put.js';
@@ -57,7 +57,7 @@ import {
   type WriteLimits,
 } from './model/types.js';
 import { EarlierCounts } from './read/earlier-counts.js';
-import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-answer.js';
+import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-response.js';
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './read/range.js';
 import { RangeWalk } from './read/range-walk.js';
 import type { ReadView } from './read/read-view.js';

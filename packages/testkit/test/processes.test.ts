@@ -32,7 +32,7 @@ async function standIn(script: string): Promise<ProcessMember> {
     name: 'stand-in',
     address,
     peerAddress: `127.0.0.1:${peerPort}`,
-    dataFolder: path.join(folder, String(port)),
+    dataDirectory: path.join(folder, String(port)),
     command: [process.execPath, '-e', script, address],
     workingFolder: folder,
   });

@@ -109,7 +109,7 @@ export class Place {
       name: this.name,
       address: `${host}:2379`,
       peerAddress: `${host}:2380`,
-      dataFolder: this.path(data),
+      dataDirectory: this.path(data),
       command: command.map((word) => this.path(word)),
       workingFolder: path.dirname(this.path(data)),
       env: this.#env,

@@ -240,7 +240,7 @@ export class Pods {
       if (pod.hasLostVolume) {
         pod.hasLostVolume = false;
         pod.member.wipe();
-        mkdirSync(pod.member.dataFolder);
+        mkdirSync(pod.member.dataDirectory);
       }
       pod.member.start();
       await pod.member.exited;

@@ -52,7 +52,7 @@ describe('quorate-etcd', () => {
   it('starts from variables alone, on several addresses, and reports to the service manager when it serves', () =>
     withMembers(1, async (servers) => {
       const { folder } = servers;
-      const { name, address, peerAddress, dataFolder } = servers.member(0);
+      const { name, address, peerAddress, dataDirectory } = servers.member(0);
       const [also = 0, metrics = 0, peerAlso = 0] = await freePorts(3);
       const settings = {
         ...servers.flagsOf(0),
@@ -76,7 +76,7 @@ describe('quorate-etcd', () => {
         name,
         address,
         peerAddress,
-        dataFolder,
+        dataDirectory,
         command: QUORATE_ETCD,
         workingFolder: folder,
         env,

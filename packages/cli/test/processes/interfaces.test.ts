@@ -40,9 +40,9 @@ describe('a member listens', () => {
     command: readonly string[],
     env: Record<string, string> = {},
   ): ProcessMember {
-    const dataFolder = path.join(folder, name);
+    const dataDirectory = path.join(folder, name);
     const address = `127.0.0.1:${port}`;
-    member = new ProcessMember({ name, address, peerAddress: '', dataFolder, command, workingFolder: folder, env });
+    member = new ProcessMember({ name, address, peerAddress: '', dataDirectory, command, workingFolder: folder, env });
     member.start();
     return member;
   }

@@ -35,10 +35,17 @@ describe('the last of three members', () => {
   after(() => cluster?.stop());
 
   /** Restarts the surviving member with the given data directory and flags. */
-  function startAgain(dataFolder: string, ...flags: readonly string[]): ProcessMember {
+  function startAgain(dataDirectory: string, ...flags: readonly string[]): ProcessMember {
     const { name, address, peerAddress } = survivor;
     const command = [...serveCommand(), '--env-file', path.join(cluster.folder, `${name}.env`), ...flags];
-    successor = new ProcessMember({ name, address, peerAddress, dataFolder, command, workingFolder: cluster.folder });
+    successor = new ProcessMember({
+      name,
+      address,
+      peerAddress,
+      dataDirectory,
+      command,
+      workingFolder: cluster.folder,
+    });
     successor.start();
     return successor;
   }
@@ -73,6 +80,6 @@ describe('the last of three members', () => {
   });
 
   it('is forced to continue alone', async () => {
-    await goesOn(startAgain(survivor.dataFolder, '--force-new-cluster'));
+    await goesOn(startAgain(survivor.dataDirectory, '--force-new-cluster'));
   });
 });

@@ -9,7 +9,7 @@ import { expectStatus, removeMember, startCluster, statusOf } from './support.js
 const HASTY = 'QUORATE_HEARTBEAT_INTERVAL=20ms\nQUORATE_ELECTION_TIMEOUT=100ms\n';
 
 function configure(member: ProcessMember, lines: string): void {
-  appendFileSync(`${member.dataFolder}.env`, lines);
+  appendFileSync(`${member.dataDirectory}.env`, lines);
 }
 
 it('[M9] bootstrap members that were all removed bootstrap nothing, rejoin through a later address, and stay out after a removal by hand', async (t) => {

@@ -19,12 +19,12 @@ test('generated certificates name their users, until one command revokes them', 
   await quorate(['certificates', 'node1', 'node2', '--client', 'alice', '--dir', env.QUORATE_TLS_DIR]);
   const [httpPort = 0, peerPort = 0] = await freePorts(2);
   const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];
-  const dataFolder = path.join(workingFolder, 'node1');
+  const dataDirectory = path.join(workingFolder, 'node1');
   const member = new ProcessMember({
     name: 'node1',
     address,
     peerAddress,
-    dataFolder,
+    dataDirectory,
     command: serveCommand(),
     workingFolder,
     env: {
@@ -32,7 +32,7 @@ test('generated certificates name their users, until one command revokes them', 
       SERVER_ADDRESS: address,
       SERVICE_RAFT_ADDR: peerAddress,
       SERVICE_RAFT_NODE_ID: 'node1',
-      SERVICE_RAFT_STORE_DIR: dataFolder,
+      SERVICE_RAFT_STORE_DIR: dataDirectory,
       SERVICE_RAFT_LEADER: 'true',
       QUORATE_ROOT_PASSWORD: 'a good password',
     },

@@ -113,19 +113,19 @@ test('the list of members shows the URLs of ports that need TLS with https, and 
   await quorate(['certificates', '--dir', certificates]);
   const [httpPort, peerPort] = await freePorts(2);
   const [address, peerAddress] = [`127.0.0.1:${httpPort}`, `127.0.0.1:${peerPort}`];
-  const dataFolder = path.join(workingFolder, 'node1');
+  const dataDirectory = path.join(workingFolder, 'node1');
   const member = new ProcessMember({
     name: 'node1',
     address,
     peerAddress,
-    dataFolder,
+    dataDirectory,
     command: serveCommand(),
     workingFolder,
     env: {
       SERVER_ADDRESS: address,
       SERVICE_RAFT_ADDR: peerAddress,
       SERVICE_RAFT_NODE_ID: 'node1',
-      SERVICE_RAFT_STORE_DIR: dataFolder,
+      SERVICE_RAFT_STORE_DIR: dataDirectory,
       SERVICE_RAFT_LEADER: 'true',
       QUORATE_TLS_DIR: certificates,
     },

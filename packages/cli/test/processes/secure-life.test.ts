@@ -195,7 +195,7 @@ describe('a cluster that is secure from its first start', () => {
     await first.kill();
     for (const member of [first, second, third]) member.wipe();
     const peer = ['--initial-advertise-peer-urls', `https://${first.peerAddress}`];
-    await command('snapshot', 'restore', backup, '--data-dir', first.dataFolder, '--name', first.name, ...peer);
+    await command('snapshot', 'restore', backup, '--data-dir', first.dataDirectory, '--name', first.name, ...peer);
     await start(first, second, third);
     assert.deepEqual(await writer.missingAt(clientOf([third]), saved), []);
     writer = new SteadyWriter(clientOf([first, second], { user: 'app', password: 'the password of app' }), 'app/new/');

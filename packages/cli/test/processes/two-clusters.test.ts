@@ -48,9 +48,9 @@ describe('three members with TLS and users', () => {
 
   it('[M9] a member that is forced beside a working majority is not ready, and serves only its status and a backup', async (t) => {
     await first.kill('SIGTERM');
-    const command = [...shortLivedCommand(), '--env-file', `${first.dataFolder}.env`, '--force-new-cluster'];
-    const { name, address, peerAddress, dataFolder } = first;
-    const forced = new ProcessMember({ name, address, peerAddress, dataFolder, command, workingFolder: root });
+    const command = [...shortLivedCommand(), '--env-file', `${first.dataDirectory}.env`, '--force-new-cluster'];
+    const { name, address, peerAddress, dataDirectory } = first;
+    const forced = new ProcessMember({ name, address, peerAddress, dataDirectory, command, workingFolder: root });
     t.after(() => forced.kill());
     forced.start();
     await expectYielding(forced, /has two leaders/);
@@ -65,7 +65,7 @@ describe('three members with TLS and users', () => {
 
   it('[M9] a wiped first member that lists only itself is not ready', async () => {
     first.wipe();
-    appendFileSync(`${first.dataFolder}.env`, `SERVICE_RAFT_JOIN_ADDR=${first.address}\n`);
+    appendFileSync(`${first.dataDirectory}.env`, `SERVICE_RAFT_JOIN_ADDR=${first.address}\n`);
     first.start();
     await expectYielding(first, /node1 is a cluster of its own, .* dials its peer address/);
     for (const other of others) await other.waitReady();
@@ -76,7 +76,7 @@ describe('three members with TLS and users', () => {
     for (const member of others) {
       member.wipe();
       const flags = ['--name', member.name, '--initial-advertise-peer-urls', `https://${member.peerAddress}`];
-      const restored = await quorate(['snapshot', 'restore', backup, '--data-dir', member.dataFolder, ...flags]);
+      const restored = await quorate(['snapshot', 'restore', backup, '--data-dir', member.dataDirectory, ...flags]);
       assert.equal(restored.code, 0, restored.err);
       member.start();
     }

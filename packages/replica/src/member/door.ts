@@ -18,7 +18,7 @@ import type { Replica } from '../core/replica.js';
 import { type Behind, behindOf } from '../core/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
 import { FrozenState, type StateChunks, type StateMachine } from '../core/state/state-machine.js';
-import type { FolderIds } from '../wal/format/snapshot-header.js';
+import type { DirectoryIds } from '../wal/format/snapshot-header.js';
 import { SnapshotFramer } from '../wal/format/snapshot-stream.js';
 import {
   type Consistency,
@@ -29,7 +29,7 @@ import {
 } from './interface/api.js';
 import type { LongWaiter, ServedDoor } from './user-door.js';
 
-export interface DoorOptions extends FolderIds {
+export interface DoorOptions extends DirectoryIds {
   readonly quotaBytes: number;
   /** Receives errors thrown by listeners. The member keeps running after such an error. */
   readonly faulted: (error: unknown) => void;
@@ -229,7 +229,7 @@ function rethrow(error: unknown): never {
  * same key.
  */
 export function backupOf(
-  ids: FolderIds,
+  ids: DirectoryIds,
   { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
 ): StateSnapshot {
   const view = store.freeze();
@@ -241,7 +241,7 @@ export function backupOf(
 }
 
 /** Releases the view when done. */
-function streamState(ids: FolderIds, state: FrozenState, revision: number): StateSnapshot {
+function streamState(ids: DirectoryIds, state: FrozenState, revision: number): StateSnapshot {
   const framer = new SnapshotFramer(nodePlatform, ids, state.metadata);
   let source: StateChunks | undefined = state.chunks();
   state.allowAbort(() => {

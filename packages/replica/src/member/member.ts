@@ -21,14 +21,14 @@ import { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
 import { peerTransport } from './peer-transport.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
-import { foundingList } from './start/join-answer.js';
-import { OpenFolder } from './start/open-folder.js';
+import { bootstrapList } from './start/join-result.js';
+import { OpenDirectory } from './start/open-directory.js';
 import { start } from './start/start.js';
 
 /** Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. */
 export async function open(options: OpenOptions): Promise<Member> {
   const settings = memberSettings(options);
-  const folder = await OpenFolder.claim(settings.dir);
+  const folder = await OpenDirectory.claim(settings.dir);
   try {
     const member = await openSecured(folder, settings);
     return new CheckedMember(member, ownerDoor(member.door));
@@ -39,7 +39,7 @@ export async function open(options: OpenOptions): Promise<Member> {
 }
 
 /** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
-async function openSecured(folder: OpenFolder, settings: MemberSettings): Promise<Member> {
+async function openSecured(folder: OpenDirectory, settings: MemberSettings): Promise<Member> {
   const trace = guardedTrace(settings.trace, settings.onFault);
   const { transport, close } = await peerTransport(settings, trace);
   try {
@@ -53,7 +53,7 @@ async function openSecured(folder: OpenFolder, settings: MemberSettings): Promis
 }
 
 async function openIn(
-  folder: OpenFolder,
+  folder: OpenDirectory,
   settings: MemberSettings,
   transport: Transport,
   trace: Tracer,
@@ -100,7 +100,7 @@ async function openIn(
       memberId,
       peers,
       instance,
-      folderOfGivenId: cluster !== undefined || isListed ? instance : undefined,
+      directoryOfGivenId: cluster !== undefined || isListed ? instance : undefined,
       faulted: faultsTo(onFault),
       listen,
       alsoListen,
@@ -114,6 +114,6 @@ async function openIn(
 }
 
 function beginningOf({ join, cluster }: MemberSettings): Beginning {
-  if (cluster !== undefined) return { kind: 'listed', list: () => foundingList(cluster) };
+  if (cluster !== undefined) return { kind: 'listed', list: () => bootstrapList(cluster) };
   return { kind: join === undefined ? 'found' : 'ask' };
 }

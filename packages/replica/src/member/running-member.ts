@@ -25,7 +25,7 @@ import type { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
-import type { OpenFolder } from './start/open-folder.js';
+import type { OpenDirectory } from './start/open-directory.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
@@ -51,7 +51,7 @@ export interface RunningOptions extends MemberSettings {
   readonly alsoListen: readonly string[];
   readonly transport: Transport;
   /** See ReplicaOptions. */
-  readonly folderOfGivenId: string | undefined;
+  readonly directoryOfGivenId: string | undefined;
   readonly instance: string;
   readonly trace: Tracer;
   readonly faulted: (error: unknown) => void;
@@ -67,7 +67,7 @@ export class RunningMember implements Member, StoreOwner {
   readonly stopped: Promise<Error | undefined>;
   readonly #options: RunningOptions;
   readonly #owner: MemberDoor;
-  readonly #folder: OpenFolder;
+  readonly #folder: OpenDirectory;
   readonly #network: TcpNetwork | undefined;
   readonly #driver: Driver;
   readonly #times: MemberTimes;
@@ -80,7 +80,7 @@ export class RunningMember implements Member, StoreOwner {
   /** Ends the wait of close() for in-flight requests. */
   #drained: () => void = () => {};
 
-  private constructor(options: RunningOptions, folder: OpenFolder, recovered: RecoveredState, times: MemberTimes) {
+  private constructor(options: RunningOptions, folder: OpenDirectory, recovered: RecoveredState, times: MemberTimes) {
     this.#options = options;
     this.#folder = folder;
     this.#times = times;
@@ -119,7 +119,7 @@ export class RunningMember implements Member, StoreOwner {
   /** Resolves once other members can reach this member. Rejects if the member stops first. */
   static async start(
     options: RunningOptions,
-    folder: OpenFolder,
+    folder: OpenDirectory,
     recovered: RecoveredState,
     times: MemberTimes,
   ): Promise<RunningMember> {
@@ -257,7 +257,7 @@ export class RunningMember implements Member, StoreOwner {
 }
 
 function makeNetwork(options: RunningOptions, listen: string, driver: () => Driver): TcpNetwork {
-  const { clusterId, memberId, peerAddress, trace, folderOfGivenId, clusterVersionMax: highest } = options;
+  const { clusterId, memberId, peerAddress, trace, directoryOfGivenId, clusterVersionMax: highest } = options;
   const { host: listenHost, port: listenPort } = parseAddress(listen);
   const directory = (): Driver['replica']['state']['directory'] => driver().replica.state.directory;
   return new TcpNetwork({
@@ -268,7 +268,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     transport: options.transport,
     clusterId,
     memberId,
-    presentAddress: () => (folderOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
+    presentAddress: () => (directoryOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
     alsoListen: options.alsoListen.map(parseAddress),
     view: (about) => encodePeerView(driver().replica.peerView(about)),
     isRemoved: (id) => directory().isRemoved(id),

@@ -302,7 +302,7 @@ function judgedStore(door: ServedDoor, refusalOf: (demand: Demand) => AuthErrorC
     },
     alarms: () => door.store().alarms(),
     lease: (lease) => door.store().lease(lease),
-    // Permissions for leases() and leaseKeys() are checked in rights.ts when the response is built.
+    // Permissions for leases() and leaseKeys() are checked in permissions.ts when the response is built.
     leases: () => door.store().leases(),
     leaseKeys: (lease) => door.store().leaseKeys(lease),
     nextLeaseDeadline: () => door.store().nextLeaseDeadline(),

@@ -23,8 +23,8 @@ import {
 } from './format/blocks.js';
 import { WalError } from './format/errors.js';
 import {
+  type DirectoryIds,
   decodeSnapshotHeader,
-  type FolderIds,
   SNAPSHOT_PREFIX_BYTES,
   snapshotHeaderBytes,
 } from './format/snapshot-header.js';
@@ -32,7 +32,7 @@ import { SnapshotFramer } from './format/snapshot-stream.js';
 import { ReadWindow } from './read-window.js';
 import { inOrder, type Step } from './steps.js';
 
-export type { FolderIds } from './format/snapshot-header.js';
+export type { DirectoryIds } from './format/snapshot-header.js';
 
 export const SNAPSHOT_DIRECTORY = 'snapshots';
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
@@ -89,7 +89,7 @@ export class SnapshotWriter {
   #waiting: Step[] | undefined = [];
   #state: 'writing' | 'finishing' | 'over' = 'writing';
 
-  constructor(disk: Disk, platform: Platform, ids: FolderIds, metadata: SnapshotMetadata) {
+  constructor(disk: Disk, platform: Platform, ids: DirectoryIds, metadata: SnapshotMetadata) {
     this.#disk = disk;
     this.#framer = new SnapshotFramer(platform, ids, metadata);
     this.#metadata = metadata;
@@ -219,7 +219,7 @@ export class SnapshotWriter {
 export function* readSnapshot(
   disk: Disk,
   platform: Platform,
-  ids: FolderIds,
+  ids: DirectoryIds,
   snapshot: SnapshotFile,
 ): Generator<Uint8Array, SnapshotMetadata> {
   const { file } = snapshot;

@@ -11,7 +11,7 @@ export {
 } from './log.js';
 export { type RecoveredBatch, type RecoveredWal, recoverWal, type TornTail } from './recovery.js';
 export {
-  type FolderIds,
+  type DirectoryIds,
   listSnapshots,
   readSnapshot,
   removeSnapshots,

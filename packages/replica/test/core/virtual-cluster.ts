@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { type Command, encodeCommand, type LeaseId, putOf, type Response, type Store } from '@quorate/store';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { boot } from '../../src/core/boot/boot.js';
-import { initialiseFolder } from '../../src/core/boot/bootstrap.js';
+import { initialiseDirectory } from '../../src/core/boot/bootstrap.js';
 import type { RecoveredState } from '../../src/core/boot/recovery.js';
 import type { Result } from '../../src/core/common/failure.js';
 import type { ReplicaOptions } from '../../src/core/common/options.js';
@@ -177,7 +177,7 @@ export class VirtualMember {
     }
     writer.finish((error) => {
       assert.equal(error, undefined);
-      initialiseFolder(
+      initialiseDirectory(
         { disk: this.#disk, platform: nodePlatform },
         identity,
         SEGMENT_BYTES,

@@ -8,8 +8,8 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { Store } from '@quorate/store';
 import { freePorts } from '@quorate/testkit';
-import { RestoredFolder } from '../../src/core/boot/restored-folder.js';
-import { HeldFolder } from '../../src/core/ownership/ownership.js';
+import { RestoredDirectory } from '../../src/core/boot/restored-directory.js';
+import { HeldDirectory } from '../../src/core/ownership/ownership.js';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
 import { type DiskDone, DiskError } from '../../src/seams/index.js';
 
@@ -104,8 +104,8 @@ describe('a saved state', () => {
 
   it('is not restored into a directory that another machine has taken meanwhile', async (t) => {
     const source = await withFilled((member) => Promise.resolve(save(member)));
-    t.mock.getter(HeldFolder.prototype, 'isDoubtful', () => true);
-    t.mock.method(HeldFolder.prototype, 'confirm', (done: (error: Error) => void) =>
+    t.mock.getter(HeldDirectory.prototype, 'isDoubtful', () => true);
+    t.mock.method(HeldDirectory.prototype, 'confirm', (done: (error: Error) => void) =>
       setImmediate(done, new Error('taken')),
     );
     const dir = folder();
@@ -241,7 +241,7 @@ describe('a restored directory', () => {
     async function* source(): AsyncGenerator<Uint8Array> {
       yield whole.subarray(0, 2_600_000);
       const failed = new Promise<void>((resolve) => {
-        t.mock.method(RestoredFolder.prototype, 'write', (_chunk: Uint8Array, done: DiskDone) => {
+        t.mock.method(RestoredDirectory.prototype, 'write', (_chunk: Uint8Array, done: DiskDone) => {
           done(new DiskError('full', 'write', 'snapshot', 'no space left'));
           setImmediate(resolve);
         });

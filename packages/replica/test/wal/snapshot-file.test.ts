@@ -4,7 +4,7 @@ import { describe, test } from 'node:test';
 import type { SnapshotMetadata } from '@quorate/raft';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import {
-  type FolderIds,
+  type DirectoryIds,
   listSnapshots,
   readSnapshot,
   removeSnapshots,
@@ -15,7 +15,7 @@ import {
 } from '../../src/wal/wal.js';
 import { hardState, World } from './support.js';
 
-const IDS: FolderIds = { clusterId: 2 ** 50 + 3, memberId: 9 };
+const IDS: DirectoryIds = { clusterId: 2 ** 50 + 3, memberId: 9 };
 
 function metadata(index: number, term: number): SnapshotMetadata {
   return {

@@ -9,7 +9,7 @@ import { RareReports } from '@quorate/replica/adapters/system/rare-reports';
 import { type Audit, whoOf } from '../auth/audit.js';
 import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import type { Callers } from '../auth/callers.js';
-import type { ForeignListener } from '../listen/early-answers.js';
+import type { ForeignListener } from '../listen/early-responses.js';
 import { Peer } from '../listen/peer.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import { authorizationOf } from './caller-gate.js';

@@ -9,7 +9,7 @@ import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { type Address, parseAddress } from '../config/address.js';
 import { Connections, type ConnectionsOwner } from './connections.js';
 import { Deadlines } from './deadlines.js';
-import { EarlyAnswers, type ForeignListener, originForm } from './early-answers.js';
+import { EarlyAnswers, type ForeignListener, originForm } from './early-responses.js';
 import { type Exchange, NodeExchange } from './exchange.js';
 import { isBrowser, OwnHosts } from './own-hosts.js';
 import { keepCertificate } from './peer.js';

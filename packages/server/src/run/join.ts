@@ -17,7 +17,7 @@ import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { statusAt } from '../http-api/member-status.js';
 import type { CallSecurity } from '../tls/call-security.js';
-import { readFounder, readFounders, together } from './founders.js';
+import { readBootstrapList, readFounder, together } from './bootstrap-list.js';
 import type { Log } from './log.js';
 
 export interface JoinOptions {
@@ -160,7 +160,7 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
     if (attempt.kind === 'silent') return await unclear(attempt.reason);
     if (attempt.kind !== 'member' || size === undefined) return attempt;
     const status = await statusAt({ ...common, token });
-    return { ...attempt, founders: readFounders(status?.founders) };
+    return { ...attempt, founders: readBootstrapList(status?.founders) };
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;
     const { kind, isTlsMismatch, message: reason } = error;

@@ -23,7 +23,7 @@ import {
 import path from 'node:path';
 import { MEMBER_DATA } from '@quorate/replica/core/boot/boot';
 import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/replica/wal/identity';
-import { FOUNDERS_FILE } from './founders.js';
+import { FOUNDERS_FILE } from './bootstrap-list.js';
 import type { Log } from './log.js';
 
 const LEAVING_FILE = 'identity.leaving';

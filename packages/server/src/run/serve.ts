@@ -27,8 +27,8 @@ import { auditedForeign } from '../http-api/audited.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
+import { foundersOf, writeBootstrapList } from './bootstrap-list.js';
 import type { EtcdOptions } from './etcd-options.js';
-import { foundersOf, writeFounders } from './founders.js';
 import { joinCluster } from './join.js';
 import { listenForClients } from './listening.js';
 import type { Log } from './log.js';
@@ -260,7 +260,7 @@ async function openMember(
   const { expect, raftLeader, raftTimeoutMs: timeoutMs, joinToken: token } = config;
   const { calls: security } = tls;
   const found = raftLeader === true || expect === 1;
-  const founding = (founders: readonly Cofounder[]): void => writeFounders(raftStoreDir, founders);
+  const founding = (founders: readonly Cofounder[]): void => writeBootstrapList(raftStoreDir, founders);
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
     if (request.formerId === undefined) api.enterNoCluster(request);

@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { test } from 'node:test';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
-import { EarlyAnswers } from '../../src/listen/early-answers.js';
+import { EarlyAnswers } from '../../src/listen/early-responses.js';
 import { OwnHosts } from '../../src/listen/own-hosts.js';
 
 async function statusOf(address: string, line: string, headers: readonly string[] = []): Promise<string> {

@@ -19,7 +19,7 @@ import {
   recordOf,
   restoredState,
   StateMachine,
-  writeRestoredFolder,
+  writeRestoredDirectory,
 } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import { EventLog } from '../world/event-log.js';
@@ -199,7 +199,7 @@ class IdentityRun implements Deployment {
     const instance = `${RESTORED_PREFIX}${(2 ** 28 + this.#choices.integer(2 ** 31)).toString(16)}`;
     const identity = { clusterId: ids.clusterId, memberId, name: pod.name, instance };
     const state = restoredState(nodePlatform, new StateMachine(nodePlatform), ids.members.map(recordOf), 0);
-    writeRestoredFolder(
+    writeRestoredDirectory(
       { disk: pod.disk, platform: nodePlatform },
       identity,
       state,

@@ -31,6 +31,6 @@ export function replicaOptions(scenario: Scenario, identity: Identity, peering: 
     ...MEMBER_OPTIONS,
     ...ids,
     ...addresses,
-    folderOfGivenId: isIdGiven ? instance : undefined,
+    directoryOfGivenId: isIdGiven ? instance : undefined,
   };
 }

@@ -31,7 +31,7 @@ import { require, Violation } from '../checks/violation.js';
 import { type Damage, type DamageKind, damageDisk } from './devices/damage.js';
 import { GatedDisk } from './devices/gated-disk.js';
 import { gatedNetwork } from './devices/gated-network.js';
-import { SharedFolder } from './devices/shared-folder.js';
+import { SharedDirectory } from './devices/shared-directory.js';
 import { SkewedClock } from './devices/skewed-clock.js';
 import { Stall } from './devices/stall.js';
 import { Inbox } from './inbox.js';
@@ -53,7 +53,7 @@ const STOP_TICKS = 100;
 export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
 
 /** Thrown when a starting member rejects its data directory. */
-class FolderRefused extends Error {}
+class DirectoryRefused extends Error {}
 
 /** The injected dependencies of one member process, except the network. */
 type LifeSeams = Omit<ConstructorParameters<typeof Driver>[1], 'network'>;
@@ -68,7 +68,7 @@ export class Member implements Resident {
   #lives = 0;
   #wipes = 0;
   #moves = 0;
-  readonly #folder: SharedFolder | undefined;
+  readonly #folder: SharedDirectory | undefined;
   /** This member's earlier processes that lost the data directory to a newer process. */
   readonly #formerLives: Life[] = [];
   readonly stall: Stall;
@@ -107,7 +107,7 @@ export class Member implements Resident {
     this.#disk = world.newDisk(this.#random.within('disk 0'));
     this.stall = new Stall(world.schedule);
     const isShared = world.scenario.plan === 'second-machine';
-    this.#folder = isShared ? new SharedFolder(world.schedule, world.scenario) : undefined;
+    this.#folder = isShared ? new SharedDirectory(world.schedule, world.scenario) : undefined;
   }
 
   get address(): string {
@@ -335,9 +335,9 @@ export class Member implements Resident {
 
   /** Handles an error that the member threw while handling an input. The error is ignored if the process has already crashed. */
   #failed(life: Life, error: unknown): void {
-    if (!life.over && !(error instanceof FolderRefused)) throw error;
+    if (!life.over && !(error instanceof DirectoryRefused)) throw error;
     life.entered = false;
-    if (!life.over) this.#endRefused(error as FolderRefused);
+    if (!life.over) this.#endRefused(error as DirectoryRefused);
   }
 
   #ended(life: Life): void {
@@ -458,7 +458,7 @@ export class Member implements Resident {
   #refuse(error: WalError): never {
     const isDamaged = this.#damage !== undefined;
     require(isDamaged, 'recovery', () => `${this.name} refuses to start: ${error.message}`);
-    throw new FolderRefused(error.message);
+    throw new DirectoryRefused(error.message);
   }
 
   #booted(life: Life, seams: LifeSeams, { identity, peers, recovered, isListed }: Booted): void {
@@ -501,7 +501,7 @@ export class Member implements Resident {
     log.note('member', this.name, `is up as ${memberId} at ${recovered.state.appliedIndex}`);
   }
 
-  #endRefused(error: FolderRefused): void {
+  #endRefused(error: DirectoryRefused): void {
     this.refused = true;
     this.crash('kill', `refuses to start: ${error.message}`);
   }

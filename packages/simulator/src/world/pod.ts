@@ -33,8 +33,8 @@ import {
   type WaitingStep,
   walkBoot,
 } from '@quorate/replica/internal';
+import { BOOTSTRAP_TIMES } from './bootstrap.js';
 import type { EventLog } from './event-log.js';
-import { FOUNDING_TIMES } from './founding.js';
 import { MemberLoop } from './member-loop.js';
 import { replicaOptions } from './member-options.js';
 import type { SeededRandom } from './random.js';
@@ -161,7 +161,7 @@ export class Pod {
       clock: { nowMs: () => schedule.nowMs },
       random: random.within(`${this.name} ${this.#starts}`),
     };
-    const place = { name: this.name, peerAddress: this.address, clientAddress: '', times: FOUNDING_TIMES };
+    const place = { name: this.name, peerAddress: this.address, clientAddress: '', times: BOOTSTRAP_TIMES };
     const { segmentBytes } = scenario;
     const booting = boot(
       { ...place, segmentBytes, beginning: { kind: 'ask' }, forceNewCluster: this.#isForced },

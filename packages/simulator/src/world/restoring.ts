@@ -13,7 +13,7 @@ import {
   restoredToken,
   StateMachine,
   type StaticIds,
-  writeRestoredFolder,
+  writeRestoredDirectory,
 } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import type { Stream } from './random.js';
@@ -50,7 +50,7 @@ function restoreOne(scenario: Scenario, member: RestoredMember, ids: StaticIds, 
   const identity = { clusterId: ids.clusterId, memberId, name: member.name, instance: member.name };
   const state = restoredState(nodePlatform, new StateMachine(nodePlatform), recorded, bumpRevision);
   const seams = { disk: member.disk, platform: nodePlatform };
-  writeRestoredFolder(seams, identity, state, scenario.segmentBytes, (error) => {
+  writeRestoredDirectory(seams, identity, state, scenario.segmentBytes, (error) => {
     require(error === undefined, 'restore', () => `${member.name} is not restored: ${error?.message}`);
     member.start();
   });

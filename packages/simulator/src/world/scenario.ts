@@ -290,7 +290,7 @@ export function drawScenario(random: Stream): Scenario {
   const scenario = drawOrdinaryScenario(random);
   if (random.chance(OPERATORS_CHANCE)) return withOperators(random, scenario);
   if (random.chance(TORN_CHANCE)) return withLongWrites(random, scenario);
-  if (random.chance(SHARED_CHANCE)) return withSharedFolders(random, scenario);
+  if (random.chance(SHARED_CHANCE)) return withSharedDirectories(random, scenario);
   return random.chance(RESTORED_CHANCE) ? { ...scenario, ...NO_STORE_WORK, founding: 'restored' } : scenario;
 }
 
@@ -348,7 +348,7 @@ function withLongWrites(random: Stream, scenario: Scenario): Scenario {
 }
 
 /** Sets up the plan `second-machine`, in which machines share data directories. Other faults that end a process are disabled. */
-function withSharedFolders(random: Stream, scenario: Scenario): Scenario {
+function withSharedDirectories(random: Stream, scenario: Scenario): Scenario {
   const { partition, flap } = scenario.faults;
   const faults = Object.fromEntries(Object.entries({ partition, flap }).filter(([, weight]) => weight !== undefined));
   const planned = withPlan(random, { ...scenario, faults }, 'second-machine');

@@ -14,7 +14,7 @@ import {
   WalError,
   walkBoot,
 } from '@quorate/replica/internal';
-import { FOUNDING_TIMES } from './founding.js';
+import { BOOTSTRAP_TIMES } from './bootstrap.js';
 import type { Life } from './life.js';
 import type { SeededRandom } from './random.js';
 import type { Resident, Surroundings } from './resident.js';
@@ -58,7 +58,7 @@ export class Start {
       clientAddress: '',
       segmentBytes: scenario.segmentBytes,
     };
-    const booting = boot({ ...about, beginning, forceNewCluster: isForced, times: FOUNDING_TIMES }, seams);
+    const booting = boot({ ...about, beginning, forceNewCluster: isForced, times: BOOTSTRAP_TIMES }, seams);
     const carryOut = (step: WaitingStep, next: (answer?: BootAnswer) => void): void =>
       this.#carryOut(step, (answer) => this.#try(() => next(answer)));
     this.#try(() => walkBoot(booting, carryOut, booted));

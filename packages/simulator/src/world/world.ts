@@ -16,8 +16,8 @@ import { ClusterRules } from '../checks/cluster-rules.js';
 import { Oracle } from '../checks/oracle.js';
 import { Values } from '../checks/values.js';
 import { require } from '../checks/violation.js';
+import { CommonBootstrap, ListedBootstrap, LoneBootstrap } from './bootstrap.js';
 import { EventLog } from './event-log.js';
-import { CommonFounding, ListedFounding, LoneFounding } from './founding.js';
 import { Member } from './member.js';
 import { SeededRandom, type Stream } from './random.js';
 import { Releases } from './releases.js';
@@ -85,13 +85,13 @@ export class World implements Surroundings {
 
   #makeFounding(): Founding {
     const { founding, members } = this.scenario;
-    if (founding === 'listed') return new ListedFounding(this, this.members[0] as Member);
-    // A one-member cluster uses LoneFounding even if the scenario asks for CommonFounding. CommonFounding needs peers: only they can tell a
-    // member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan `forgetful-founder` tests the
-    // case of a sole bootstrap member that loses its disk.
+    if (founding === 'listed') return new ListedBootstrap(this, this.members[0] as Member);
+    // A one-member cluster uses LoneBootstrap even if the scenario asks for CommonBootstrap. CommonBootstrap needs peers: only they can
+    // tell a member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan
+    // `forgetful-founder` tests the case of a sole bootstrap member that loses its disk.
     return founding === 'alone' || founding === 'restored' || members === 1
-      ? new LoneFounding(this)
-      : new CommonFounding(this, this.members);
+      ? new LoneBootstrap(this)
+      : new CommonBootstrap(this, this.members);
   }
 
   #makeOracle(): Oracle | undefined {

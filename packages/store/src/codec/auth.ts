@@ -13,7 +13,7 @@
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { Authors } from '../auth/authors.js';
 import { comparePermissions } from '../auth/changes.js';
-import type { LoadedRights } from '../auth/rights.js';
+import type { LoadedPermissions } from '../auth/permissions.js';
 import { ByteWriter, codeOf, FieldReader, StoreCodecError, StoreTruncatedError, unreachable } from '../bytes/bytes.js';
 import type {
   AuthChange,
@@ -191,7 +191,7 @@ function byName<Named extends { readonly name: string }>(all: ReadonlyMap<string
 }
 
 /** Reads a snapshot's auth section. `revision` is the store's revision in that snapshot. */
-export function readRights(reader: FieldReader, revision: number): LoadedRights {
+export function readPermissions(reader: FieldReader, revision: number): LoadedPermissions {
   const stateBytes = reader.bytes();
   const blocks = reader.items(reader.varint(), () => reader.bytes());
   const { platform } = reader;

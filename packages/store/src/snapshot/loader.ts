@@ -1,6 +1,6 @@
 /** Builds a store from a snapshot stream (snapshot.ts) that arrives in chunks of any size. */
 
-import type { LoadedRights } from '../auth/rights.js';
+import type { LoadedPermissions } from '../auth/permissions.js';
 import { Copier } from '../bytes/copier.js';
 import type { KeyHandle } from '../keyspace/key-table.js';
 import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from '../keyspace/keyspace.js';
@@ -17,7 +17,7 @@ export interface LoadedState extends StateHeader {
   /** The keys, with their leases and the index of changes. */
   readonly keyspace: Keyspace;
   /** Auth data, or undefined if the snapshot has no auth section. */
-  readonly rights: LoadedRights | undefined;
+  readonly rights: LoadedPermissions | undefined;
 }
 
 /** The state of a new store. */
@@ -95,7 +95,7 @@ class Content implements StateSink {
   readonly #copier: Copier = new Copier();
   readonly tree: TreeBuilder;
   state: StateHeader = EMPTY_STATE;
-  rights: LoadedRights | undefined;
+  rights: LoadedPermissions | undefined;
   /** The most recently loaded key version. */
   #newer: Version = NO_VERSION;
 
@@ -104,7 +104,7 @@ class Content implements StateSink {
     this.tree = new TreeBuilder(keyspace.versions);
   }
 
-  header(header: StateHeader, rights: LoadedRights | undefined): void {
+  header(header: StateHeader, rights: LoadedPermissions | undefined): void {
     this.state = header;
     this.rights = rights;
   }

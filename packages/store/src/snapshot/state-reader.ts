@@ -7,9 +7,9 @@
 
 import { view } from '@quorate/common/byte-reader';
 import { readU32, readVarint, varintBytes } from '@quorate/common/integers';
-import type { LoadedRights } from '../auth/rights.js';
+import type { LoadedPermissions } from '../auth/permissions.js';
 import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
-import { readRights } from '../codec/auth.js';
+import { readPermissions } from '../codec/auth.js';
 import { isTime, readAlarm } from '../codec/control.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
@@ -49,7 +49,13 @@ export interface PlainEntry {
 /** Receives a snapshot's items in stream order. Byte arrays and entries passed to a method are valid only during that call. */
 export interface StateSink {
   /** Receives the header, encoded in source[start, end). `rights` is undefined if the snapshot has no auth section. */
-  header(header: StateHeader, rights: LoadedRights | undefined, source: Uint8Array, start: number, end: number): void;
+  header(
+    header: StateHeader,
+    rights: LoadedPermissions | undefined,
+    source: Uint8Array,
+    start: number,
+    end: number,
+  ): void;
   /** Receives a lease, encoded in source[start, end). */
   lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void;
   hasLease(lease: LeaseId): boolean;
@@ -262,7 +268,7 @@ export class StateReader {
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
     const alarms = reader.items(alarmCount, readAlarm);
     const leases = reader.varint();
-    const rights = format >= THIRD_SNAPSHOT_FORMAT ? readRights(reader, revision) : undefined;
+    const rights = format >= THIRD_SNAPSHOT_FORMAT ? readPermissions(reader, revision) : undefined;
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );

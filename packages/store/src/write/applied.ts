@@ -4,7 +4,7 @@
  */
 
 import type { KeyRange, Response, StoreEvent } from '../model/types.js';
-import type { LongAnswer } from '../read/long-answer.js';
+import type { LongAnswer } from '../read/long-response.js';
 
 export interface Applied {
   readonly response: Response;

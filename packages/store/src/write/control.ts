@@ -13,7 +13,7 @@
  * succession therefore do not fill the log.
  */
 import type { Authors } from '../auth/authors.js';
-import type { Rights } from '../auth/rights.js';
+import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
 import type { ControlOperation } from '../codec/control.js';
 import type { FrozenGrants } from '../keyspace/grant-order.js';

@@ -33,7 +33,7 @@ import {
   type TxnOperation,
   type WriteLimits,
 } from '../model/types.js';
-import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-answer.js';
+import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-response.js';
 import { checkRevision, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 import { workOfPut } from './cost.js';
@@ -74,7 +74,7 @@ export interface OutputDemand {
   readonly deferredKeysMin: number;
   /** 0 on a member where nobody awaits the response. */
   readonly resultsMax: number;
-  /** Defined if large reads may be postponed (long-answer.ts). */
+  /** Defined if large reads may be postponed (long-response.ts). */
   readonly walkNow: WalkNow | undefined;
 }
 

@@ -55,12 +55,12 @@ export class EtcdServers {
       name: `m${index}`,
       address: `127.0.0.1:${ports[2 * index]}`,
       peerAddress: `127.0.0.1:${ports[2 * index + 1]}`,
-      dataFolder: path.join(this.folder, `m${index}`),
+      dataDirectory: path.join(this.folder, `m${index}`),
     }));
     const initialCluster = seats.map(({ name, peerAddress }) => `${name}=${peerScheme}://${peerAddress}`).join(',');
-    this.#flags = seats.map(({ name, address, peerAddress, dataFolder }) => ({
+    this.#flags = seats.map(({ name, address, peerAddress, dataDirectory }) => ({
       name,
-      'data-dir': dataFolder,
+      'data-dir': dataDirectory,
       'initial-cluster': initialCluster,
       'listen-client-urls': `${scheme}://${address}`,
       'advertise-client-urls': `${scheme}://${address}`,

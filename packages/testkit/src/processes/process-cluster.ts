@@ -240,14 +240,14 @@ export class ProcessCluster {
     const { name, isFounder, join } = seat;
     const address = `127.0.0.1:${seat.httpPort}`;
     const peerAddress = `127.0.0.1:${seat.peerPort}`;
-    const dataFolder = path.join(this.folder, name);
+    const dataDirectory = path.join(this.folder, name);
     const envFile = path.join(this.folder, `${name}.env`);
     mkdirSync(this.folder, { recursive: true });
     const env: Record<string, string> = {
       ...HARNESS_ENV,
       SERVER_ADDRESS: address,
       SERVICE_RAFT_LEADER: String(isFounder),
-      SERVICE_RAFT_STORE_DIR: dataFolder,
+      SERVICE_RAFT_STORE_DIR: dataDirectory,
       SERVICE_RAFT_ADDR: peerAddress,
       SERVICE_RAFT_NODE_ID: name,
       SERVICE_RAFT_JOIN_ADDR: join.join(','),
@@ -261,7 +261,14 @@ export class ProcessCluster {
         .join(''),
     );
     const command = [...this.#options.command(), '--env-file', envFile];
-    const member = new ProcessMember({ name, address, peerAddress, dataFolder, command, workingFolder: this.folder });
+    const member = new ProcessMember({
+      name,
+      address,
+      peerAddress,
+      dataDirectory,
+      command,
+      workingFolder: this.folder,
+    });
     this.members.push(member);
     return member;
   }

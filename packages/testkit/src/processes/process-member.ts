@@ -12,7 +12,7 @@ export interface ProcessMemberOptions {
   readonly address: string;
   /** host:port for other members. */
   readonly peerAddress: string;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   /** Program and arguments. */
   readonly command: readonly string[];
   readonly workingFolder: string;
@@ -38,7 +38,7 @@ export class ProcessMember {
   readonly name: string;
   readonly address: string;
   readonly peerAddress: string;
-  readonly dataFolder: string;
+  readonly dataDirectory: string;
   readonly #options: ProcessMemberOptions;
   #process: ChildProcess | undefined;
   #exited: Promise<ProcessExit> = Promise.resolve({ code: null, signal: null });
@@ -53,7 +53,7 @@ export class ProcessMember {
     this.name = options.name;
     this.address = options.address;
     this.peerAddress = options.peerAddress;
-    this.dataFolder = options.dataFolder;
+    this.dataDirectory = options.dataDirectory;
     this.#options = options;
   }
 
@@ -134,7 +134,7 @@ export class ProcessMember {
   /** Removes the data directory. */
   wipe(): void {
     if (this.#process !== undefined) throw new Error(`${this.name} is running: its directory cannot be wiped`);
-    rmSync(this.dataFolder, { recursive: true, force: true });
+    rmSync(this.dataDirectory, { recursive: true, force: true });
   }
 
   call(call: Omit<HttpCall, 'address'>): Promise<HttpResult> {

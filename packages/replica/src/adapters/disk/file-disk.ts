@@ -24,11 +24,11 @@ import {
 import { join } from 'node:path';
 import type { Disk, DiskDone } from '../../seams/index.js';
 import { next, soon } from '../system/timers.js';
+import type { DirectoryLock } from './directory-lock.js';
 import { DiskPace, type Pace } from './disk-pace.js';
 import { type FileCallback, fillWithZeros, writeAll } from './file-writing.js';
-import type { FolderLock } from './folder-lock.js';
 import { GradualRemoval } from './gradual-removal.js';
-import { makeFolder } from './make-folder.js';
+import { makeFolder } from './make-directory.js';
 import { PathOrder } from './path-order.js';
 import { patiently } from './patience.js';
 import { toDiskError } from './to-disk-error.js';
@@ -70,7 +70,7 @@ export class FileDisk implements Disk {
   readonly #pace: Pace;
   /** Receives errors thrown by completion callbacks. By default they are rethrown, which ends the process. */
   escaped: (error: unknown) => void = rethrow;
-  #lock: Pick<FolderLock, 'isDoubtful' | 'confirm'> | undefined;
+  #lock: Pick<DirectoryLock, 'isDoubtful' | 'confirm'> | undefined;
   #waiting: DiskWaiting = { mayWait: () => false, waited: () => {} };
   awaitedWrites = 0;
   /** The files that are currently open, oldest first. */
@@ -86,7 +86,7 @@ export class FileDisk implements Disk {
   }
 
   /** Makes each write check `lock` first, in case another process has taken over the data directory. */
-  guardBy(lock: Pick<FolderLock, 'isDoubtful' | 'confirm'>): void {
+  guardBy(lock: Pick<DirectoryLock, 'isDoubtful' | 'confirm'>): void {
     this.#lock = lock;
   }
 

@@ -8,7 +8,7 @@ import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'nod
 import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ForeignClaims } from '../../core/ownership/takeover.js';
-import { removeClaim, TAKEN_SUFFIX, takenIn } from './folder-claim.js';
+import { removeClaim, TAKEN_SUFFIX, takenIn } from './directory-claim.js';
 
 const LOG_FOLDER = 'wal';
 const LOG_FILE = /^\d+\.log$/;

@@ -42,7 +42,7 @@ export interface JoiningMember {
 export type JoinAnswer =
   | ({ readonly kind: 'joined' } & Joined)
   /** No cluster exists yet, so this member creates one, alone or with the members in `list`. */
-  | { readonly kind: 'found'; readonly list?: FoundingList }
+  | { readonly kind: 'found'; readonly list?: BootstrapList }
   /** The `join` callback returned nothing: either no cluster exists, or the cluster's response was lost. */
   | { readonly kind: 'nothing' };
 
@@ -52,7 +52,7 @@ export interface Joined {
   readonly members: readonly PeerAddress[];
 }
 
-export interface FoundingList {
+export interface BootstrapList {
   readonly clusterId: number;
   /** The listed members. One of them has this member's name. */
   readonly members: readonly FoundingMember[];

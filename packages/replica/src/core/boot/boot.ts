@@ -17,16 +17,16 @@ import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { outgrown } from '../state/command-version.js';
 import {
   type Booting,
+  type BootstrapList,
   type Caller,
-  type FoundingList,
   type JoinAnswer,
   type JoiningMember,
   type Membership,
   StartRefused,
   written,
 } from './boot-steps.js';
-import { foundingBatch, initialiseFolder } from './bootstrap.js';
-import { type FoundingTimes, meetListed } from './listed-start.js';
+import { bootstrapBatch, initialiseDirectory } from './bootstrap.js';
+import { type BootstrapTimes, meetListed } from './listed-start.js';
 import { mayBootstrap } from './may-bootstrap.js';
 import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
 import { planSoleMember } from './sole-member.js';
@@ -35,7 +35,7 @@ import { planSoleMember } from './sole-member.js';
 export type Beginning =
   | { readonly kind: 'found' }
   | { readonly kind: 'ask' }
-  | { readonly kind: 'listed'; readonly list: () => FoundingList };
+  | { readonly kind: 'listed'; readonly list: () => BootstrapList };
 
 export interface BootOptions
   extends Omit<JoiningMember, 'instance' | 'formerId'>,
@@ -43,8 +43,8 @@ export interface BootOptions
   readonly beginning: Beginning;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
-  /** Overrides of FOUNDING_TIMES, for simulations. */
-  readonly times?: Partial<FoundingTimes>;
+  /** Overrides of BOOTSTRAP_TIMES, for simulations. */
+  readonly times?: Partial<BootstrapTimes>;
   /** Protocol versions that this member supports. Default: VERSIONS. */
   readonly versions?: Versions | undefined;
 }
@@ -83,11 +83,11 @@ export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY
  */
 export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const { segmentBytes, onSync, onWrite } = options;
-  const present = yield* claimFolder(options.name, seams);
+  const present = yield* claimDirectory(options.name, seams);
   const isFresh = present.memberId === 0;
   const membership = isFresh ? yield* findMembership(options, seams, present) : undefined;
   if (membership !== undefined) {
-    yield written((done) => initialiseFolder(seams, membership.identity, segmentBytes, membership.batch, done));
+    yield written((done) => initialiseDirectory(seams, membership.identity, segmentBytes, membership.batch, done));
   }
   const { identity, peers, isListed } = membership ?? { identity: present, peers: [], isListed: false };
   const { clusterId, memberId } = identity;
@@ -122,7 +122,7 @@ function holdsEtcdData(disk: Disk): boolean {
 /**
  * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and a new instance id.
  */
-function* claimFolder(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
+function* claimDirectory(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
   const present = readIdentity(disk, platform);
   if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA);
   if (present === undefined) {
@@ -205,7 +205,7 @@ function found(
   const ids = random.stream('founding');
   const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
   const founder = { ...identity, clusterId: draw(), memberId: draw() };
-  const batch = foundingBatch(founder.memberId, { name, peerAddress, clientAddress }, identity.instance);
+  const batch = bootstrapBatch(founder.memberId, { name, peerAddress, clientAddress }, identity.instance);
   return { identity: founder, batch, peers: [], isListed: false };
 }
 

@@ -21,7 +21,7 @@ import type { Wal, WalBatch } from '../../wal/wal.js';
 import { encodeMembers, type RecordedMember } from '../members/directory.js';
 import { dialAddress } from '../members/peer-urls.js';
 
-export interface FolderSeams {
+export interface DirectorySeams {
   readonly disk: Disk;
   readonly platform: Platform;
 }
@@ -34,7 +34,7 @@ export interface Founder {
 }
 
 /** Builds the first log entry of a single-member cluster: a committed configuration that contains only that member. */
-export function foundingBatch(memberId: MemberId, founder: Founder, instance: string): WalBatch {
+export function bootstrapBatch(memberId: MemberId, founder: Founder, instance: string): WalBatch {
   const member = { id: memberId, ...founder, instance, promoteWhenCaughtUp: false };
   const data = encodeConfigChange({
     changes: [{ type: 'add-voter', member: memberId }],
@@ -76,7 +76,7 @@ export function recordOf({ id, name, peerUrls }: FoundingMember): RecordedMember
  * Builds the first log entries of a static cluster: one committed configuration entry per member, in term 1, ordered by member id. The
  * bytes must never change between releases, because a member that bootstraps much later, on a newer release, must write the same entries.
  */
-export function commonFoundingBatch(members: readonly FoundingMember[]): WalBatch {
+export function commonBootstrapBatch(members: readonly FoundingMember[]): WalBatch {
   const entries = members
     .toSorted((a, b) => a.id - b.id)
     .map((member, position) => {
@@ -94,8 +94,8 @@ export function commonFoundingBatch(members: readonly FoundingMember[]): WalBatc
  * Initialises the data directory: creates the log, containing `batch` if given, then writes `identity`. Any log left by an earlier attempt
  * is deleted first, which is safe because none of its entries were acknowledged.
  */
-export function initialiseFolder(
-  seams: FolderSeams,
+export function initialiseDirectory(
+  seams: DirectorySeams,
   identity: Identity,
   segmentBytes: number,
   batch: WalBatch | undefined,
@@ -118,7 +118,7 @@ export function initialiseFolder(
   removeNext(undefined);
 }
 
-function emptyLog(seams: FolderSeams, { clusterId, memberId }: Identity, segmentBytes: number): Wal {
+function emptyLog(seams: DirectorySeams, { clusterId, memberId }: Identity, segmentBytes: number): Wal {
   const options = { clusterId, memberId, segmentBytes };
   const recovery = recoverWal(seams.disk, seams.platform, options, { index: 0, term: 0 });
   let step = recovery.next();

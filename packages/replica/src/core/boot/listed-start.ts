@@ -12,18 +12,18 @@ import { dialAddress } from '../members/peer-urls.js';
 import type { PeerView } from '../members/peer-view.js';
 import {
   type Booting,
+  type BootstrapList,
   type Consulted,
-  type FoundingList,
   type Membership,
   type Question,
   StartRefused,
 } from './boot-steps.js';
-import { commonFoundingBatch, type FoundingMember } from './bootstrap.js';
-import { judgeJoining, type Verdict } from './founding.js';
+import { commonBootstrapBatch, type FoundingMember } from './bootstrap.js';
 import { mayBootstrap } from './may-bootstrap.js';
+import { judgeJoining, type Verdict } from './static-bootstrap.js';
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
-export interface FoundingTimes {
+export interface BootstrapTimes {
   /** How long to wait for every member to answer. After that, responses from a majority are enough. */
   readonly lastCallMs: number;
   /** How long to keep retrying while the cluster reports that it has not added this member. */
@@ -40,7 +40,7 @@ export interface FoundingTimes {
   readonly pauseMaxMs: number;
 }
 
-export const FOUNDING_TIMES: FoundingTimes = {
+export const BOOTSTRAP_TIMES: BootstrapTimes = {
   lastCallMs: 1_000,
   joinLastCallMs: 2_000,
   joinTimeoutMs: 30_000,
@@ -52,7 +52,7 @@ export const FOUNDING_TIMES: FoundingTimes = {
 const PAUSE_FACTOR = 1.5;
 
 interface ListedOptions {
-  readonly times: Partial<FoundingTimes> | undefined;
+  readonly times: Partial<BootstrapTimes> | undefined;
   /** True if the data directory records an earlier membership. */
   readonly hasBelonged: boolean;
   /** True if the `join` callback supplied the list. */
@@ -73,10 +73,10 @@ interface ListedSeams {
 export function* meetListed(
   seams: ListedSeams,
   identity: Identity,
-  { clusterId, members, state }: FoundingList,
+  { clusterId, members, state }: BootstrapList,
   { times: otherTimes, hasBelonged, isFromJoin = false }: ListedOptions,
 ): Booting<Membership | undefined> {
-  const times = { ...FOUNDING_TIMES, ...otherTimes };
+  const times = { ...BOOTSTRAP_TIMES, ...otherTimes };
   const self = members.find(({ name }) => name === identity.name);
   if (self === undefined) {
     const reason = `couldn't find local name "${identity.name}" in the initial cluster configuration`;
@@ -106,7 +106,7 @@ export function* meetListed(
   });
   if (!isMet) return undefined;
   const founder = { ...identity, clusterId, memberId: self.id };
-  return { identity: founder, batch: commonFoundingBatch(members), peers: [], isListed: true };
+  return { identity: founder, batch: commonBootstrapBatch(members), peers: [], isListed: true };
 }
 
 function viewOf(clusterId: number, memberId: number): PeerView {
@@ -116,7 +116,7 @@ function viewOf(clusterId: number, memberId: number): PeerView {
 /** Polls the other members until their responses determine whether this member may start. */
 function* consult<T>(
   { clock, trace }: ListedSeams,
-  times: FoundingTimes,
+  times: BootstrapTimes,
   question: Question,
   judge: (views: readonly PeerView[], elapsedMs: number) => Verdict<T>,
 ): Booting<T> {
@@ -141,7 +141,7 @@ function* consult<T>(
   }
 }
 
-function nextPause(pauseMs: number, times: FoundingTimes): number {
+function nextPause(pauseMs: number, times: BootstrapTimes): number {
   return pauseMs === 0 ? times.pauseMs : Math.min(pauseMs * PAUSE_FACTOR, times.pauseMaxMs);
 }
 

@@ -11,10 +11,10 @@
  *
  *     alone      SERVICE_RAFT_LEADER     a majority, because the rest are too few to have acknowledged a write
  *     together   QUORATE_EXPECT=3        all bootstrap members: the members at the first three join addresses
- *     listed     --initial-cluster       a majority of the list (founding.ts)
+ *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
  */
 import type { PeerView } from '../members/peer-view.js';
-import { type FoundingPlan, judgeFounding, type Verdict } from './founding.js';
+import { type FoundingPlan, judgeBootstrap, type Verdict } from './static-bootstrap.js';
 
 /** A member that bootstraps a cluster together with others. */
 export interface Cofounder {
@@ -73,7 +73,7 @@ export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict
   if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
   if (plan.kind === 'alone') return alone(plan.findings, plan.isLastCall);
   if (plan.kind === 'together') return together(plan.size, plan.self, plan.findings);
-  const verdict = judgeFounding(plan, plan.views, plan.isLastCall);
+  const verdict = judgeBootstrap(plan, plan.views, plan.isLastCall);
   return verdict.kind === 'go' ? { kind: 'go', value: {} } : verdict;
 }
 

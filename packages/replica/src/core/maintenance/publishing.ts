@@ -8,7 +8,14 @@ import type { AdminOperation } from '../requests/admin.js';
 
 export type Publisher = Pick<
   ReplicaOptions,
-  'memberId' | 'name' | 'peerAddress' | 'isPeerSecure' | 'clientAddress' | 'clientUrls' | 'folderOfGivenId' | 'instance'
+  | 'memberId'
+  | 'name'
+  | 'peerAddress'
+  | 'isPeerSecure'
+  | 'clientAddress'
+  | 'clientUrls'
+  | 'directoryOfGivenId'
+  | 'instance'
 >;
 
 export class Publishing {
@@ -37,7 +44,7 @@ export class Publishing {
 export function publicationOf(publisher: Publisher, directory: Directory): Publication | undefined {
   const known = directory.get(publisher.memberId);
   if (known === undefined) return undefined;
-  const { memberId: id, name, peerAddress, clientAddress, folderOfGivenId: instance } = publisher;
+  const { memberId: id, name, peerAddress, clientAddress, directoryOfGivenId: instance } = publisher;
   const clientUrls = publisher.clientUrls ?? urlsOf(clientAddress);
   const isPublished =
     known.name === name && known.clientAddress === clientAddress && clientUrls.join(',') === known.clientUrls.join(',');

@@ -1,6 +1,6 @@
 /**
  * Decides whether a member may keep running. A member must stop if it was removed, or if it has lost the data directory that recorded its
- * votes and acknowledged entries [B35]. founding.ts makes the corresponding checks before a member bootstraps.
+ * votes and acknowledged entries [B35]. static-bootstrap.ts makes the corresponding checks before a member bootstraps.
  *
  * Removal [M7]: a peer's report that this member was removed may be wrong. A peer started with `--force-new-cluster` considers all other
  * members removed, although they keep running. This member therefore trusts such reports only in these cases:
@@ -27,7 +27,7 @@ export const removed: Failure = failure('removed', 'rejected', 'this member was 
 /** Number of election timeouts without a leader after which this member believes a peer's report that it was removed. */
 export const REMOVAL_PATIENCE_ELECTIONS = 60;
 
-type Self = Pick<ReplicaOptions, 'memberId' | 'folderOfGivenId'>;
+type Self = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
 type Applied = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
 type Consensus = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
@@ -65,10 +65,10 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
  * Returns a failure if this member's id was first used with a different data directory. Only that data directory records the votes cast
  * under this id, so this member could vote twice in one term.
  */
-export function impostorOf({ memberId, folderOfGivenId }: Self, directory: Directory): Failure | undefined {
-  if (folderOfGivenId === undefined) return undefined;
+export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Directory): Failure | undefined {
+  if (directoryOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';
-  if (taken === '' || taken === folderOfGivenId) return undefined;
+  if (taken === '' || taken === directoryOfGivenId) return undefined;
   const reason = `member ${memberId} has already been bootstrapped, from another data directory; remove it and add it again`;
   return failure('data-folder', 'rejected', reason);
 }

@@ -38,7 +38,7 @@ export interface OwnershipOptions {
  */
 const RENEWALS = 10;
 
-export class HeldFolder implements Ownership {
+export class HeldDirectory implements Ownership {
   readonly #options: OwnershipOptions;
   readonly #timer: Timer;
   #renewedMs: number;

@@ -9,7 +9,7 @@
 import type { MemberId, Raft, SnapshotMetadata } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
 import type { Clock, Disk, DiskError, Platform, Tracer } from '../../seams/index.js';
-import { type FolderIds, type SnapshotFile, SnapshotWriter } from '../../wal/snapshot-file.js';
+import { type DirectoryIds, type SnapshotFile, SnapshotWriter } from '../../wal/snapshot-file.js';
 import type { PeerMessage, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
 import { StateMachine, type StateMachineLoader } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
@@ -26,7 +26,7 @@ const PREALLOCATION_FACTOR = 64;
 export interface SnapshotReceiverOptions {
   readonly disk: Disk;
   readonly platform: Platform;
-  readonly ids: FolderIds;
+  readonly ids: DirectoryIds;
   /** Ticks to wait before dropping a transfer from a member that this member does not consider the leader. */
   readonly giveUpTicks: number;
   readonly trace: Tracer;

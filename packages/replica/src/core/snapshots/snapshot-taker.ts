@@ -11,7 +11,7 @@
  * entries that the snapshot covers are deleted only after the file is durable [B36] [B41] [B65].
  */
 import type { Clock, Disk, DiskError, Platform, Tracer } from '../../seams/index.js';
-import { type FolderIds, type SnapshotFile, SnapshotWriter } from '../../wal/snapshot-file.js';
+import { type DirectoryIds, type SnapshotFile, SnapshotWriter } from '../../wal/snapshot-file.js';
 import { SNAPSHOT_BYTES_PER_TICK_MAX } from '../common/limits.js';
 import type { FrozenState, StateChunks } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
@@ -19,7 +19,7 @@ import type { WorkListener } from '../state/work-meter.js';
 export interface SnapshotTakerOptions {
   readonly disk: Disk;
   readonly platform: Platform;
-  readonly ids: FolderIds;
+  readonly ids: DirectoryIds;
   readonly trace: Tracer;
   readonly clock: Clock;
   readonly took: WorkListener['took'];

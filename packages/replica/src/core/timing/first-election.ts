@@ -9,7 +9,7 @@
 import { type ConfigState, type InitialState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
 
 /** Term of the bootstrap entries. This term never has a leader. */
-const FOUNDING_TERM = 1;
+const BOOTSTRAP_TERM = 1;
 /** Number of heartbeat intervals that a member waits for an existing leader before it campaigns. A new cluster skips this wait. */
 const HEARTBEATS_AWAITED = 2;
 
@@ -83,7 +83,7 @@ export class FirstElection {
     if (term === this.#ownTerm) return nowTick;
     // A sole voter need not wait for an existing leader, because no other member can be the leader.
     const isSole = voters.length === 1 && votersOutgoing.length === 0;
-    const heartbeats = rank + (term > FOUNDING_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
+    const heartbeats = rank + (term > BOOTSTRAP_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
     return nowTick + heartbeats * this.#heartbeatTicks;
   }
 }

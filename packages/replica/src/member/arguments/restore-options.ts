@@ -4,7 +4,7 @@ import { type Check, isObject } from '@quorate/api/arguments/index';
 import { parseAddress } from '../../adapters/tcp/sockets.js';
 import { Directory, type RecordedMember } from '../../core/members/directory.js';
 import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
-import { randomId } from '../interface/data-folder.js';
+import { randomId } from '../interface/data-directory.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls, requireMembersFit } from './kinds.js';
 import { folder, segmentBytes as segmentSize } from './options.js';
 

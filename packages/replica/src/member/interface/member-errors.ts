@@ -7,7 +7,7 @@ import { EscapedError, type HaltReason } from '../../core/driver.js';
 import { DiskError } from '../../seams/index.js';
 import { WalError } from '../../wal/format/errors.js';
 import { QuorateError } from './api.js';
-import { unusable } from './data-folder.js';
+import { unusable } from './data-directory.js';
 
 export function toError({ code, outcome, message }: Failure): QuorateError {
   return new QuorateError(code, outcome, message);

@@ -4,12 +4,12 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
+import { isClaim } from '../../adapters/disk/directory-claim.js';
+import { type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
-import { isClaim } from '../../adapters/disk/folder-claim.js';
-import { type FolderLock, lockFolder } from '../../adapters/disk/folder-lock.js';
-import { makeFolder } from '../../adapters/disk/make-folder.js';
+import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
-import { RestoredFolder } from '../../core/boot/restored-folder.js';
+import { RestoredDirectory } from '../../core/boot/restored-directory.js';
 import { Directory } from '../../core/members/directory.js';
 import { RESTORED_PREFIX } from '../../core/members/restores.js';
 import { restoredPosition } from '../../core/state/restore.js';
@@ -27,7 +27,7 @@ import {
   savedState,
 } from '../arguments/restore-options.js';
 import { QuorateError } from '../interface/api.js';
-import { done, unusable } from '../interface/data-folder.js';
+import { done, unusable } from '../interface/data-directory.js';
 import { SavedStateReader } from './saved-state.js';
 
 export interface SnapshotSummary {
@@ -167,9 +167,9 @@ class Output {
 }
 
 interface OpenTarget {
-  readonly lock: FolderLock;
+  readonly lock: DirectoryLock;
   readonly disk: FileDisk;
-  readonly folder: RestoredFolder;
+  readonly folder: RestoredDirectory;
 }
 
 /** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
@@ -235,7 +235,7 @@ class Target {
     }
     const identity = { clusterId, memberId, name, instance: RESTORED_PREFIX + randomBytes(16).toString('hex') };
     const seams = { disk, platform: nodePlatform };
-    const folder = new RestoredFolder(seams, identity, restoredPosition(members), segmentBytes);
+    const folder = new RestoredDirectory(seams, identity, restoredPosition(members), segmentBytes);
     this.#open = { lock, disk, folder };
     return this.#open;
   }
@@ -251,11 +251,11 @@ class Target {
   }
 }
 
-async function claim(dir: string): Promise<FolderLock> {
+async function claim(dir: string): Promise<DirectoryLock> {
   try {
     await makeFolder(dir);
     requireEmpty(dir);
-    return await lockFolder(dir);
+    return await lockDirectory(dir);
   } catch (error) {
     throw error instanceof QuorateError ? error : unusable(error);
   }

@@ -9,14 +9,14 @@ import type { BootAnswer, Booting, BootStep, Caller, Consulted, Question } from 
 import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
 import type { OpenOptions } from '../arguments/options.js';
 import { until } from '../interface/cancellation.js';
-import { done } from '../interface/data-folder.js';
-import { checkedAnswer } from './join-answer.js';
-import type { OpenFolder } from './open-folder.js';
+import { done } from '../interface/data-directory.js';
+import { checkedAnswer } from './join-result.js';
+import type { OpenDirectory } from './open-directory.js';
 
 const ASK_TIMEOUT_MS = 1_000;
 
 export interface StartOptions extends Pick<OpenOptions, 'join' | 'signal'> {
-  readonly folder: OpenFolder;
+  readonly folder: OpenDirectory;
   readonly transport: Transport;
   /** Addresses at which this member listens for others. */
   readonly listen: readonly string[];

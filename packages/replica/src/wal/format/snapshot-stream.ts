@@ -19,8 +19,8 @@ import {
 } from './blocks.js';
 import { WalError } from './errors.js';
 import {
+  type DirectoryIds,
   encodeSnapshotHeader,
-  type FolderIds,
   readSnapshotHeader,
   SNAPSHOT_PREFIX_BYTES,
   type SnapshotHeader,
@@ -37,7 +37,7 @@ export class SnapshotFramer {
   #chain: number;
   #totalBytes = 0;
 
-  constructor(platform: Platform, ids: FolderIds, metadata: SnapshotMetadata) {
+  constructor(platform: Platform, ids: DirectoryIds, metadata: SnapshotMetadata) {
     this.#platform = platform;
     this.header = encodeSnapshotHeader(platform, ids, metadata);
     this.#chain = platform.crc32(this.header, 0);

@@ -8,7 +8,7 @@ import path from 'node:path';
 import { describe, test } from 'node:test';
 import { diskContract } from '@quorate/testkit/contracts/disk';
 import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
-import { makeFolder, missingFolders } from '../../../src/adapters/disk/make-folder.js';
+import { makeFolder, missingFolders } from '../../../src/adapters/disk/make-directory.js';
 import { open } from '../../../src/index.js';
 import type { DiskDone, DiskError } from '../../../src/seams/disk.js';
 

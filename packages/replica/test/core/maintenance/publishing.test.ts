@@ -41,7 +41,7 @@ describe('a member that joined by its own call', () => {
 });
 
 describe('a member whose id existed before its directory', () => {
-  const given = { ...self, folderOfGivenId: 'folder' };
+  const given = { ...self, directoryOfGivenId: 'folder' };
 
   it('claims the id for its directory, and leaves its peer URLs to the directory', () => {
     const said = publish(given, { ...known, name: '', instance: '', clientAddress: '', clientUrls: [] });

@@ -18,7 +18,7 @@ import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 type State = Parameters<typeof reasonToStop>[1];
 type Consensus = Parameters<typeof reasonToStop>[2];
 
-const self = { memberId: 1, folderOfGivenId: 'folder' };
+const self = { memberId: 1, directoryOfGivenId: 'folder' };
 const leading: Consensus = { role: 'leader', term: 3, core: { pendingConfigIndex: 7 } };
 
 function configOf(voters: readonly number[], learners: readonly number[] = []): ConfigState {
@@ -87,7 +87,7 @@ describe('a member whose id existed before its directory', () => {
 
   it('does not check the directory if it joined by its own call: then the directory existed before the id', () => {
     const state = stateOf(configOf([1]), [1], 'another');
-    assert.equal(impostorOf({ memberId: 1, folderOfGivenId: undefined }, state.directory), undefined);
+    assert.equal(impostorOf({ memberId: 1, directoryOfGivenId: undefined }, state.directory), undefined);
   });
 });
 

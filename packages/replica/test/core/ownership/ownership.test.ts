@@ -1,7 +1,7 @@
 /** Tests a member's lock on a data directory that several machines share, while another process tries to take the directory. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { HeldFolder } from '../../../src/core/ownership/ownership.js';
+import { HeldDirectory } from '../../../src/core/ownership/ownership.js';
 import { type ForeignClaims, Takeover } from '../../../src/core/ownership/takeover.js';
 import { DiskError } from '../../../src/seams/disk.js';
 
@@ -13,7 +13,7 @@ class Held {
   isThere = true;
   readonly lost: DiskError[] = [];
   #wake = (): void => {};
-  readonly folder = new HeldFolder({
+  readonly folder = new HeldDirectory({
     clock: { nowMs: () => this.nowMs },
     loop: {
       timer: (run) => {

@@ -1,4 +1,4 @@
-/** Implements etcd's Auth service: users, roles and logins [E39]. rights.ts lists the permission that each method requires. */
+/** Implements etcd's Auth service: users, roles and logins [E39]. permissions.ts lists the permission that each method requires. */
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
 import { type Callers, nameOf, textOf } from '../../auth/callers.js';

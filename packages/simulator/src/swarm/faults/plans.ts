@@ -2,7 +2,7 @@
  * Fault plans: scripted fault sequences that reach corner cases which random faults seldom hit. Random faults could in principle produce
  * every such sequence. A scenario has at most one plan, which is repeated with new random timings, target members and variations.
  */
-import { ListedFounding } from '../../world/founding.js';
+import { ListedBootstrap } from '../../world/bootstrap.js';
 import type { Member } from '../../world/member.js';
 import type { PlanName } from '../../world/scenario.js';
 import { bareHeader } from './bare-header.js';
@@ -342,8 +342,8 @@ function* forgottenFounder(stage: Stage): Plan {
  */
 function* forgetfulFounder(stage: Stage): Plan {
   const { founding, members } = stage.world;
-  const founder = members.find((member) => founding instanceof ListedFounding && member === founding.founder);
-  if (!(founding instanceof ListedFounding) || founder === undefined) return;
+  const founder = members.find((member) => founding instanceof ListedBootstrap && member === founding.founder);
+  if (!(founding instanceof ListedBootstrap) || founder === undefined) return;
   if (!(yield* stage.until(() => stage.membership.mayLose(founder), 10)) || !founding.forget()) return;
   const links = linksBetween(
     [founder],

@@ -11,16 +11,16 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { waitUntil } from '@quorate/testkit/common/waiting';
+import { lockDirectory } from '../../../src/adapters/disk/directory-lock.js';
 import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
-import { lockFolder } from '../../../src/adapters/disk/folder-lock.js';
 import { FormerHolders } from '../../../src/adapters/disk/former-holder.js';
 import { DiskError } from '../../../src/seams/disk.js';
 
-const LOCK_MODULE = new URL('../../../src/adapters/disk/folder-lock.js', import.meta.url).href;
+const LOCK_MODULE = new URL('../../../src/adapters/disk/directory-lock.js', import.meta.url).href;
 const HOLDER = `
-  const { lockFolder } = await import(${JSON.stringify(LOCK_MODULE)});
+  const { lockDirectory } = await import(${JSON.stringify(LOCK_MODULE)});
   try {
-    const lock = await lockFolder(process.argv[1], { lost: () => console.log('lost') });
+    const lock = await lockDirectory(process.argv[1], { lost: () => console.log('lost') });
     console.log('held');
     process.stdin.on('data', () => { lock.release(); console.log('released'); });
   } catch (error) {
@@ -103,7 +103,7 @@ function refusedFor(pid: number | undefined): (error: unknown) => boolean {
 }
 
 async function lockAndRelease(folder: string, options = { stillMs: STILL_MS }): Promise<void> {
-  (await lockFolder(folder, options)).release();
+  (await lockDirectory(folder, options)).release();
 }
 
 /** Writes a lock file in the format of version 0.1.0. */
@@ -125,8 +125,8 @@ function currentBoot(): string {
 describe('data directory lock', () => {
   test('[D2] a directory can be locked once in a process, and again after its release', () =>
     withFolder(async (folder) => {
-      const lock = await lockFolder(folder);
-      await assert.rejects(lockFolder(join(folder, '.')), refusedFor(process.pid));
+      const lock = await lockDirectory(folder);
+      await assert.rejects(lockDirectory(join(folder, '.')), refusedFor(process.pid));
       lock.release();
       lock.release();
       assert.deepEqual(fs.readdirSync(folder), []);
@@ -136,7 +136,7 @@ describe('data directory lock', () => {
   test('[D2] a second process is refused, by the holder\u2019s pid, until the first gives it up', () =>
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
-        await assert.rejects(lockFolder(folder), refusedFor(holder.child.pid));
+        await assert.rejects(lockDirectory(folder), refusedFor(holder.child.pid));
         const second = new Holder(folder);
         assert.match(await second.line(), new RegExp(`^denied .*pid ${holder.child.pid}`));
         await second.kill();
@@ -157,7 +157,7 @@ describe('data directory lock', () => {
 
   test('a claim that cannot be removed, as on a read-only disk, does not keep its holder from ending', () =>
     withFolder(async (folder) => {
-      const lock = await lockFolder(folder);
+      const lock = await lockDirectory(folder);
       const [claim = ''] = fs.readdirSync(folder).filter((name) => !name.endsWith('.held'));
       // Replace the lock file with a directory, so that unlinking it fails.
       fs.unlinkSync(join(folder, claim));
@@ -171,7 +171,7 @@ describe('data directory lock', () => {
       const folder = join(root, 'a'.repeat(100), 'b'.repeat(100));
       fs.mkdirSync(folder, { recursive: true });
       await withHolder(folder, [], async ({ child }) => {
-        await assert.rejects(lockFolder(folder), refusedFor(child.pid));
+        await assert.rejects(lockDirectory(folder), refusedFor(child.pid));
       });
       await lockAndRelease(folder);
     }));
@@ -183,7 +183,7 @@ describe('data directory lock', () => {
         const second = new Holder(folder, CONTAINER);
         assert.match(await second.line(), /^denied .*pid 1/);
         await second.kill();
-        await assert.rejects(lockFolder(folder), refusedFor(1));
+        await assert.rejects(lockDirectory(folder), refusedFor(1));
       }),
     ),
   );
@@ -193,14 +193,14 @@ describe('data directory lock', () => {
       const script = `
         const { parentPort, workerData } = require('node:worker_threads');
         import(${JSON.stringify(LOCK_MODULE)})
-          .then(({ lockFolder }) => lockFolder(workerData))
+          .then(({ lockDirectory }) => lockDirectory(workerData))
           .then(() => parentPort.postMessage('held'));
         process.stdin.once('data', () => { throw new Error('a crash'); });
       `;
       for (const end of ['a crash', 'terminate']) {
         const worker = new Worker(script, { eval: true, workerData: folder, stdin: true });
         await once(worker, 'message');
-        await assert.rejects(lockFolder(folder), refusedFor(process.pid));
+        await assert.rejects(lockDirectory(folder), refusedFor(process.pid));
         const errors: Error[] = [];
         worker.on('error', (error) => errors.push(error));
         const exit = new Promise((resolve) => worker.once('exit', resolve));
@@ -229,7 +229,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
     withFolder(async (folder) => {
       const pid = process.ppid;
       oldClaim(folder, { pid, startTime: startTimeOf(pid), boot: currentBoot() });
-      await assert.rejects(lockFolder(folder), refusedFor(pid));
+      await assert.rejects(lockDirectory(folder), refusedFor(pid));
     }));
 
   test('that of an earlier boot is taken over at once', SOON, () =>
@@ -250,7 +250,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
       fs.writeFileSync(log, 'a');
       const fd = fs.openSync(log, 'r+');
       const writing = setInterval(() => fs.writeSync(fd, 'b', 0), 100);
-      await assert.rejects(lockFolder(folder, { stillMs: STILL_MS }), refusedFor(claim.pid));
+      await assert.rejects(lockDirectory(folder, { stillMs: STILL_MS }), refusedFor(claim.pid));
       clearInterval(writing);
       await lockAndRelease(folder);
       // The former lock holder turns out to be alive, and writes through its old file descriptor. That write must not reach the current
@@ -263,7 +263,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
 
   test('[D2] version 0.1.0 finds the fields that it looks for', () =>
     withFolder(async (folder) => {
-      const lock = await lockFolder(folder);
+      const lock = await lockDirectory(folder);
       const name = fs.readdirSync(folder).find((one) => /^lock-\d+-\d*$/.test(one)) as string;
       const { pid, startTime, boot } = JSON.parse(fs.readFileSync(join(folder, name), 'utf8')) as Record<
         string,
@@ -284,7 +284,7 @@ describe('data directory lock: a holder on another machine', () => {
       fs.writeFileSync(claim, JSON.stringify(far));
       let seconds = 1;
       const renewing = setInterval(() => fs.utimesSync(claim, seconds, (seconds += 1)), 200);
-      await assert.rejects(lockFolder(folder, { stillMs: STILL_MS }), /in use by the process with pid 1 on far/);
+      await assert.rejects(lockDirectory(folder, { stillMs: STILL_MS }), /in use by the process with pid 1 on far/);
       clearInterval(renewing);
       const begunMs = performance.now();
       await lockAndRelease(folder);
@@ -305,7 +305,7 @@ describe('data directory lock: a holder on another machine', () => {
     withFolder(async (folder) => {
       const stillMs = 40;
       const lost: DiskError[] = [];
-      const lock = await lockFolder(folder, { stillMs, lost: (error) => lost.push(error) });
+      const lock = await lockDirectory(folder, { stillMs, lost: (error) => lost.push(error) });
       const disk = new FileDisk(folder);
       disk.guardBy(lock);
       const create = (path: string): Promise<DiskError | undefined> =>

@@ -7,7 +7,7 @@ import {
   DiskError,
   type EventLoop,
   type ForeignClaims,
-  HeldFolder,
+  HeldDirectory,
   type Ownership,
   Takeover,
 } from '@quorate/replica/internal';
@@ -25,7 +25,7 @@ const STILL_ELECTIONS = 3;
  */
 const LOOKS = 40;
 
-export interface FolderUser {
+export interface DirectoryUser {
   readonly loop: EventLoop;
   /** Runs a callback in the process. The callback is deferred while the process is paused, and dropped if the process has ended. */
   readonly enter: (run: () => void) => void;
@@ -33,7 +33,7 @@ export interface FolderUser {
   readonly lost: (error: DiskError) => void;
 }
 
-export class SharedFolder {
+export class SharedDirectory {
   readonly #schedule: Schedule;
   readonly #stillMs: number;
   readonly #renewMs: number;
@@ -47,11 +47,11 @@ export class SharedFolder {
   }
 
   /** Claims the directory unconditionally. Used after a restart on the same machine or after a successful takeover. */
-  claim({ loop, enter, lost }: FolderUser): Ownership {
+  claim({ loop, enter, lost }: DirectoryUser): Ownership {
     this.#claimed += 1;
     const claim = `${this.#claimed}`;
     this.#claims.replaceAll(claim);
-    return new HeldFolder({
+    return new HeldDirectory({
       clock: { nowMs: () => this.#schedule.nowMs },
       loop,
       stillMs: this.#stillMs,

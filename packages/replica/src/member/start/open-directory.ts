@@ -1,18 +1,18 @@
 /** A data directory locked by this process, accessed through the Disk interface. */
 import { isAbsolute, resolve } from 'node:path';
+import { type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
-import { type FolderLock, lockFolder } from '../../adapters/disk/folder-lock.js';
-import { makeFolder } from '../../adapters/disk/make-folder.js';
+import { makeFolder } from '../../adapters/disk/make-directory.js';
 import type { Ownership } from '../../core/ownership/ownership.js';
-import { unusable } from '../interface/data-folder.js';
+import { unusable } from '../interface/data-directory.js';
 
-export class OpenFolder {
+export class OpenDirectory {
   readonly disk: FileDisk;
-  readonly #lock: FolderLock;
+  readonly #lock: DirectoryLock;
   /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the directory. */
   escaped: (error: unknown) => void = () => {};
 
-  private constructor(lock: FolderLock, disk: FileDisk) {
+  private constructor(lock: DirectoryLock, disk: FileDisk) {
     disk.guardBy(lock);
     disk.escaped = (error) => this.escaped(error);
     this.#lock = lock;
@@ -25,13 +25,13 @@ export class OpenFolder {
   }
 
   /** Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or already in use. */
-  static async claim(dir: string): Promise<OpenFolder> {
+  static async claim(dir: string): Promise<OpenDirectory> {
     try {
       const root = absolute(dir);
       await makeFolder(root);
-      let folder: OpenFolder | undefined;
-      const lock = await lockFolder(root, { lost: (error) => folder?.escaped(error) });
-      folder = new OpenFolder(lock, new FileDisk(root));
+      let folder: OpenDirectory | undefined;
+      const lock = await lockDirectory(root, { lost: (error) => folder?.escaped(error) });
+      folder = new OpenDirectory(lock, new FileDisk(root));
       return folder;
     } catch (error) {
       throw unusable(error);

@@ -40,7 +40,11 @@ export interface FoundingPlan {
  * Decides whether this member may bootstrap. This normally needs a response from every member. After a timeout, the caller sets
  * `isLastCall`, and a majority is enough.
  */
-export function judgeFounding(plan: FoundingPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<undefined> {
+export function judgeBootstrap(
+  plan: FoundingPlan,
+  views: readonly PeerView[],
+  isLastCall: boolean,
+): Verdict<undefined> {
   const { clusterId, memberId, size } = plan;
   const foreign = views.find((view) => view.clusterId !== clusterId && view.isMember && view.clusterId !== 0);
   if (foreign !== undefined) {

@@ -1,7 +1,7 @@
 /**
  * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and machines.
  *
- * A process first takes a kernel lock and writes its own lock file, called a claim (folder-claim.ts). The process then checks all other
+ * A process first takes a kernel lock and writes its own lock file, called a claim (directory-claim.ts). The process then checks all other
  * claims. If two processes start at the same time, at least the later one sees the other's claim and gives up.
  *
  * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
@@ -13,18 +13,18 @@
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { HeldFolder, type Ownership } from '../../core/ownership/ownership.js';
+import { HeldDirectory, type Ownership } from '../../core/ownership/ownership.js';
 import { Takeover } from '../../core/ownership/takeover.js';
 import { DiskError } from '../../seams/index.js';
 import { nodeLoop } from '../system/event-loop.js';
 import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
 import { later } from '../system/timers.js';
 import { WakefulClock } from '../system/wakeful-clock.js';
-import { type Claim, claimsIn, HELD_SUFFIX, ownClaim, readClaim, removeClaim, stateOf } from './folder-claim.js';
+import { type Claim, claimsIn, HELD_SUFFIX, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
 import { toDiskError } from './to-disk-error.js';
 
-export interface FolderLock extends Ownership {
+export interface DirectoryLock extends Ownership {
   /** Releases the directory. A second call does nothing. */
   release(): void;
 }
@@ -49,10 +49,10 @@ const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 
 /** Locks an existing directory. If the directory is in use, rejects with a `denied` DiskError that names the process using it. */
-export async function lockFolder(root: string, options: LockOptions = {}): Promise<FolderLock> {
+export async function lockDirectory(root: string, options: LockOptions = {}): Promise<DirectoryLock> {
   const folder = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
-    const lock = await ClaimedFolder.claim(folder, options);
+    const lock = await ClaimedDirectory.claim(folder, options);
     try {
       await lock.refuseOthers(options.stillMs ?? STILL_MS);
       return lock;
@@ -65,12 +65,12 @@ export async function lockFolder(root: string, options: LockOptions = {}): Promi
   }
 }
 
-class ClaimedFolder implements FolderLock {
+class ClaimedDirectory implements DirectoryLock {
   readonly #folder: string;
   readonly #name: string;
   readonly #claim: Claim;
   readonly #lock: KernelLock | undefined;
-  readonly #held: HeldFolder;
+  readonly #held: HeldDirectory;
   readonly #watcher: FSWatcher | undefined;
   /**
    * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
@@ -90,7 +90,7 @@ class ClaimedFolder implements FolderLock {
     this.#name = name;
     this.#claim = claim;
     this.#lock = lock;
-    this.#held = new HeldFolder({
+    this.#held = new HeldDirectory({
       clock: new WakefulClock(),
       loop: nodeLoop,
       stillMs,
@@ -100,7 +100,7 @@ class ClaimedFolder implements FolderLock {
     this.#watcher = watchFor(folder, name, () => this.confirm(() => {}));
   }
 
-  static async claim(folder: string, options: LockOptions): Promise<ClaimedFolder> {
+  static async claim(folder: string, options: LockOptions): Promise<ClaimedDirectory> {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
     // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
     const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
@@ -111,7 +111,7 @@ class ClaimedFolder implements FolderLock {
       lock?.release();
       throw toDiskError('lock', folder, error);
     }
-    return new ClaimedFolder(folder, name, claim, lock, options);
+    return new ClaimedDirectory(folder, name, claim, lock, options);
   }
 
   get isDoubtful(): boolean {

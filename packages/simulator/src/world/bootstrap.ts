@@ -6,7 +6,7 @@ import type {
   Beginning,
   BootAnswer,
   BootOptions,
-  FoundingList,
+  BootstrapList,
   FoundingMember,
   PeerView,
 } from '@quorate/replica/internal';
@@ -19,7 +19,7 @@ import type { Schedule } from './schedule.js';
 const IDS = 2 ** 32;
 
 /** The parts of the simulation needed to bootstrap a cluster. */
-export interface FoundingWorld {
+export interface BootstrapWorld {
   readonly schedule: Schedule;
   readonly random: SeededRandom;
   readonly members: readonly Resident[];
@@ -31,10 +31,10 @@ export interface FoundingWorld {
  * Bootstrap strategy in which the first member creates the cluster and the others join it. If a cluster already exists, the first member
  * joins too.
  */
-export class LoneFounding implements Founding {
-  readonly #world: FoundingWorld;
+export class LoneBootstrap implements Founding {
+  readonly #world: BootstrapWorld;
 
-  constructor(world: FoundingWorld) {
+  constructor(world: BootstrapWorld) {
     this.#world = world;
   }
 
@@ -70,12 +70,12 @@ const ASK_TIMEOUT_MS = 50;
  */
 const OPERATOR_MS = 2_000;
 /** Delays used during bootstrap. They are shorter than in production, because simulated runs are short. */
-export const FOUNDING_TIMES: NonNullable<BootOptions['times']> = { lastCallMs: 200, pauseMs: 50, pauseMaxMs: 50 };
+export const BOOTSTRAP_TIMES: NonNullable<BootOptions['times']> = { lastCallMs: 200, pauseMs: 50, pauseMaxMs: 50 };
 
 /** Bootstrap strategy in which all initial members create the cluster together. */
-export class CommonFounding implements Founding {
-  protected readonly world: FoundingWorld;
-  protected readonly list: FoundingList;
+export class CommonBootstrap implements Founding {
+  protected readonly world: BootstrapWorld;
+  protected readonly list: BootstrapList;
   readonly #random: Stream;
   readonly #listed = new Map<Resident, FoundingMember>();
   /**
@@ -84,7 +84,7 @@ export class CommonFounding implements Founding {
    */
   readonly #asking = new Map<Life, { readonly own: PeerView; readonly begunMs: number }>();
 
-  constructor(world: FoundingWorld, members: readonly Resident[]) {
+  constructor(world: BootstrapWorld, members: readonly Resident[]) {
     this.world = world;
     this.#random = world.random.stream('founding');
     const clusterId = 1 + this.#random.integer(IDS);
@@ -164,11 +164,11 @@ export class CommonFounding implements Founding {
  * If that member restarted with an empty data directory, it would create a second cluster with the same ids [M6]. The simulated operator
  * normally prevents this by making the member join the existing cluster.
  */
-export class ListedFounding extends CommonFounding {
+export class ListedBootstrap extends CommonBootstrap {
   readonly founder: Resident;
   #isForgotten = false;
 
-  constructor(world: FoundingWorld, founder: Resident) {
+  constructor(world: BootstrapWorld, founder: Resident) {
     super(world, [founder]);
     this.founder = founder;
   }

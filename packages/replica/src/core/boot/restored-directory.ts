@@ -6,20 +6,20 @@ import { SnapshotWriter } from '../../wal/snapshot-file.js';
 import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
 import { restoredBatch } from '../state/restore.js';
 import type { StateMachine } from '../state/state-machine.js';
-import { type FolderSeams, initialiseFolder } from './bootstrap.js';
+import { type DirectorySeams, initialiseDirectory } from './bootstrap.js';
 
 /**
  * Writes a restored data directory: first the snapshot, then the log, then the identity file. The identity file comes last so that no
  * member can start from a half-written data directory.
  */
-export class RestoredFolder {
-  readonly #seams: FolderSeams;
+export class RestoredDirectory {
+  readonly #seams: DirectorySeams;
   readonly #identity: Identity;
   readonly #segmentBytes: number;
   readonly #writer: SnapshotWriter;
 
   /** `position` is the position of the restored snapshot in the new log, as returned by restoredPosition(). */
-  constructor(seams: FolderSeams, identity: Identity, position: SnapshotMetadata, segmentBytes: number) {
+  constructor(seams: DirectorySeams, identity: Identity, position: SnapshotMetadata, segmentBytes: number) {
     this.#seams = seams;
     this.#identity = identity;
     this.#segmentBytes = segmentBytes;
@@ -33,21 +33,22 @@ export class RestoredFolder {
 
   finish(done: DiskDone): void {
     this.#writer.finish((error) => {
-      if (error === undefined) initialiseFolder(this.#seams, this.#identity, this.#segmentBytes, restoredBatch(), done);
+      if (error === undefined)
+        initialiseDirectory(this.#seams, this.#identity, this.#segmentBytes, restoredBatch(), done);
       else done(error);
     });
   }
 }
 
-export function writeRestoredFolder(
-  seams: FolderSeams,
+export function writeRestoredDirectory(
+  seams: DirectorySeams,
   identity: Identity,
   state: StateMachine,
   segmentBytes: number,
   done: DiskDone,
 ): void {
   const frozen = state.freeze();
-  const folder = new RestoredFolder(seams, identity, frozen.metadata, segmentBytes);
+  const folder = new RestoredDirectory(seams, identity, frozen.metadata, segmentBytes);
   const chunks = frozen.chunks();
   const next: DiskDone = (error) => {
     const chunk = error === undefined ? chunks.next(SNAPSHOT_SLICE_BYTES) : undefined;

@@ -1,7 +1,7 @@
 /** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
 
 import { isObject } from '@quorate/api/arguments/index';
-import type { FoundingList, JoinAnswer } from '../../core/boot/boot-steps.js';
+import type { BootstrapList, JoinAnswer } from '../../core/boot/boot-steps.js';
 import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 
@@ -23,7 +23,7 @@ export function checkedAnswer(given: unknown): JoinAnswer {
     const { found } = given;
     return found === 'alone'
       ? { kind: 'found' }
-      : { kind: 'found', list: foundingList(staticCluster(`${NAME}: found`, found)) };
+      : { kind: 'found', list: bootstrapList(staticCluster(`${NAME}: found`, found)) };
   }
   const { clusterId, memberId, members } = joined(NAME, given);
   return {
@@ -34,6 +34,6 @@ export function checkedAnswer(given: unknown): JoinAnswer {
   };
 }
 
-export function foundingList(cluster: StaticCluster): FoundingList {
+export function bootstrapList(cluster: StaticCluster): BootstrapList {
   return { ...staticIds(cluster), state: cluster.state };
 }

@@ -43,7 +43,7 @@ it('a bootstrap member without join addresses is not ready while its old cluster
     const others = cluster.members.filter((member) => member !== founder);
     await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
     founder.wipe();
-    const envFile = `${founder.dataFolder}.env`;
+    const envFile = `${founder.dataDirectory}.env`;
     writeFileSync(envFile, readFileSync(envFile, 'utf8').replace(/^SERVICE_RAFT_JOIN_ADDR=.*\n/m, ''));
     founder.start();
     await founder.waitReady();

@@ -16,7 +16,7 @@ export function together(founders: readonly Cofounder[]): StaticCluster {
   return { token: foundersToken(founders), members, state: 'new' };
 }
 
-export function writeFounders(dir: string, founders: readonly Cofounder[]): void {
+export function writeBootstrapList(dir: string, founders: readonly Cofounder[]): void {
   writeFileSync(path.join(dir, FOUNDERS_FILE), `${JSON.stringify(founders, undefined, 2)}\n`);
 }
 
@@ -26,7 +26,7 @@ export function writeFounders(dir: string, founders: readonly Cofounder[]): void
  */
 export function foundersOf(dir: string, clusterId: number): readonly Cofounder[] | undefined {
   try {
-    const founders = readFounders(JSON.parse(readFileSync(path.join(dir, FOUNDERS_FILE), 'utf8')));
+    const founders = readBootstrapList(JSON.parse(readFileSync(path.join(dir, FOUNDERS_FILE), 'utf8')));
     return founders !== undefined && staticIds(together(founders)).clusterId === clusterId ? founders : undefined;
   } catch {
     return undefined;
@@ -34,7 +34,7 @@ export function foundersOf(dir: string, clusterId: number): readonly Cofounder[]
 }
 
 /** Validates a bootstrap list from another member or a file. Returns undefined if the list is invalid. */
-export function readFounders(given: unknown): readonly Cofounder[] | undefined {
+export function readBootstrapList(given: unknown): readonly Cofounder[] | undefined {
   if (!Array.isArray(given)) return undefined;
   const founders = given.map(readFounder);
   return founders.includes(undefined) ? undefined : (founders as Cofounder[]);

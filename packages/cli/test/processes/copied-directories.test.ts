@@ -23,7 +23,7 @@ describe('a copy of a data directory', () => {
   async function takeCopy(): Promise<void> {
     await member.kill('SIGTERM');
     rmSync(copy, { recursive: true, force: true });
-    cpSync(member.dataFolder, copy, { recursive: true });
+    cpSync(member.dataDirectory, copy, { recursive: true });
     member.start();
     await cluster.waitReady();
   }
@@ -38,7 +38,7 @@ describe('a copy of a data directory', () => {
     await cluster.waitConverged();
     await member.kill('SIGTERM');
     member.wipe();
-    cpSync(copy, member.dataFolder, { recursive: true });
+    cpSync(copy, member.dataDirectory, { recursive: true });
     const since = member.logPosition;
     member.start();
     const { code } = await member.waitExit();
@@ -64,7 +64,7 @@ describe('a copy of a data directory', () => {
       name: 'copy',
       address,
       peerAddress,
-      dataFolder: copy,
+      dataDirectory: copy,
       command: [...serveCommand(), '--env-file', path.join(cluster.folder, 'node3.env'), ...places],
       workingFolder: cluster.folder,
     });

@@ -7,7 +7,7 @@ import { Authors } from './authors.js';
 import { changed } from './changes.js';
 import { type Demand, Judge } from './judge.js';
 
-export interface LoadedRights {
+export interface LoadedPermissions {
   readonly state: AuthState;
   readonly authors: Authors;
 }
@@ -19,7 +19,7 @@ export class Rights {
   #state: AuthState;
   #judge: Judge;
 
-  constructor(platform: Platform, leases: LeaseKeys, clusterVersion: () => number, loaded?: LoadedRights) {
+  constructor(platform: Platform, leases: LeaseKeys, clusterVersion: () => number, loaded?: LoadedPermissions) {
     this.authors = loaded?.authors ?? new Authors(platform);
     this.#leases = leases;
     this.#clusterVersion = clusterVersion;

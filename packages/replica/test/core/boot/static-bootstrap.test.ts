@@ -1,5 +1,5 @@
 /**
- * Tests whether a member with an empty data directory may create or join a cluster (judgeFounding, judgeJoining). Also tests the log
+ * Tests whether a member with an empty data directory may create or join a cluster (judgeBootstrap, judgeJoining). Also tests the log
  * entries that bootstrap a cluster.
  */
 import assert from 'node:assert/strict';
@@ -11,10 +11,10 @@ import {
   EMPTY_CONFIG,
   type InitialState,
 } from '@quorate/raft';
-import { commonFoundingBatch } from '../../../src/core/boot/bootstrap.js';
-import { judgeFounding, judgeJoining } from '../../../src/core/boot/founding.js';
+import { commonBootstrapBatch } from '../../../src/core/boot/bootstrap.js';
 import { meetListed } from '../../../src/core/boot/listed-start.js';
 import { planSoleMember } from '../../../src/core/boot/sole-member.js';
+import { judgeBootstrap, judgeJoining } from '../../../src/core/boot/static-bootstrap.js';
 import {
   decodePeerView,
   encodePeerView,
@@ -42,43 +42,43 @@ function known(id: number, isStarted: boolean): KnownMember {
 
 describe('a bootstrap member', () => {
   it('starts when all members have answered, bootstrapped or not', () => {
-    assert.equal(judgeFounding(plan, [founder(2), founder(3)], false).kind, 'go');
-    assert.equal(judgeFounding(plan, [member(2), founder(3)], false).kind, 'go');
-    assert.equal(judgeFounding({ ...plan, size: 1 }, [], false).kind, 'go');
+    assert.equal(judgeBootstrap(plan, [founder(2), founder(3)], false).kind, 'go');
+    assert.equal(judgeBootstrap(plan, [member(2), founder(3)], false).kind, 'go');
+    assert.equal(judgeBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
   });
 
   it('starts with a majority after the last call', () => {
-    assert.equal(judgeFounding(plan, [founder(2)], false).kind, 'wait');
-    assert.equal(judgeFounding(plan, [founder(2)], true).kind, 'go');
-    assert.equal(judgeFounding({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
+    assert.equal(judgeBootstrap(plan, [founder(2)], false).kind, 'wait');
+    assert.equal(judgeBootstrap(plan, [founder(2)], true).kind, 'go');
+    assert.equal(judgeBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
   });
 
   it('waits without limit while it is alone', () => {
-    const verdict = judgeFounding(plan, [], true);
+    const verdict = judgeBootstrap(plan, [], true);
     assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are there, 2 are needed' });
   });
 
   it('may start after the others, if it never ran', () => {
-    assert.equal(judgeFounding(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
+    assert.equal(judgeBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
   });
 
   it('[M4] is refused if any member knows it as started', () => {
-    const verdict = judgeFounding(plan, [member(2), member(3, [1])], true);
+    const verdict = judgeBootstrap(plan, [member(2), member(3, [1])], true);
     assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /member 1 has already been bootstrapped/);
   });
 
   it('is refused if it was removed, and by members of another cluster', () => {
-    const removed = judgeFounding(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
+    const removed = judgeBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
     assert.match(removed.kind === 'refuse' ? removed.reason : removed.kind, /permanently removed/);
-    const foreign = judgeFounding(plan, [member(2, [], { clusterId: 78 })], true);
+    const foreign = judgeBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
     assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
   });
 
   it('does not count bootstrap members of another cluster, joining members, and a second response of one member', () => {
     for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
-      assert.equal(judgeFounding(plan, [view], true).kind, 'wait');
+      assert.equal(judgeBootstrap(plan, [view], true).kind, 'wait');
     }
-    assert.equal(judgeFounding(plan, [founder(2), founder(2)], false).kind, 'wait');
+    assert.equal(judgeBootstrap(plan, [founder(2), founder(2)], false).kind, 'wait');
   });
 });
 
@@ -153,10 +153,10 @@ describe('the entries of bootstrap members', () => {
     { id: 9, name: 'b', peerUrls: ['http://b:2380'] },
     { id: 4, name: 'a', peerUrls: ['http://a:2380', 'http://a:7001'] },
   ];
-  const batch = commonFoundingBatch(members);
+  const batch = commonBootstrapBatch(members);
 
   it('are the same for every order of the list, and lead to a configuration of all members', () => {
-    assert.deepEqual(commonFoundingBatch(members.toReversed()), batch);
+    assert.deepEqual(commonBootstrapBatch(members.toReversed()), batch);
     assert.deepEqual(batch.hardState, { term: 1, vote: 0, commit: 2 });
     let config = EMPTY_CONFIG;
     for (const entry of batch.entries) config = applyConfigChange(config, decodeConfigChange(entry.data));

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, test } from 'node:test';
-import { makeFolder } from '../../../src/adapters/disk/make-folder.js';
+import { makeFolder } from '../../../src/adapters/disk/make-directory.js';
 import { open, restore } from '../../../src/index.js';
 
 const procSkip = existsSync('/proc/self') ? false : 'there is no /proc';
@@ -76,7 +76,7 @@ describe('makeFolder()', () => {
   });
 
   test('names a read-only file system as the cause', { skip: mountSkip }, () => {
-    const module = new URL('../../../src/adapters/disk/make-folder.js', import.meta.url).href;
+    const module = new URL('../../../src/adapters/disk/make-directory.js', import.meta.url).href;
     const script = `const { makeFolder } = await import('${module}'); await makeFolder('${root}/data/below').catch(({ message }) => console.log(message))`;
     const command = `mount -t tmpfs -o ro none '${root}' && exec '${process.execPath}' --input-type=module -e "$0"`;
     const { stdout } = spawnSync(UNSHARE[0], [...UNSHARE.slice(1), command, script], { encoding: 'utf8' });

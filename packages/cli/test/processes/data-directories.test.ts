@@ -33,7 +33,7 @@ describe('a data directory', () => {
     const settings = {
       'server-address': address,
       'service-raft-addr': peerAddress,
-      'service-raft-store-dir': owner.dataFolder,
+      'service-raft-store-dir': owner.dataDirectory,
       'service-raft-node-id': name,
       'service-raft-leader': 'true',
       'quorate-log-format': 'text',
@@ -43,9 +43,9 @@ describe('a data directory', () => {
       name,
       address,
       peerAddress,
-      dataFolder: owner.dataFolder,
+      dataDirectory: owner.dataDirectory,
       command: [...wrapper, ...serveCommand(), ...flags],
-      workingFolder: path.dirname(owner.dataFolder),
+      workingFolder: path.dirname(owner.dataDirectory),
     });
     others.push(member);
     return member;
@@ -57,7 +57,7 @@ describe('a data directory', () => {
     const exit = await second.waitExit();
     assert.notEqual(exit.code, 0);
     assert.match(second.logText(10), /in use|locked/);
-    assert.ok(second.logText(10).includes(cluster.member('node1').dataFolder), second.logText(10));
+    assert.ok(second.logText(10).includes(cluster.member('node1').dataDirectory), second.logText(10));
     const owner = cluster.member('node1');
     expectStatus(await owner.call({ method: 'PUT', path: '/key/a', body: { value: 'b' } }), 201);
   });

@@ -12,7 +12,7 @@ import {
   type Response,
   Store,
 } from '../../src/index.js';
-import { POSTPONING_OPERATIONS_MAX } from '../../src/read/long-answer.js';
+import { POSTPONING_OPERATIONS_MAX } from '../../src/read/long-response.js';
 import { anyCommand, anyDelete, anyKey, anyPut, anyRangeOperation, anyTxn } from '../arbitraries.js';
 
 /** Reads the walks, and returns the response with its key-values. */
