@@ -1,37 +1,67 @@
 /** Tests when a member that gives way to a second cluster serves clients again. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { test } from 'node:test';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import type { Member } from '@quorate/replica';
 import { runEtcd } from '@quorate/testkit/servers/server';
 import type { Log } from '../src/run/log.js';
 import { ForeignCallers, SecondClusterWatch } from '../src/run/second-cluster-watch.js';
 
-test('a member goes on giving way while the second cluster elects a leader', async (t) => {
-  const { member } = await runEtcd(t);
+/**
+ * Watches a second cluster of three voters, which reports the next of `leaders` in each round, or no status for undefined. Resolves with
+ * whether the member gave way before each round and after the last.
+ */
+async function gaveWay(
+  t: TestContext,
+  { member, dir }: { readonly member: Member; readonly dir?: string },
+  leaders: readonly (number | undefined)[],
+): Promise<readonly boolean[]> {
   const members = [1, 2, 3].map((id) => ({ id, name: `other${id}`, peerAddress: `other${id}:2380`, voter: true }));
-  const other = { ...member.cluster.status(), clusterId: member.cluster.status().clusterId + 1, members };
+  const other = { id: 1, name: 'other1', clusterId: member.cluster.status().clusterId + 1, members };
   const health: { misplaced: string | undefined } = { misplaced: undefined };
-  const leaders = [1, 1, 0];
-  // Each entry tells whether the member gave way when a round began.
-  const gaveWay: boolean[] = [];
+  const seen: boolean[] = [];
   const server = createServer();
   const asked = new Promise<void>((resolve) => {
     server.on('request', (_request, response) => {
-      gaveWay.push(health.misplaced !== undefined);
-      const leaderId = leaders.shift();
-      if (leaderId === undefined) resolve();
-      response.setHeader('connection', 'close').end(JSON.stringify({ ...other, leaderId }));
+      const leaderId = leaders[seen.length];
+      if (seen.push(health.misplaced !== undefined) > leaders.length) resolve();
+      response
+        .setHeader('connection', 'close')
+        .end(JSON.stringify(leaderId === undefined ? {} : { ...other, leaderId }));
     });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.after(() => void server.close());
   const addresses = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
   const log = { info: () => {}, error: () => {} } as unknown as Log;
-  const callers = new ForeignCallers();
-  const watch = new SecondClusterWatch({ member, addresses, callers, access: {}, isShutOut: () => false, log, health });
-  t.after(() => watch.close());
+  const options = { member, dir, addresses, callers: new ForeignCallers(), access: {}, log, health };
+  const watch = new SecondClusterWatch({ ...options, isShutOut: () => false });
   watch.watch();
   await asked;
-  assert.deepEqual(gaveWay, [false, false, true, true]);
+  watch.close();
+  return seen;
+}
+
+test('giving way to a second cluster', { concurrency: true }, async (t) => {
+  const { member } = await runEtcd(t);
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-giving-way-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  await Promise.all([
+    t.test('lasts while that cluster responds without a leader', async () => {
+      assert.deepEqual(await gaveWay(t, { member }, [1, 1, 0, 0]), [false, false, true, true, true]);
+    }),
+    t.test('outlasts a restart, and ends for good after two rounds without a response', async () => {
+      assert.deepEqual(await gaveWay(t, { member, dir }, [1, 1]), [false, false, true]);
+      assert.deepEqual(await gaveWay(t, { member, dir }, [undefined, undefined]), [true, true, false]);
+      assert.deepEqual(await gaveWay(t, { member, dir }, []), [false]);
+    }),
+    t.test('binds no member that has yet to catch up', async () => {
+      const behind = { ...member, door: { ...member.door, behind: 'joining' } };
+      assert.deepEqual(await gaveWay(t, { member: behind }, [1, 1, 0, 0]), [false, false, true, true, false]);
+    }),
+  ]);
 });

@@ -2,17 +2,20 @@
  * Looks for a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when another cluster
  * dials the peer port. secondCluster() of @quorate/replica judges the evidence.
  */
-import type { Member } from '@quorate/replica';
+import type { Member, ServedDoor } from '@quorate/replica';
 import { type SecondCluster, secondCluster } from '@quorate/replica/core/members/second-cluster';
 import type { TraceEventName } from '@quorate/replica/seams/trace';
 import type { Health } from '../http-api/health.js';
 import type { MemberAccess } from '../http-api/member-status.js';
+import { GivingWay } from './giving-way.js';
 import type { Log } from './log.js';
 import { statusesAt } from './moved-members.js';
 import type { TraceSink } from './trace-log.js';
 
 export interface SecondClusterWatchOptions {
   readonly member: Member;
+  /** The member's data directory, if it has one. */
+  readonly dir: string | undefined;
   /** The join addresses. */
   readonly addresses: readonly string[];
   readonly callers: ForeignCallers;
@@ -35,7 +38,7 @@ const FOREIGN_CALL: TraceEventName = 'network.other-cluster';
 
 const YIELDING =
   'This member is not ready, and refuses reads and writes. Decide which cluster to keep, save the data of the other ' +
-  '(quorate snapshot save --stale), stop its members, and start them with empty data directories and the kept members in SERVICE_RAFT_JOIN_ADDR. ' +
+  '(quorate snapshot save --stale), stop all its members, and start them with empty data directories and the kept members in SERVICE_RAFT_JOIN_ADDR. ' +
   'If the other cluster is unrelated, remove its address from that list (docs/operating/bootstrap.md)';
 const STAYING = 'This member stays ready. Stop the members of the other cluster (docs/operating/bootstrap.md)';
 
@@ -59,19 +62,24 @@ export class ForeignCallers implements TraceSink {
 export class SecondClusterWatch {
   readonly clusterId: number;
   readonly #options: SecondClusterWatchOptions;
+  readonly #givingWay: GivingWay;
   #timer: NodeJS.Timeout | undefined;
   #reported: SecondCluster | undefined;
   /** True if the last round found a conflict. */
   #isSuspected = false;
   /** True if the last round found a reason to give way. */
-  #hadToYield = false;
+  #hadToYield: boolean;
   /** True once a conflict has been reported. It may return, so the member keeps looking often. */
-  #hasMet = false;
+  #hasMet: boolean;
   #isOver = false;
 
   constructor(options: SecondClusterWatchOptions) {
     this.#options = options;
     this.clusterId = options.member.cluster.status().clusterId;
+    this.#givingWay = new GivingWay(options.dir, options.log);
+    this.#hadToYield = this.#givingWay.to !== undefined;
+    this.#hasMet = this.#hadToYield;
+    this.#report(this.#givingWay.to);
   }
 
   get meetsSecondCluster(): boolean {
@@ -100,15 +108,20 @@ export class SecondClusterWatch {
     if (this.#isOver) return 0;
     const own = member.cluster.status();
     const others = statuses.filter((status) => status !== undefined);
-    const second = secondCluster(own, others, callers.clusterId);
+    const second = secondCluster(own, others, callers.clusterId, this.#givingWay.to?.clusterId);
     const isNew = second !== undefined && !this.#isSuspected;
     this.#isSuspected = second !== undefined;
     const mustYield = second?.mustYield === true;
-    // The end of giving way needs two rounds as well. The other cluster may only be electing a leader, or restarting a member.
+    // The end of giving way needs two rounds as well. The other cluster may only be restarting a member.
     const isPause = this.#hadToYield && !mustYield && this.#reported?.mustYield === true;
     this.#hadToYield = mustYield;
     if (isNew) return CONFIRM_MS;
-    if (!isPause) this.#report(second);
+    if (!isPause) {
+      this.#report(second);
+      // A member that has not caught up may underrate its own cluster, so its verdict does not bind later rounds.
+      if (!mustYield) this.#givingWay.record(undefined);
+      else if ((member.door as ServedDoor).behind === undefined) this.#givingWay.record(second);
+    }
     this.#hasMet ||= second !== undefined;
     return isAlone || this.#hasMet || own.leaderId === 0 ? ROUND_ALONE_MS : ROUND_MS;
   }

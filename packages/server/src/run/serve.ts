@@ -219,12 +219,14 @@ function becomeReady(
 
 function watchForSecondCluster(
   member: Member,
-  { joinToken, raftJoinAddresses: addresses }: Config,
+  { joinToken, raftJoinAddresses: addresses, raftStoreDir, debug }: Config,
   { api, tls, callers, access, log }: Parts & { readonly callers: ForeignCallers; readonly access: MemberAccess },
 ): SecondClusterWatch {
   const hasCredentials = joinToken !== undefined || tls.members?.requiresCertificate === true;
   const isShutOut = (): boolean => !hasCredentials && member.door.rights().auth.isEnabled;
-  const second = new SecondClusterWatch({ member, addresses, callers, access, isShutOut, health: api.health, log });
+  const dir = debug ? undefined : raftStoreDir;
+  const { health } = api;
+  const second = new SecondClusterWatch({ member, dir, addresses, callers, access, isShutOut, health, log });
   second.watch();
   return second;
 }

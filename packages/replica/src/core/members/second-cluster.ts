@@ -7,9 +7,11 @@
  *     has this cluster's id and an unknown leader       not ready: this side has forced the others out
  *     has another id, lists or dials this member        not ready if it is alone in its cluster
  *     has another id and a leader                       not ready unless its own cluster has more voters
+ *     has made this member give way                     not ready while any of its members responds or dials
  *
  * A cluster of several members does not give way to a smaller one or to one without a leader. One stray process could otherwise take a
- * working cluster out of service.
+ * working cluster out of service. But once a member has given way, leaders and sizes no longer matter: the other cluster may regain its
+ * leader, and the writes that this member acknowledged in between would be discarded with its data.
  */
 import type { MemberId } from '@quorate/raft';
 
@@ -29,16 +31,21 @@ export interface ClusterReport {
 }
 
 export interface SecondCluster {
+  readonly clusterId: number;
   readonly reason: string;
   /** True if this member must report that it is not ready. */
   readonly mustYield: boolean;
 }
 
-/** `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member, if any. */
+/**
+ * `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member, and `yieldedId` that
+ * of the cluster to which this member already gives way.
+ */
 export function secondCluster(
   own: ClusterReport,
   others: readonly ClusterReport[],
   diallingId: number | undefined,
+  yieldedId?: number,
 ): SecondCluster | undefined {
   if (own.members.length === 0) return undefined;
   const met = others.map((other) => (other.clusterId === own.clusterId ? forked(own, other) : foreign(own, other)));
@@ -46,8 +53,9 @@ export function secondCluster(
     const caller =
       diallingId === own.clusterId ? 'a member from another restore of the same backup' : `cluster ${diallingId}`;
     const reason = `${describe(own)}, and ${caller} dials its peer address`;
-    met.push({ reason, mustYield: own.members.length === 1 });
+    met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || diallingId === yieldedId });
   }
+  met.push(...others.filter(({ clusterId }) => clusterId === yieldedId).map((other) => remaining(own, other)));
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
 }
 
@@ -62,7 +70,13 @@ function forked(own: ClusterReport, other: ClusterReport): SecondCluster | undef
   // A member that is catching up may follow a leader that it does not list yet.
   if (leaderId === own.leaderId || own.members.some(({ id }) => id === leaderId)) return undefined;
   const reason = `cluster ${own.clusterId} has two leaders: ${name} follows member ${leaderId}, which ${own.name} no longer lists`;
-  return { reason, mustYield: true };
+  return { clusterId: other.clusterId, reason, mustYield: true };
+}
+
+/** `other` has the id of the cluster to which this member gives way. After a forced start, this member's own cluster has that id too. */
+function remaining(own: ClusterReport, { clusterId, id, name }: ClusterReport): SecondCluster | undefined {
+  if (clusterId === own.clusterId && own.members.some((member) => member.id === id)) return undefined;
+  return { clusterId, reason: `${describe(own)}, and ${name} of the second cluster still runs`, mustYield: true };
 }
 
 function foreign(own: ClusterReport, other: ClusterReport): SecondCluster {
@@ -73,6 +87,7 @@ function foreign(own: ClusterReport, other: ClusterReport): SecondCluster {
   const relation = isListed ? 'lists it as a member of' : 'at a join address belongs to';
   const isOutnumbered = hasLeader(other) && votersOf(other) >= votersOf(own);
   return {
+    clusterId: other.clusterId,
     reason: `${describe(own)}, and ${other.name} ${relation} cluster ${other.clusterId}`,
     mustYield: isOutnumbered || (isListed && own.members.length === 1),
   };

@@ -1,7 +1,7 @@
 /** Tests which side gives way when a member meets a second cluster. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { type ClusterReport, secondCluster } from '../../../src/core/members/second-cluster.js';
+import { type ClusterReport, type SecondCluster, secondCluster } from '../../../src/core/members/second-cluster.js';
 
 /** The report of the first of `ids`. */
 function report(clusterId: number, ids: readonly number[], leaderId: number = ids[0] ?? 0): ClusterReport {
@@ -14,6 +14,11 @@ function asLearner(own: ClusterReport): ClusterReport {
 }
 
 type Outcome = 'yields' | 'stays' | 'sees none';
+
+function outcomeOf(second: SecondCluster | undefined): Outcome {
+  return second === undefined ? 'sees none' : second.mustYield ? 'yields' : 'stays';
+}
+
 const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials', Outcome])[] = [
   ['a member of its cluster', report(7, [1, 2, 3]), report(7, [2, 1, 3]), 'sees none'],
   ['a removed member that follows nobody', report(7, [1]), report(7, [2, 1, 3], 0), 'sees none'],
@@ -43,12 +48,28 @@ const CASES: readonly (readonly [string, ClusterReport, ClusterReport | 'dials',
 for (const [what, own, other, expected] of CASES) {
   it(`[M9] a member that meets ${what} ${expected}`, () => {
     const second = other === 'dials' ? secondCluster(own, [], 8) : secondCluster(own, [other], undefined);
-    assert.equal(second === undefined ? 'sees none' : second.mustYield ? 'yields' : 'stays', expected);
+    assert.equal(outcomeOf(second), expected);
   });
 }
 
 it('the reason names the cluster to which the member yields', () => {
   const second = secondCluster(report(7, [1, 2]), [report(8, [3]), report(9, [4, 5, 6])], undefined);
   const reason = 'n1 belongs to cluster 7, and n4 at a join address belongs to cluster 9';
-  assert.deepEqual(second, { reason, mustYield: true });
+  assert.deepEqual(second, { clusterId: 9, reason, mustYield: true });
 });
+
+const AFTER_YIELDING: readonly (readonly [string, number, ClusterReport | 'dials', Outcome])[] = [
+  ['the members that it has forced out, without a leader', 7, report(7, [3, 1, 4], 0), 'yields'],
+  ['only a member of its own cluster', 7, report(7, [2, 1], 1), 'sees none'],
+  ['that cluster without a leader', 8, report(8, [3, 4, 5], 0), 'yields'],
+  ['that cluster, which is now smaller', 8, report(8, [3]), 'yields'],
+  ['a caller from that cluster', 8, 'dials', 'yields'],
+  ['only a third cluster', 8, report(9, [3]), 'stays'],
+];
+
+for (const [what, yieldedId, other, expected] of AFTER_YIELDING) {
+  it(`[M9] a member that has given way and meets ${what} ${expected}`, () => {
+    const [others, diallingId] = other === 'dials' ? [[], 8] : [[other], undefined];
+    assert.equal(outcomeOf(secondCluster(report(7, [1, 2]), others, diallingId, yieldedId)), expected);
+  });
+}
