@@ -1,5 +1,5 @@
 /** Finds and reads files of the repository, by their path from its root. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -20,4 +20,11 @@ export function filesOf(folder: string, ending: string): string[] {
 
 export function sources(folder: string): string[] {
   return filesOf(folder, '.ts');
+}
+
+/** Returns the folder names of the packages. A checkout may still hold the build output of a package that was renamed. */
+export function packages(): string[] {
+  return readdirSync(path.join(ROOT, 'packages')).filter((name) =>
+    existsSync(path.join(ROOT, 'packages', name, 'package.json')),
+  );
 }

@@ -7,7 +7,7 @@
  */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { ROOT, read, sources } from './files.js';
+import { packages, ROOT, read, sources } from './files.js';
 
 const FOLDER_FILES_MAX = 20;
 /** The largest share of all source lines that one package may hold. */
@@ -49,7 +49,7 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
 /** Folders that store or send Raft's data but need none of Raft's code, so they may import only its types. */
 const RAFT_TYPES_ONLY: readonly string[] = ['packages/replica/src/wal', 'packages/replica/src/wire'];
 
-const PACKAGES = readdirSync(path.join(ROOT, 'packages'));
+const PACKAGES = packages();
 
 interface Import {
   readonly file: string;

@@ -141,7 +141,10 @@ describe('the codec of configuration changes', () => {
   it('refuses numbers that are too large, too long or not in their shortest form', () => {
     refused(addVoter(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x1f), /padded varint, or one of more than 53 bits/);
     refused(addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10), /padded varint, or one of more than 53 bits/);
-    refused(addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x01), /padded varint, or one of more than 53 bits/);
+    refused(
+      addVoter(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x01),
+      /padded varint, or one of more than 53 bits/,
+    );
     refused(addVoter(0x81, 0x00), /padded varint, or one of more than 53 bits/);
   });
 

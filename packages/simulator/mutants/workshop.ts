@@ -4,7 +4,17 @@
  *     <temporary>/packages/raft, replica, simulator ...     compiled, with their tests
  *     <temporary>/node_modules/@quorate/*                   links to these
  */
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -39,6 +49,7 @@ export class Workshop {
       symlinkSync(to, path.join(modules, name));
     };
     for (const folder of readdirSync(path.join(ROOT, 'packages'))) {
+      if (!existsSync(path.join(ROOT, 'packages', folder, 'package.json'))) continue;
       const copy = path.join(this.folder, 'packages', folder);
       for (const part of PARTS) {
         cpSync(path.join(ROOT, 'packages', folder, part), path.join(copy, part), { recursive: true });

@@ -6,6 +6,7 @@ export { installerEnvironment } from './common/installer.js';
 export { rounds } from './common/rounds.js';
 export { type Issued, TestCa } from './common/test-ca.js';
 export { userWorld } from './common/user-world.js';
+export { WORKSPACES } from './common/workspaces.js';
 export { type ContractClock, clockContract } from './contracts/clock.js';
 export { type ContractDisk, diskContract } from './contracts/disk.js';
 export { type ContractCluster, type ContractMember, networkContract, type ReceivedFrame } from './contracts/network.js';

@@ -1,4 +1,5 @@
 /** Tests the `quorate` package as users get it: packed from a fresh clone and installed outside this repository. */
+
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import {
@@ -20,7 +21,7 @@ import path from 'node:path';
 import { after, before, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { installerEnvironment, ProcessCluster } from '@quorate/testkit';
+import { installerEnvironment, ProcessCluster, WORKSPACES } from '@quorate/testkit';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
@@ -91,7 +92,7 @@ async function sources(): Promise<string> {
   await run('git', ['clone', '--quiet', '--depth', '1', pathToFileURL(ROOT).href, clone], folder);
   linkModules(path.join(clone, 'node_modules'));
   // Reuse this repository's build output in the clone. Checking that the output is up to date is much faster than recompiling.
-  for (const name of ['tools', ...readdirSync(path.join(ROOT, 'packages')).map((one) => path.join('packages', one))]) {
+  for (const name of ['tools', ...WORKSPACES]) {
     cpSync(path.join(ROOT, name, 'dist'), path.join(clone, name, 'dist'), {
       recursive: true,
       preserveTimestamps: true,

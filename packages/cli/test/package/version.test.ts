@@ -1,9 +1,11 @@
 /** An operator must be able to tell from the printed version which cluster version a program writes. */
+
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { VERSIONS } from '@quorate/replica/internal';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
+import { WORKSPACES } from '@quorate/testkit';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
@@ -17,7 +19,7 @@ test('the upgrade page gives each cluster version a release of its own, and know
 });
 
 test('the packages, the chart and the changelog have the version that the program prints', () => {
-  const manifests = readdirSync(new URL('packages', ROOT)).map((name) => `packages/${name}/package.json`);
+  const manifests = WORKSPACES.map((folder) => `${folder}/package.json`);
   for (const file of ['package.json', ...manifests]) {
     assert.equal((JSON.parse(read(file)) as { version: string }).version, QUORATE_VERSION, file);
   }

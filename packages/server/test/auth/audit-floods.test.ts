@@ -47,6 +47,8 @@ test("an anonymous stream's refusals are counted once they exceed the budget, an
   assert.deepEqual([all.at(-1)?.address, all.at(-1)?.omittedRefusals], ['127.0.0.1', 300 - written]);
 });
 
+const same = (bytes: Buffer): Buffer => bytes;
+
 /** JSON takes six characters for each byte of these keys, so that one line exceeds the capacity for reservations. */
 function longTxn(name: string): MessageInit<TxnRequest> {
   const success = Array.from({ length: 8 }, (_, part) => ({
@@ -97,7 +99,7 @@ test('a write whose client leaves while it waits for capacity is not applied, an
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
   const reserve = t.mock.method(auditLog, 'reserve');
   const encoded = Buffer.from(Txn.request.encode(longTxn('left')));
-  const left = server.client.makeUnaryRequest(Txn.path, Buffer.from, Buffer.from, encoded, () => {});
+  const left = server.client.makeUnaryRequest(Txn.path, same, same, encoded, () => {});
   await waitUntil(() => reserve.mock.callCount() === 1, 'the write waits');
   left.cancel();
   // This put uses the same connection, so its response shows that the cancellation has arrived.

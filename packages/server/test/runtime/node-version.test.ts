@@ -1,9 +1,11 @@
 /** Tests that the executables accept exactly the Node.js versions that the packages declare. */
+
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { WORKSPACES } from '@quorate/testkit';
 import { NODE_VERSIONS, serverProblem, versionProblem } from '../../src/runtime/node-version.js';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
@@ -26,8 +28,7 @@ test('a server refuses Bun, where writes would happen twice', () => {
 });
 
 test('every package declares them', () => {
-  const packages = readdirSync(path.join(ROOT, 'packages')).map((name) => path.join('packages', name));
-  for (const folder of ['.', ...packages]) {
+  for (const folder of ['.', ...WORKSPACES]) {
     const { engines } = JSON.parse(readFileSync(path.join(ROOT, folder, 'package.json'), 'utf8')) as {
       readonly engines?: { readonly node?: string };
     };

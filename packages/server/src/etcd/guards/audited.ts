@@ -103,73 +103,81 @@ export function audited(
   onFault: (error: unknown) => void,
 ): readonly Served[] {
   return served.map((one) => {
+    if (one.kind !== 'stream') return auditedUnary(one, callers, audit, onFault);
     const { name } = one.method;
-    if (one.kind === 'stream') {
-      return {
-        ...one,
-        handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-          one.handler(watched(duplex, name, begin(name, call, callers, audit).record), call),
-      };
-    }
     return {
       ...one,
-      // Disable the fast path: auditing needs the decoded request.
-      direct: undefined,
-      handler: (request, call, reply) => {
-        // Do not log an unknown user name: it may be a password or token sent in the wrong field.
-        const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
-        let fields = fieldsOf(request);
-        // The fields of a transaction are its writes.
-        const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
-        const { record, isAdmitted } = begin(name, call, callers, audit);
-        // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
-        const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
-        let release: Release | undefined;
-        const recording: typeof reply = {
-          queued: (candidate, mustWait) => {
-            fields = { ...fields, ...fieldsOf(candidate) };
-            if (mustWait) record('waiting', { about: aboutOf(fields) });
-          },
-          ok: (message) => {
-            release?.();
-            if (!isRead) record('ok', detailsOf(name, fields, message));
-            reply.ok(message);
-          },
-          list: (list) => {
-            release?.();
-            const { response, header } = list;
-            if (!isRead)
-              record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
-            reply.list(list);
-          },
-          fail: (failure) => {
-            release?.();
-            const isDenied = isDenial(failure);
-            if (!isRead || isDenied) {
-              const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
-              const describe = isRefusal ? brieflyAbout : aboutOf;
-              record(failure.message, { about: hidesName ? undefined : describe(fields) }, isRefusal);
-            }
-            reply.fail(failure);
-          },
-          whenCapacity: (then) => reply.whenCapacity(then),
-        };
-        const reservation =
-          about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about, call.requestBytes);
-        whenReserved(reservation, { codec: one.method.request, request, call }, (granted, message) => {
-          release = granted;
-          if (granted !== undefined) one.handler(message, call, recording);
-          else {
-            record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
-            reply.fail(TOO_MANY);
-          }
-        })?.catch((error: unknown) => {
-          onFault(error);
-          recording.fail(INTERNAL);
-        });
-      },
+      handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
+        one.handler(watched(duplex, name, begin(name, call, callers, audit).record), call),
     };
   });
+}
+
+function auditedUnary(
+  one: Exclude<Served, { kind: 'stream' }>,
+  callers: Callers,
+  audit: Audit,
+  onFault: (error: unknown) => void,
+): Served {
+  const { name } = one.method;
+  return {
+    ...one,
+    // Disable the fast path: auditing needs the decoded request.
+    direct: undefined,
+    handler: (request, call, reply) => {
+      // Do not log an unknown user name: it may be a password or token sent in the wrong field.
+      const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
+      let fields = fieldsOf(request);
+      // The fields of a transaction are its writes.
+      const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
+      const { record, isAdmitted } = begin(name, call, callers, audit);
+      // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
+      const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
+      let release: Release | undefined;
+      const recording: typeof reply = {
+        queued: (candidate, mustWait) => {
+          fields = { ...fields, ...fieldsOf(candidate) };
+          if (mustWait) record('waiting', { about: aboutOf(fields) });
+        },
+        ok: (message) => {
+          release?.();
+          if (!isRead) record('ok', detailsOf(name, fields, message));
+          reply.ok(message);
+        },
+        list: (list) => {
+          release?.();
+          const { response, header } = list;
+          if (!isRead)
+            record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
+          reply.list(list);
+        },
+        fail: (failure) => {
+          release?.();
+          const isDenied = isDenial(failure);
+          if (!isRead || isDenied) {
+            const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
+            const describe = isRefusal ? brieflyAbout : aboutOf;
+            record(failure.message, { about: hidesName ? undefined : describe(fields) }, isRefusal);
+          }
+          reply.fail(failure);
+        },
+        whenCapacity: (then) => reply.whenCapacity(then),
+      };
+      const reservation =
+        about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about, call.requestBytes);
+      whenReserved(reservation, { codec: one.method.request, request, call }, (granted, message) => {
+        release = granted;
+        if (granted !== undefined) one.handler(message, call, recording);
+        else {
+          record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+          reply.fail(TOO_MANY);
+        }
+      })?.catch((error: unknown) => {
+        onFault(error);
+        recording.fail(INTERNAL);
+      });
+    },
+  };
 }
 
 /**
