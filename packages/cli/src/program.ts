@@ -323,7 +323,11 @@ function addMember(member: Command, io: CliIo): void {
     ),
     'quorate member list',
   );
-  const add = clientCommand(member, 'add', 'Add a member as a learner. It need not run yet.')
+  const add = clientCommand(
+    member,
+    'add',
+    'Add a member as a learner. It need not run yet. A `quorate serve` that joins under this name replaces the learner and becomes a voter, also without --promote.',
+  )
     .argument('<name>', 'its SERVICE_RAFT_NODE_ID')
     .argument('<peer-address>', 'host:port of its Raft transport')
     .option('--client-address <host:port>', 'host:port of its HTTP interface')
