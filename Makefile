@@ -82,7 +82,7 @@ bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd'
 bench-etcd: build ## measure Quorate beside etcd, in at most 13 minutes; WRITE=1 updates the README and the benchmarks page
 	@node bench/dist/etcd/main.js $(if $(WRITE),--write)
 
-mutants: build ## plant known bugs in copies of the code, see which of them the simulator finds, and write the table (half an hour)
+mutants: build ## plant bugs in copies of the code, see which of them the simulator finds, and write the table (half an hour)
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
