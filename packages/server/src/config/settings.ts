@@ -119,7 +119,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
-    'this member bootstraps the cluster if its directory is empty and no member in SERVICE_RAFT_JOIN_ADDR belongs to one',
+    'this member bootstraps the cluster if its data directory is empty and no member in SERVICE_RAFT_JOIN_ADDR belongs to one',
     { required: 'founder' },
   ),
   raftStoreDir: setting(
@@ -138,7 +138,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftJoinAddresses: setting(
     'SERVICE_RAFT_JOIN_ADDR',
     addressList,
-    'HTTP addresses of members to join, separated by commas; used only while the directory is empty',
+    'HTTP addresses of members to join, separated by commas; used only while the data directory is empty',
     { default: [] },
   ),
   expect: setting(

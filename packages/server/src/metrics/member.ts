@@ -190,8 +190,8 @@ export function hexId(id: number): string {
 }
 
 export const HEALTH_ROWS: readonly MetricRow<Health>[] = [
-  ['etcd_server_health_success', 'counter', 'Healthy responses of /health.', ({ counts }) => counts.successes],
-  ['etcd_server_health_failures', 'counter', 'Unhealthy responses of /health.', ({ counts }) => counts.failures],
+  ['etcd_server_health_success', 'counter', 'Healthy responses to /health.', ({ counts }) => counts.successes],
+  ['etcd_server_health_failures', 'counter', 'Unhealthy responses to /health.', ({ counts }) => counts.failures],
   [
     'etcd_server_healthcheck',
     'gauge',

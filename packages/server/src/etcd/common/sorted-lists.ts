@@ -56,7 +56,11 @@ export class SortedLists {
    * Runs the callback as soon as there is enough memory to sort the results, which is usually at once. If the results could never fit into
    * the heap, returns false without running the callback.
    */
-  whenCapacity(store: ServedStore, operations: readonly Operation[], then: (room: SortReservation) => void): boolean {
+  whenCapacity(
+    store: ServedStore,
+    operations: readonly Operation[],
+    then: (reservation: SortReservation) => void,
+  ): boolean {
     const keys = operations.reduce((sum, operation) => sum + keysToSort(store, operation), 0);
     if (keys <= SHORT_KEYS_MAX) {
       then(this.reserve(0));

@@ -51,7 +51,7 @@ export class WatchStream implements WatchOwner {
   #isClosed = false;
   #hasDrained = false;
 
-  /** `fail` closes the session and ends the stream with an error. Each new watch needs the credentials of `call` to be valid still. */
+  /** `fail` closes the watches and ends the stream with an error. Each new watch needs the credentials of `call` to be valid still. */
   constructor(
     etcd: EtcdOwner,
     watches: Duplex<WatchRequest, WatchResponse>,

@@ -1,4 +1,4 @@
-/** Implements etcd's Watch service ([E18] to [E24]). Each stream gets its own session. */
+/** Implements etcd's Watch service ([E18] to [E24]). Each stream gets its own WatchStream. */
 import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';
 import { etcdFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
@@ -28,14 +28,14 @@ export class WatchService {
     }
     const ends: (() => void)[] = [];
     const close = (): void => {
-      session.close();
+      watchStream.close();
       for (const end of ends.splice(0)) end();
     };
     const fail = (failure: RpcFailure): void => {
       close();
       watches.end(failure);
     };
-    const session = new WatchStream(this.#owner, watches, fail, call);
+    const watchStream = new WatchStream(this.#owner, watches, fail, call);
     call.onCancel(close);
     ends.push(this.#owner.onStop(() => fail(etcdFailure('Stopped'))));
     if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));
