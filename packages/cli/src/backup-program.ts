@@ -1,22 +1,22 @@
 /** Defines the backup and migration commands. Their implementations are loaded on demand. */
 
-import { parseDurationMs } from '@quorate/server/config/duration';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from './common/io.js';
-import { addUserOption, credentialsOf, type UserFlag } from './connection/credentials.js';
+import { type ClientOptions, contextOf, type Reach, timeoutOption } from './connection/client-command.js';
+import { addUserOption, credentialsOf } from './connection/credentials.js';
 import { endpointOption } from './connection/endpoint-option.js';
 import { endpointsFrom } from './connection/endpoints.js';
 import { addTlsOptions, commandTls, type TlsFlags } from './connection/tls-options.js';
 
 const SAVE_TIMEOUT_MS = 3_600_000;
+/** Time limit for each gRPC call of a migration. */
+const MIGRATE_TIMEOUT_MS = 10_000;
 
 interface JsonOption {
   readonly json?: boolean;
 }
 
-interface SaveFlags extends JsonOption, TlsFlags, UserFlag {
-  readonly endpoint: readonly string[];
-  readonly timeout: number;
+interface SaveFlags extends ClientOptions {
   readonly overwrite?: boolean;
   readonly stale?: boolean;
 }
@@ -86,13 +86,15 @@ function addMigrate(program: Command, io: CliIo): void {
     .action(
       async ({ from, to, untilSynced, replaceTarget, rate: keysPerSecond, json, users, ...flags }: MigrateFlags) => {
         const { migrate } = await import('./migrate/command.js');
+        const reach = (list: string, user = ''): Reach => ({
+          addresses: endpointsFrom([list], undefined),
+          tls: commandTls(flags, io, [list]),
+          credentials: credentialsOf({ user }, io),
+          timeoutMs: MIGRATE_TIMEOUT_MS,
+        });
         await migrate(io, {
-          from: endpointsFrom([from], undefined),
-          fromTls: commandTls(flags, io, [from]),
-          to: endpointsFrom([to], undefined),
-          toTls: commandTls(flags, io, [to]),
-          fromUser: credentialsOf({ user: flags.fromUser ?? '' }, io),
-          toUser: credentialsOf({ user: flags.toUser ?? '' }, io),
+          from: reach(from, flags.fromUser),
+          to: reach(to, flags.toUser),
           usersFile: users,
           untilSynced: untilSynced === true,
           replaceTarget: replaceTarget ?? false,
@@ -109,7 +111,7 @@ function addSave(snapshot: Command, io: CliIo): void {
     .description('Save the current state of a cluster to a file.')
     .argument('<file>', '- is standard output; pipes and devices are written directly')
     .addOption(endpointOption('member to ask; may be repeated: the first one that is current is taken'))
-    .addOption(durationOption('--timeout <duration>', 'time limit', SAVE_TIMEOUT_MS, '1h'))
+    .addOption(timeoutOption('time limit', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
     .option(
       '--stale',
@@ -120,14 +122,10 @@ function addSave(snapshot: Command, io: CliIo): void {
       'after',
       '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  quorate snapshot save - | gzip > backup.db.gz',
     )
-    .action(async (file: string, { endpoint, timeout: timeoutMs, overwrite, stale, json, ...flags }: SaveFlags) => {
+    .action(async (file: string, flags: SaveFlags) => {
       const { snapshotSave } = await import('./backup/snapshot.js');
-      const variable = io.env['QUORATE_ENDPOINTS'];
-      const endpoints = endpointsFrom(endpoint, variable);
-      const tls = commandTls(flags, io, endpoint.length > 0 ? endpoint : [variable ?? '']);
-      const credentials = credentialsOf(flags, io);
-      const choices = { overwrite: overwrite === true, stale: stale === true, json: json === true };
-      await snapshotSave(io, file, { endpoints, tls, credentials, timeoutMs, ...choices });
+      const choices = { overwrite: flags.overwrite === true, stale: flags.stale === true };
+      await snapshotSave(io, file, { ...contextOf(io, flags), ...choices });
     });
 }
 
@@ -189,16 +187,6 @@ function addRestore(snapshot: Command, io: CliIo): void {
 
 function skipOption(command: Command): Command {
   return command.option('--skip-hash-check', "accept a file without a SHA-256 at its end: a member's own snapshot");
-}
-
-function durationOption(flags: string, description: string, defaultMs: number, shown: string): Option {
-  return new Option(flags, description)
-    .argParser((value: string) => {
-      const durationMs = parseDurationMs(value);
-      if (durationMs === undefined || durationMs < 1) throw new InvalidArgumentError('A duration such as 500ms or 5s.');
-      return durationMs;
-    })
-    .default(defaultMs, shown);
 }
 
 function parseCount(value: string): number {

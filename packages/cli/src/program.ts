@@ -5,12 +5,10 @@ import { flagName, type Setting, type SettingKey, settingKeys, settings } from '
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
-import { status } from './cluster/status.js';
 import { isText } from './common/argument-bytes.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
 import { type ClientOptions, clientCommand, contextOf, examples } from './connection/client-command.js';
-import * as commands from './connection/commands.js';
 import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-option.js';
 import { neighbours } from './connection/endpoints.js';
 import { chooseLoginFirst } from './connection/login.js';
@@ -299,9 +297,12 @@ function requireText(command: Command): void {
   if (foreign !== undefined) throw new CliFailure(EXIT.usage, `${JSON.stringify(foreign)} is not UTF-8`);
 }
 
+const members = () => import('./cluster/members.js');
+
 function addCluster(program: Command, io: CliIo): void {
   const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.').action(
-    (options: ClientOptions) => {
+    async (options: ClientOptions) => {
+      const { status } = await import('./cluster/status.js');
       const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';
       return status(contextOf(io, options), isTold ? [] : neighbours(io.env));
     },
@@ -309,8 +310,8 @@ function addCluster(program: Command, io: CliIo): void {
   examples(show, 'quorate status', 'quorate status --json -e localhost:8889');
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
     .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
-    .action((target: string | undefined, options: ClientOptions) =>
-      commands.transferLeadership(contextOf(io, options), target),
+    .action(async (target: string | undefined, options: ClientOptions) =>
+      (await members()).transferLeadership(contextOf(io, options), target),
     );
   examples(transfer, 'quorate transfer-leadership', 'quorate transfer-leadership node2');
   addMember(program.command('member').description('List, add, promote and remove members.'), io);
@@ -318,8 +319,8 @@ function addCluster(program: Command, io: CliIo): void {
 
 function addMember(member: Command, io: CliIo): void {
   examples(
-    clientCommand(member, 'list', 'List the members.').action((options: ClientOptions) =>
-      commands.memberList(contextOf(io, options)),
+    clientCommand(member, 'list', 'List the members.').action(async (options: ClientOptions) =>
+      (await members()).memberList(contextOf(io, options)),
     ),
     'quorate member list',
   );
@@ -333,13 +334,13 @@ function addMember(member: Command, io: CliIo): void {
     .option('--client-address <host:port>', 'host:port of its HTTP interface')
     .option('--promote', 'promote it to a voter as soon as it has caught up')
     .action(
-      (
+      async (
         name: string,
         peerAddress: string,
         options: ClientOptions & { readonly clientAddress?: string; readonly promote?: boolean },
       ) => {
         const { clientAddress, promote } = options;
-        return commands.memberAdd(contextOf(io, options), name, peerAddress, {
+        return (await members()).memberAdd(contextOf(io, options), name, peerAddress, {
           promote: promote === true,
           ...(clientAddress === undefined ? {} : { clientAddress }),
         });
@@ -348,13 +349,15 @@ function addMember(member: Command, io: CliIo): void {
   examples(add, 'quorate member add node4 localhost:21004 --promote');
   const promote = clientCommand(member, 'promote', 'Make a learner a voter.')
     .argument('<member>', 'id or name')
-    .action((idOrName: string, options: ClientOptions) => commands.memberPromote(contextOf(io, options), idOrName));
+    .action(async (idOrName: string, options: ClientOptions) =>
+      (await members()).memberPromote(contextOf(io, options), idOrName),
+    );
   examples(promote, 'quorate member promote node4');
   const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
     .argument('<member>', 'id or name')
     .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')
-    .action((idOrName: string, options: ClientOptions & { readonly rejoin?: boolean }) =>
-      commands.memberRemove(contextOf(io, options), idOrName, options.rejoin),
+    .action(async (idOrName: string, options: ClientOptions & { readonly rejoin?: boolean }) =>
+      (await members()).memberRemove(contextOf(io, options), idOrName, options.rejoin),
     );
   examples(remove, 'quorate member remove node3');
 }

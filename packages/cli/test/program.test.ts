@@ -257,25 +257,43 @@ test('simulate runs clusters from their seeds, and its exit code says whether al
 });
 
 const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
-/** A module resolution hook that throws if the program tries to import the simulator. */
-const HOOKS = `export const resolve = (name, context, next) => {
-  if (name.startsWith('@quorate/simulator')) throw new Error('the simulator is loaded');
-  return next(name, context);
-};`;
-
 function moduleUrl(code: string): string {
   return `data:text/javascript,${encodeURIComponent(code)}`;
 }
 
+/** Runs the program with a module resolution hook that throws if the program imports a module whose name matches `unwanted`. */
+function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncReturns<string> {
+  const hooks = `export const resolve = (name, context, next) => {
+    if (${unwanted}.test(name)) throw new Error(name + ' is loaded');
+    return next(name, context);
+  };`;
+  const register = `import { register } from 'node:module'; register(${JSON.stringify(moduleUrl(hooks))});`;
+  return spawnSync(process.execPath, ['--import', moduleUrl(register), BIN, ...argv], { encoding: 'utf8' });
+}
+
+test('--help loads no client', () => {
+  const { status: code, stderr } = startWithout(/^(@quorate\/(client|proto)|node:http2?)$/, '--help');
+  assert.deepEqual([code, stderr], [0, '']);
+});
+
+test('get loads nothing of a member', async () => {
+  const { status: code, stderr } = startWithout(
+    /^(@quorate\/(replica|store|raft|grpc)|node:v8)$/,
+    'get',
+    'a',
+    '-e',
+    await nobodyAt(),
+  );
+  assert.equal(code, 4, stderr);
+});
+
 test('only simulate loads the simulator', () => {
-  const register = `import { register } from 'node:module'; register(${JSON.stringify(moduleUrl(HOOKS))});`;
-  const start = (...argv: readonly string[]): SpawnSyncReturns<string> =>
-    spawnSync(process.execPath, ['--import', moduleUrl(register), BIN, ...argv], { encoding: 'utf8' });
+  const start = (...argv: readonly string[]): SpawnSyncReturns<string> => startWithout(/^@quorate\/simulator/, ...argv);
   assert.equal(start('--help').status, 0);
   assert.equal(start(...SERVE, '--print-config').status, 0);
   const simulate = start('simulate');
   assert.equal(simulate.status, 1);
-  assert.match(simulate.stderr, /the simulator is loaded/);
+  assert.match(simulate.stderr, /simulator\/cli is loaded/);
 });
 
 const SERVE = ['serve', '--env-file', '/dev/null', '--server-address', 'localhost:8888', '--service-debug'];

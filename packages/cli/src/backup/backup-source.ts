@@ -5,20 +5,16 @@
  * that the member has every acknowledged write.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { Client, ClientError, type Credentials } from '@quorate/client';
+import { Client, ClientError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
-import { authorizationOf } from '../connection/credentials.js';
-import { Endpoints, failureOf } from '../connection/endpoints.js';
-import { type CommandTls, clientOptions } from '../connection/tls-options.js';
+import { settingsOf } from '../connection/client.js';
+import type { Reach } from '../connection/client-command.js';
+import { succeed } from '../connection/http.js';
 
-export interface SourceOptions {
-  readonly endpoints: readonly string[];
-  readonly tls?: CommandTls;
-  readonly credentials?: Credentials | undefined;
-  /** Time limit for the whole backup. */
-  readonly timeoutMs: number;
+/** `timeoutMs` limits the whole backup. */
+export interface SourceOptions extends Reach {
   /** Whether any member that answers will do, also one without a leader. */
   readonly stale: boolean;
 }
@@ -27,8 +23,8 @@ export interface BackupSource {
   readonly address: string;
   /** A client of this member alone. The caller closes it. */
   readonly client: Client;
-  /** Requests to the HTTP API use these endpoints, so that they reach the same member as `client`. */
-  readonly http: Endpoints;
+  /** This member alone, for requests to the HTTP API. */
+  readonly reach: Reach;
   /** Revision that a current backup has at least, or 0 if unknown. */
   readonly revision: number;
 }
@@ -51,13 +47,11 @@ export function isNoLeader(error: unknown): boolean {
 
 /** Resolves with the first endpoint that is current. Rejects with a CliFailure that gives each endpoint's reason. */
 export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
-  const { endpoints, tls, credentials, stale } = options;
-  const callTimeoutMs = Math.min(options.timeoutMs, PROOF_TIMEOUT_MS);
-  const members = endpoints.map((address) => ({
-    address,
-    client: new Client({ ...clientOptions([address], tls), callTimeoutMs, ...(credentials && { auth: credentials }) }),
-    http: new Endpoints([address], callTimeoutMs, tls, authorizationOf(credentials)),
-  }));
+  const { addresses, stale } = options;
+  const members = addresses.map((address) => {
+    const reach = { ...options, addresses: [address], timeoutMs: Math.min(options.timeoutMs, PROOF_TIMEOUT_MS) };
+    return { address, reach, client: new Client(settingsOf(reach)) };
+  });
   const decided = new AbortController();
   let chosen: BackupSource | undefined;
   try {
@@ -78,7 +72,7 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
   }
 }
 
-async function currentRevision({ client, http }: Pick<BackupSource, 'client' | 'http'>): Promise<number> {
+async function currentRevision({ client, reach }: Pick<BackupSource, 'client' | 'reach'>): Promise<number> {
   try {
     // The list of alarms is the linearizable read that needs no permission on a key, and that no alarm forbids.
     const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
@@ -88,9 +82,7 @@ async function currentRevision({ client, http }: Pick<BackupSource, 'client' | '
   }
   // A learner serves backups, but linearizable reads only through the HTTP API. The status fails if the learner has refused the login.
   await client.maintenance.status();
-  const call = { method: 'GET', path: '/cluster/members' } as const;
-  const answer = await http.call(call);
-  if (answer.status !== 200) throw failureOf(call, answer);
+  await succeed(reach, { method: 'GET', path: '/cluster/members' });
   return 0;
 }
 
@@ -99,11 +91,11 @@ function isLate(error: unknown): boolean {
   return error instanceof ClientError && error.grpcName === 'DEADLINE_EXCEEDED';
 }
 
-function noSource(errors: readonly unknown[], { endpoints, stale }: SourceOptions): unknown {
+function noSource(errors: readonly unknown[], { addresses, stale }: SourceOptions): unknown {
   const bug = errors.find((error) => !(error instanceof ClientError || error instanceof CliFailure));
   if (bug !== undefined) return bug;
   const failures = errors as readonly (ClientError | CliFailure)[];
-  const reasons = failures.map(({ message }, index) => `${endpoints[index]}: ${plainMessage(message)}`);
+  const reasons = failures.map(({ message }, index) => `${addresses[index]}: ${plainMessage(message)}`);
   const isUnavailable = failures.every((failure) =>
     failure instanceof CliFailure
       ? failure.exitCode === EXIT.unavailable

@@ -1,14 +1,14 @@
 /** `quorate snapshot save`, `status` and `restore`. */
 import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { ClientError } from '@quorate/client';
 import { restore, type SnapshotSummary } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
 import { askStatus } from '../cluster/status.js';
 import { backupWarning } from '../cluster/survivor.js';
-import { CliFailure, type CliIo, EXIT, type ExitCode, table } from '../common/io.js';
-import type { Endpoints } from '../connection/endpoints.js';
+import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
+import { clientFailure } from '../connection/client.js';
+import type { Reach } from '../connection/client-command.js';
 import { chooseSource, isNoLeader, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
 import {
@@ -28,7 +28,7 @@ export interface SaveOptions extends SourceOptions {
 
 export async function snapshotSave(io: CliIo, file: string, options: SaveOptions): Promise<void> {
   const { timeoutMs, overwrite, json, stale } = options;
-  const { address, client, http, revision } = await chooseSource(options);
+  const { address, client, reach, revision } = await chooseSource(options);
   // A proxy at the endpoint may send the proof and the backup to different members.
   const check = (summary: SnapshotSummary): void => {
     if (summary.revision >= revision) return;
@@ -45,7 +45,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
     // Print the summary to standard error if standard output carries the backup.
     if (isOutput) io.err(text);
     else io.out(text);
-    if (stale) await warnOfLog(io, http, address, summary);
+    if (stale) await warnOfLog(io, reach, address, summary);
   } catch (error) {
     if (stale && isNoLeader(error)) {
       throw new CliFailure(EXIT.unavailable, `${address}: no leader; ${REFUSAL_ADVICE}`, { cause: error });
@@ -56,8 +56,8 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   }
 }
 
-async function warnOfLog(io: CliIo, http: Endpoints, address: string, summary: SnapshotSummary): Promise<void> {
-  const view = await askStatus(http, address);
+async function warnOfLog(io: CliIo, reach: Reach, address: string, summary: SnapshotSummary): Promise<void> {
+  const view = await askStatus(reach, address);
   const warning = backupWarning(summary, 'id' in view && view.id === summary.memberId ? view : undefined);
   if (warning !== undefined) io.err(`quorate: warning: ${printable(warning)}\n`);
 }
@@ -115,19 +115,4 @@ function summaryTable(summary: SnapshotSummary): string {
     ['member', memberIdText(memberId)],
     ['sha-256', hasDigest ? 'matches' : 'missing'],
   ]);
-}
-
-/** Converts a client error into a message and an exit code. */
-export function clientFailure(error: unknown): unknown {
-  if (!(error instanceof ClientError)) return error;
-  const code: ExitCode =
-    error.outcome === 'invalid'
-      ? EXIT.usage
-      : error.grpcName === 'UNAVAILABLE'
-        ? error.outcome === 'unknown'
-          ? EXIT.unknown
-          : EXIT.unavailable
-        : EXIT.failed;
-  const prefix = error.endpoint === undefined ? '' : `${error.endpoint}: `;
-  return new CliFailure(code, `${prefix}${error.message}`, { cause: error });
 }

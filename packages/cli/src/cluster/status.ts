@@ -5,8 +5,8 @@ import { printable } from '@quorate/server/common/printable';
 import { RequestFailure } from '@quorate/server/http-api/client';
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
-import type { Context } from '../connection/commands.js';
-import type { Endpoints } from '../connection/endpoints.js';
+import type { Context, Reach } from '../connection/client-command.js';
+import * as http from '../connection/http.js';
 import { bestSurvivor, survivorRemark } from './survivor.js';
 
 /** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
@@ -49,7 +49,7 @@ type Ask = (address: string) => Promise<MemberStatus | NoStatus>;
 /** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
 export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
   const within = (timeoutMs: number): Promise<Report> =>
-    collect((address) => askStatus(context.endpoints, address, timeoutMs), context.endpoints.addresses, neighbours);
+    collect((address) => askStatus(context, address, timeoutMs), context.addresses, neighbours);
   const quick = await within(MEMBER_TIMEOUT_MS);
   const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no answer in time'));
   const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
@@ -135,12 +135,13 @@ async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[])
 
 /** Resolves with a member's status, or with the reason why there is none. */
 export async function askStatus(
-  endpoints: Endpoints,
+  reach: Reach,
   address: string,
   timeoutMs: number = PATIENT_TIMEOUT_MS,
 ): Promise<MemberStatus | NoStatus> {
+  const limited = { ...reach, timeoutMs: Math.min(timeoutMs, reach.timeoutMs) };
   try {
-    const answer = await endpoints.ask(address, '/cluster/status', timeoutMs);
+    const answer = await http.ask(limited, address, { method: 'GET', path: '/cluster/status' });
     const value = JSON.parse(answer.body) as MemberStatus & { readonly message?: string };
     if (answer.status === 200 && Array.isArray(value.members)) return value;
     return { problem: `${address}: ${value.message ?? `HTTP ${answer.status}`}`, isRefusing: true };

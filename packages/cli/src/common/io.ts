@@ -37,6 +37,11 @@ export class CliFailure extends Error {
   }
 }
 
+/** Prints a command's result: `value` with --json, otherwise `text`. */
+export function print(io: CliIo, { json }: { readonly json?: boolean }, value: unknown, text: string): void {
+  io.out(json === true ? `${JSON.stringify(value)}\n` : text);
+}
+
 /** Aligns columns, two spaces apart. Escapes control characters, which would break the layout. */
 export function table(cells: readonly (readonly string[])[]): string {
   const rows = cells.map((row) => row.map(printable));

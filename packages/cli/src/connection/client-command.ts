@@ -3,10 +3,9 @@ import type { Credentials } from '@quorate/client';
 import { parseDurationMs } from '@quorate/server/config/duration';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import type { Context } from './commands.js';
-import { addUserOption, authorizationOf, credentialsOf, type UserFlag } from './credentials.js';
+import { addUserOption, credentialsOf, type UserFlag } from './credentials.js';
 import { endpointOption } from './endpoint-option.js';
-import { DEFAULT_TIMEOUT_MS, Endpoints, endpointsFrom } from './endpoints.js';
+import { DEFAULT_TIMEOUT_MS, endpointsFrom } from './endpoints.js';
 import { addTlsOptions, type CommandTls, commandTls, type TlsFlags } from './tls-options.js';
 
 export interface ClientOptions extends TlsFlags, UserFlag {
@@ -15,21 +14,34 @@ export interface ClientOptions extends TlsFlags, UserFlag {
   readonly timeout: number;
 }
 
+/** How to reach a cluster. */
+export interface Reach {
+  /** Endpoints as host:port, in the order in which they are tried. */
+  readonly addresses: readonly string[];
+  readonly tls: CommandTls;
+  readonly credentials: Credentials | undefined;
+  readonly timeoutMs: number;
+}
+
+/** The cluster and the output of a command. */
+export interface Context extends Reach {
+  readonly io: CliIo;
+  readonly json: boolean;
+}
+
 export function clientCommand(parent: Command, name: string, description: string): Command {
   return addUserOption(addTlsOptions(parent.command(name)))
     .description(description)
     .addOption(endpointOption('member to ask; may be repeated: the next one is tried where that is safe'))
-    .addOption(
-      new Option('--timeout <duration>', 'time limit for each endpoint')
-        .argParser(parseTimeout)
-        .default(DEFAULT_TIMEOUT_MS, '30s'),
-    )
+    .addOption(timeoutOption('time limit for each endpoint', DEFAULT_TIMEOUT_MS, '30s'))
     .option('--json', 'answer as JSON')
     .configureHelp({ showGlobalOptions: false });
 }
 
-function parseTimeout(value: string): number {
-  return parseDuration(value, 1);
+export function timeoutOption(description: string, defaultMs: number, shown: string): Option {
+  return new Option('--timeout <duration>', description)
+    .argParser((value) => parseDuration(value, 1))
+    .default(defaultMs, shown);
 }
 
 /** Returns a duration such as `5s` in milliseconds. */
@@ -42,24 +54,11 @@ export function parseDuration(value: string, leastMs: number = 0): number {
 }
 
 export function contextOf(io: CliIo, options: ClientOptions): Context {
-  const { addresses, tls, credentials } = reachOf(io, options);
-  const authorization = authorizationOf(credentials);
-  return { io, endpoints: new Endpoints(addresses, options.timeout, tls, authorization), json: options.json === true };
-}
-
-/** Returns the endpoints, TLS options and credentials for connecting to the cluster. */
-export function reachOf(
-  io: CliIo,
-  options: ClientOptions,
-): {
-  readonly addresses: readonly string[];
-  readonly tls: CommandTls;
-  readonly credentials: Credentials | undefined;
-} {
   const variable = io.env['QUORATE_ENDPOINTS'];
   const addresses = endpointsFrom(options.endpoint, variable);
   const tls = commandTls(options, io, options.endpoint.length > 0 ? options.endpoint : [variable ?? '']);
-  return { addresses, tls, credentials: credentialsOf(options, io) };
+  const credentials = credentialsOf(options, io);
+  return { io, json: options.json === true, addresses, tls, credentials, timeoutMs: options.timeout };
 }
 
 export function examples(command: Command, ...lines: readonly string[]): Command {

@@ -55,8 +55,8 @@ export function splitUser(text: string): { readonly user: string; readonly passw
   return { user: withoutFileMarks(text.slice(0, colon)), password: text.slice(colon + 1) };
 }
 
-/** Returns the HTTP `Authorization` header for the credentials. */
-export function authorizationOf(credentials: Credentials | undefined): string | undefined {
-  if (credentials === undefined) return undefined;
-  return `Basic ${Buffer.from(`${credentials.user}:${credentials.password}`).toString('base64')}`;
+/** Returns the headers that log a single request in, over HTTP or gRPC. */
+export function loginHeaders(credentials: Credentials | undefined): Readonly<Record<string, string>> {
+  if (credentials === undefined) return {};
+  return { authorization: `Basic ${Buffer.from(`${credentials.user}:${credentials.password}`).toString('base64')}` };
 }

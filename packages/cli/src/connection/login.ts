@@ -6,9 +6,8 @@
 import type { Credentials } from '@quorate/client';
 import type { Command } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientOptions, reachOf } from './client-command.js';
+import { type ClientOptions, contextOf } from './client-command.js';
 import { possibleCredentials } from './credentials.js';
-import { clientOptions } from './tls-options.js';
 
 const LOGIN_TIMEOUT_MS = 5_000;
 
@@ -35,13 +34,13 @@ async function firstAccepted(
   options: ClientOptions,
   possible: readonly Credentials[],
 ): Promise<Credentials | undefined> {
-  const [{ Client, ClientError }, { SERVICES }] = await Promise.all([
+  const [{ Client, ClientError }, { SERVICES }, { settingsOf }] = await Promise.all([
     import('@quorate/client'),
     import('@quorate/proto'),
+    import('./client.js'),
   ]);
-  const { addresses, tls } = reachOf(io, options);
-  const callTimeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
-  const client = new Client({ ...clientOptions(addresses, tls), callTimeoutMs });
+  const timeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
+  const client = new Client(settingsOf({ ...contextOf(io, options), credentials: undefined, timeoutMs }));
   try {
     for (const credentials of possible.slice(0, -1)) {
       const { user: name, password } = credentials;

@@ -106,11 +106,3 @@ export async function callSecurity(tls: CommandTls): Promise<CallSecurity | unde
   const { secureCalls } = await import('@quorate/server/tls/call-security');
   return secureCalls(() => ({ ...tls, allowPartialTrustChain: true }));
 }
-
-/** Builds client options from host:port endpoints, adding `https://` if TLS is enabled. */
-export function clientOptions(
-  endpoints: readonly string[],
-  tls: CommandTls,
-): { readonly endpoints: readonly string[]; readonly tls?: TlsOptions } {
-  return tls === undefined ? { endpoints } : { endpoints: endpoints.map((endpoint) => `https://${endpoint}`), tls };
-}

@@ -1,8 +1,8 @@
 /** `quorate history`: prints a key's retained changes and the user who made each change. */
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
-import type { Context } from '../connection/commands.js';
-import { failureOf } from '../connection/endpoints.js';
+import type { Context } from '../connection/client-command.js';
+import { succeed } from '../connection/http.js';
 
 interface Answer {
   readonly changes: readonly {
@@ -16,15 +16,13 @@ interface Answer {
 export async function history(context: Context, key: string): Promise<void> {
   if (key === '') throw new CliFailure(EXIT.usage, 'the key is empty');
   const segment = [...bytesOfArgument(key)].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
-  const call = { method: 'GET', path: `/key/${segment}?history=true` } as const;
-  const answer = await context.endpoints.call(call);
-  if (answer.status !== 200) throw failureOf(call, answer);
-  const { changes } = JSON.parse(answer.body) as Answer;
+  const body = await succeed(context, { method: 'GET', path: `/key/${segment}?history=true` });
+  const { changes } = JSON.parse(body) as Answer;
   const rows = changes.map(({ revision, change, version, user }) => [
     String(revision),
     change,
     String(version ?? '-'),
     user ?? '-',
   ]);
-  context.io.out(context.json ? `${answer.body}\n` : table([['REVISION', 'CHANGE', 'VERSION', 'USER'], ...rows]));
+  context.io.out(context.json ? `${body}\n` : table([['REVISION', 'CHANGE', 'VERSION', 'USER'], ...rows]));
 }

@@ -10,8 +10,8 @@ import type { Lock } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
+import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
-import { withStore } from '../connection/with-store.js';
 import { CommandProcesses } from './holding-processes.js';
 
 const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;

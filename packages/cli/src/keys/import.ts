@@ -3,8 +3,8 @@ import { printable } from '@quorate/server/common/printable';
 import { decodeLines, TextFileError } from '@quorate/server/config/text-file';
 import { streamOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
-import { withStore } from '../connection/with-store.js';
 import { Batches } from './batches.js';
 import { entriesOf, type Omissions } from './import-formats.js';
 

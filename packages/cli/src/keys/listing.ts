@@ -3,8 +3,8 @@ import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
-import { withStore } from '../connection/with-store.js';
 import type { Entry } from './batches.js';
 import { named } from './keys.js';
 

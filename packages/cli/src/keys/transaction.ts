@@ -2,8 +2,8 @@
 import { type Condition, type Operation, type OperationResult, op, when } from '@quorate/api';
 import { printable } from '@quorate/server/common/printable';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
-import { withStore } from '../connection/with-store.js';
 import { etcdctlCondition, etcdctlOperation, isOfEtcdctl } from './etcdctl-txn.js';
 import { named } from './keys.js';
 

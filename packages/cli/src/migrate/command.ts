@@ -5,15 +5,15 @@
  * - A second SIGINT aborts the migration. Running the command again resumes it.
  */
 import { appendFileSync } from 'node:fs';
-import { Client, type Credentials } from '@quorate/client';
+import { Client } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import type { ClientResponse } from '@quorate/server/http-api/client';
-import { clientFailure } from '../backup/snapshot.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
-import { authorizationOf } from '../connection/credentials.js';
-import { DEFAULT_TIMEOUT_MS, Endpoints, messageOf, type Verdict } from '../connection/endpoints.js';
-import { type CommandTls, clientOptions } from '../connection/tls-options.js';
+import { clientFailure, settingsOf } from '../connection/client.js';
+import type { Reach } from '../connection/client-command.js';
+import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
+import { messageOf, request } from '../connection/http.js';
 import { MigrationFailure } from './failure.js';
 import { Migration, type Progress } from './migration.js';
 import type { Replacement } from './replacement.js';
@@ -21,12 +21,8 @@ import { MARK_KEY, persistently } from './target.js';
 import { copyUsers } from './users.js';
 
 export interface MigrateOptions {
-  readonly from: readonly string[];
-  readonly to: readonly string[];
-  readonly fromTls?: CommandTls;
-  readonly toTls?: CommandTls;
-  readonly fromUser?: Credentials | undefined;
-  readonly toUser?: Credentials | undefined;
+  readonly from: Reach;
+  readonly to: Reach;
   /** Output file for the generated passwords. If undefined, users and roles are not copied. */
   readonly usersFile?: string | undefined;
   readonly untilSynced: boolean;
@@ -46,9 +42,9 @@ const RESTART =
   'restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed';
 
 export async function migrate(io: CliIo, options: MigrateOptions): Promise<void> {
-  const { from, to, fromTls, toTls, fromUser, toUser, usersFile, json, allowLowerRevisions, ...settings } = options;
-  const source = new Client({ ...clientOptions(from, fromTls), ...(fromUser && { auth: fromUser }) });
-  const target = new Client({ ...clientOptions(to, toTls), ...(toUser && { auth: toUser }) });
+  const { from, to, usersFile, json, allowLowerRevisions, ...settings } = options;
+  const source = new Client(settingsOf(from));
+  const target = new Client(settingsOf(to));
   const cutOver = new AbortController();
   const removeHandler = onStopSignals(['SIGINT'], () => {
     io.err(
@@ -64,7 +60,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     const onProgress = reporter(io);
     const onReplace = ({ deleted, targetKeys }: Replacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
-    const raise = raiser(target, new Endpoints(to, DEFAULT_TIMEOUT_MS, toTls, authorizationOf(toUser)));
+    const raise = raiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
       const obstacle = await raise(above);
       if (obstacle === undefined) return true;
@@ -117,17 +113,22 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
 }
 
 /** Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with undefined. */
-function raiser(target: Client, http: Endpoints): (above: number) => Promise<string | undefined> {
+function raiser(target: Client, reach: Reach): (above: number) => Promise<string | undefined> {
   let hasHttp = false;
   let silences = 0;
-  const judge = ({ status }: ClientResponse): Verdict => {
+  const triesNext = (status: number): boolean => {
     hasHttp = true;
-    return status >= 500 || status === 429 ? 'elsewhere' : 'final';
+    return status >= 500 || status === 429;
   };
   const ask = async (above: number): Promise<ClientResponse | undefined> => {
     try {
-      // The request is safe to repeat, so it can be retried like a read.
-      return await http.call({ method: 'POST', path: '/cluster/raise-revision', body: { above }, isRead: true, judge });
+      return await request(reach, {
+        method: 'POST',
+        path: '/cluster/raise-revision',
+        body: { above },
+        isRepeatable: true,
+        triesNext,
+      });
     } catch (error) {
       if (!hasHttp && (await target.maintenance.status().catch(() => undefined)) !== undefined) silences += 1;
       if (hasHttp || silences < SILENCES_MAX) throw error;

@@ -3,13 +3,13 @@ import { createServer } from 'node:net';
 import type { JoinResult, Member, OpenOptions } from '@quorate/replica';
 import type { OpenMember } from '@quorate/server/run/serve';
 import { traceToLog } from '@quorate/server/run/trace-log';
-import { optimizeEarly } from '@quorate/server/runtime/early-optimization';
 import type { ServeModules } from './serve.js';
 
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */
 export async function loadMemberModules(): Promise<ServeModules> {
-  const [{ open, openStandalone }, { letSmallHeapGrow }] = await Promise.all([
+  const [{ open, openStandalone }, { optimizeEarly }, { letSmallHeapGrow }] = await Promise.all([
     import('@quorate/replica'),
+    import('@quorate/server/runtime/early-optimization'),
     import('@quorate/server/runtime/heap-growth'),
   ]);
   // Keep the next two calls after the imports. They change V8 flags, and after such a change Node.js has to recompile every built-in module

@@ -2,9 +2,9 @@
 import { type Client, ClientError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common/printable';
-import { type CliIo, table } from '../common/io.js';
+import { type CliIo, print, table } from '../common/io.js';
+import { withClient } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
-import { print, run } from './users.js';
 
 /** Number of leases that are revoked concurrently. */
 const REVOCATIONS_MAX = 64;
@@ -22,7 +22,7 @@ async function leasesByUser(client: Client): Promise<ReadonlyMap<string, readonl
 }
 
 export async function showLeases(io: CliIo, name: string | undefined, options: ClientOptions): Promise<void> {
-  const byUser = await run(io, options, leasesByUser);
+  const byUser = await withClient(io, options, leasesByUser);
   if (name !== undefined) {
     const leases = (byUser.get(name) ?? []).map(String);
     print(io, options, { user: name, leases }, leases.map((id) => `${id}\n`).join(''));
@@ -37,7 +37,7 @@ export async function showLeases(io: CliIo, name: string | undefined, options: C
 
 export async function revokeLeases(io: CliIo, name: string, options: ClientOptions): Promise<void> {
   let revoked = 0;
-  await run(io, options, async (client) => {
+  await withClient(io, options, async (client) => {
     const ids = ((await leasesByUser(client)).get(name) ?? []).values();
     const revokeNext = async (): Promise<void> => {
       for (const id of ids) {

@@ -2,7 +2,6 @@
 import { type Command, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { type ClientOptions, clientCommand, contextOf, examples } from '../connection/client-command.js';
-import { rotateKey } from '../connection/commands.js';
 import type { KeyFlags, Keys } from './users.js';
 
 export function addUsers(program: Command, io: CliIo): void {
@@ -20,7 +19,7 @@ function addAuth(auth: Command, io: CliIo): void {
     (await import('./users.js')).disable(io, options),
   );
   clientCommand(auth, 'rotate-key', 'Sign tokens with a new key. All tokens end.').action(
-    async (options: ClientOptions) => rotateKey(contextOf(io, options)),
+    async (options: ClientOptions) => (await import('../cluster/members.js')).rotateKey(contextOf(io, options)),
   );
   clientCommand(auth, 'status', 'Show whether authentication is enabled.').action(async (options: ClientOptions) =>
     (await import('./users.js')).status(io, options),

@@ -1,13 +1,12 @@
 /** `quorate auth`, `user` and `role`. */
-import { type Access, Client, ClientError, type KeySelection, type Permission } from '@quorate/client';
+import { type Access, ClientError, type KeySelection, type Permission } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { withoutFileMarks } from '@quorate/server/config/readings';
-import { clientFailure } from '../backup/snapshot.js';
 import { secretOfInput } from '../common/input.js';
-import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
-import { type ClientOptions, reachOf } from '../connection/client-command.js';
+import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { withClient } from '../connection/client.js';
+import type { ClientOptions } from '../connection/client-command.js';
 import { splitUser } from '../connection/credentials.js';
-import { clientOptions } from '../connection/tls-options.js';
 
 export interface KeyFlags {
   readonly prefix?: boolean;
@@ -21,33 +20,9 @@ export interface Keys extends KeyFlags {
 
 const ACCESSES: readonly Access[] = ['read', 'write', 'readwrite'];
 
-export async function run<Result>(
-  io: CliIo,
-  options: ClientOptions,
-  work: (client: Client) => Promise<Result>,
-): Promise<Result> {
-  const { addresses, tls, credentials } = reachOf(io, options);
-  const client = new Client({
-    ...clientOptions(addresses, tls),
-    callTimeoutMs: options.timeout,
-    ...(credentials && { auth: credentials }),
-  });
-  try {
-    return await work(client);
-  } catch (error) {
-    throw clientFailure(error);
-  } finally {
-    await client.close();
-  }
-}
-
-export function print(io: CliIo, { json }: ClientOptions, value: unknown, text: string): void {
-  io.out(json === true ? `${JSON.stringify(value)}\n` : text);
-}
-
 /** Enables authentication. Like etcdctl, grants the `root` role to the `root` user if the user lacks that role. */
 export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
-  await run(io, options, async ({ auth }) => {
+  await withClient(io, options, async ({ auth }) => {
     try {
       await auth.enable();
     } catch (error) {
@@ -69,12 +44,12 @@ export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
 }
 
 export async function disable(io: CliIo, options: ClientOptions): Promise<void> {
-  await run(io, options, ({ auth }) => auth.disable());
+  await withClient(io, options, ({ auth }) => auth.disable());
   print(io, options, { enabled: false }, 'authentication is disabled\n');
 }
 
 export async function status(io: CliIo, options: ClientOptions): Promise<void> {
-  const found = await run(io, options, ({ auth }) => auth.status());
+  const found = await withClient(io, options, ({ auth }) => auth.status());
   print(io, options, found, `authentication is ${found.enabled ? 'enabled' : 'disabled'}\n`);
 }
 
@@ -86,14 +61,14 @@ export async function addUser(
   // A name without a password is not split, as in etcdctl: names in certificates have colons, such as system:node:a.
   const user = options.password ? splitUser(given).user : given;
   const password = options.password ? await passwordOf(io, given) : undefined;
-  await run(io, options, ({ auth }) => auth.addUser(user, password));
+  await withClient(io, options, ({ auth }) => auth.addUser(user, password));
   print(io, options, { user }, `added ${printable(user)}\n`);
 }
 
 export async function changePassword(io: CliIo, given: string, options: ClientOptions): Promise<void> {
   const { user } = splitUser(given);
   const password = await passwordOf(io, given);
-  await run(io, options, ({ auth }) => auth.changePassword(user, password));
+  await withClient(io, options, ({ auth }) => auth.changePassword(user, password));
   print(io, options, { user }, `${printable(user)} has a new password\n`);
 }
 
@@ -112,47 +87,47 @@ async function passwordOf(io: CliIo, given: string): Promise<string> {
 }
 
 export async function deleteUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {
-  await run(io, options, ({ auth }) => auth.deleteUser(user));
+  await withClient(io, options, ({ auth }) => auth.deleteUser(user));
   print(io, options, { user }, `deleted ${printable(user)}\n`);
 }
 
 export async function listUsers(io: CliIo, options: ClientOptions): Promise<void> {
-  const users = await run(io, options, ({ auth }) => auth.users());
+  const users = await withClient(io, options, ({ auth }) => auth.users());
   print(io, options, { users }, users.map((user) => `${printable(user)}\n`).join(''));
 }
 
 export async function showUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {
-  const roles = await run(io, options, ({ auth }) => auth.rolesOf(user));
+  const roles = await withClient(io, options, ({ auth }) => auth.rolesOf(user));
   print(io, options, { user, roles }, roles.map((role) => `${printable(role)}\n`).join(''));
 }
 
 export async function grantRole(io: CliIo, user: string, role: string, options: ClientOptions): Promise<void> {
-  await run(io, options, ({ auth }) => auth.grantRole(user, role));
+  await withClient(io, options, ({ auth }) => auth.grantRole(user, role));
   print(io, options, { user, role }, `${printable(user)} has the role ${printable(role)}\n`);
 }
 
 export async function revokeRole(io: CliIo, user: string, role: string, options: ClientOptions): Promise<void> {
-  await run(io, options, ({ auth }) => auth.revokeRole(user, role));
+  await withClient(io, options, ({ auth }) => auth.revokeRole(user, role));
   print(io, options, { user, role }, `${printable(user)} no longer has the role ${printable(role)}\n`);
 }
 
 export async function addRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
-  await run(io, options, ({ auth }) => auth.addRole(role));
+  await withClient(io, options, ({ auth }) => auth.addRole(role));
   print(io, options, { role }, `added ${printable(role)}\n`);
 }
 
 export async function deleteRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
-  await run(io, options, ({ auth }) => auth.deleteRole(role));
+  await withClient(io, options, ({ auth }) => auth.deleteRole(role));
   print(io, options, { role }, `deleted ${printable(role)}\n`);
 }
 
 export async function listRoles(io: CliIo, options: ClientOptions): Promise<void> {
-  const roles = await run(io, options, ({ auth }) => auth.roles());
+  const roles = await withClient(io, options, ({ auth }) => auth.roles());
   print(io, options, { roles }, roles.map((role) => `${printable(role)}\n`).join(''));
 }
 
 export async function showRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
-  const permissions = await run(io, options, ({ auth }) => auth.permissionsOf(role));
+  const permissions = await withClient(io, options, ({ auth }) => auth.permissionsOf(role));
   const rows = permissions.map(({ access, key, rangeEnd }) => ({
     access,
     key: key.toString(),
@@ -191,12 +166,12 @@ export async function grantPermission(
   const kind = ACCESSES.find((one) => one === access);
   if (kind === undefined) throw new CliFailure(EXIT.usage, `${access} is no access; allowed: ${ACCESSES.join(', ')}`);
   const selection = selectionOf(keys);
-  await run(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
+  await withClient(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
   print(io, options, { role, access: kind }, `${printable(role)} may ${access}\n`);
 }
 
 export async function revokePermission(io: CliIo, role: string, keys: Keys, options: ClientOptions): Promise<void> {
   const selection = selectionOf(keys);
-  await run(io, options, ({ auth }) => auth.revokePermission(role, selection));
+  await withClient(io, options, ({ auth }) => auth.revokePermission(role, selection));
   print(io, options, { role }, `took the right from ${printable(role)}\n`);
 }

@@ -58,6 +58,7 @@ test('commands reach a secured member with the directory, or with single files',
     0,
   );
   assert.match((await status({})).err, /this server needs TLS/);
+  assert.match((await quorate(['put', 'a', 'b', '-e', endpoint])).err, /this server needs TLS/);
   assert.match((await status({}, '--cacert', file('ca.crt'))).err, /it may need a certificate/);
   const stranger = ['--cert', file('client.crt'), '--key', file('client.key'), '--cacert', file('members-ca.crt')];
   assert.match((await status({}, ...stranger)).err, /its certificate is of an unknown CA/);

@@ -2,15 +2,17 @@
 import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { test } from 'node:test';
+import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
+import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { nobodyAt, quorate as plainQuorate, runHangingUp } from '@quorate/testkit/servers/command-line';
-import { testModes } from '@quorate/testkit/servers/modes';
-import { doorWith } from '@quorate/testkit/servers/server';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { type Mode, testModes } from '@quorate/testkit/servers/modes';
+import { doorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import { bytesOfArgument, isText, textOfBytes } from '../../src/common/argument-bytes.js';
 
@@ -185,9 +187,64 @@ testModes(
   },
 );
 
+/** Starts a member that never responds to a read or write. Resolves with the address of a relay, which then hangs up if `hangsUp` is set. */
+async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): Promise<string> {
+  const sockets: Socket[] = [];
+  const hangUp = (): void => {
+    for (const socket of sockets.splice(0)) socket.destroy();
+  };
+  const ignore = (): void => (hangsUp ? hangUp() : undefined);
+  const { address } = await runEtcd(t, {
+    door: (door) => doorWith(door, { execute: ignore, put: ignore, read: ignore }),
+  });
+  const { hostname, port } = new URL(`http://${address}`);
+  const relay = createTcpServer((near) => {
+    const far = connect(Number(port), hostname.replaceAll(/[[\]]/g, ''));
+    sockets.push(near.on('error', hangUp), far.on('error', hangUp));
+    near.pipe(far).pipe(near);
+  });
+  await once(relay.listen(0, 'localhost'), 'listening');
+  t.after(() => relay.close());
+  return `localhost:${(relay.address() as AddressInfo).port}`;
+}
+
+testModes('a change that an endpoint never got goes to the next one', async (t, { quorate, runEtcd, serverPair }) => {
+  const [hangingUp, { address }] = [await runHangingUp(t, serverPair), await runEtcd(t)];
+  assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', address])).out, 'created\n');
+});
+
+testModes('each endpoint has its own time limit', async (t, mode) => {
+  const [silent, { address }] = [await runSilent(t, mode, false), await mode.runEtcd(t)];
+  const run = (...argv: readonly string[]) => mode.quorate([...argv, '--timeout', '1s', '-e', silent, '-e', address]);
+  const [put, get] = await Promise.all([run('put', 'a', 'b'), run('get', 'a')]);
+  assert.deepEqual([put.code, get.code], [5, 3], put.err + get.err);
+});
+
+testModes('a serializable read needs no leader, not even to log in', async (t, { quorate, runEtcd }) => {
+  const { member, address } = await runEtcd(t, {
+    door: (door) =>
+      doorWith(door, {
+        read: (consistency, done) => (consistency === 'serializable' ? door.read(consistency, done) : done(NO_LEADER)),
+      }),
+  });
+  await member.kv.put('a', 'b');
+  assert.equal((await quorate(['get', 'a', '--consistency', 'serializable', '-e', address])).out, 'b\n');
+  assert.equal((await quorate(['get', 'a', '-e', address])).code, 4);
+});
+
+test('a change after too many failed logins is refused, and its outcome is known', async (t) => {
+  const server = await runPlainEtcd(t);
+  await guard(server);
+  const put = () => plainQuorate(['put', 'a', 'b', '--user', `root:not ${PASSWORD}`, '-e', server.address]);
+  let refused = await put();
+  while (refused.err.includes('authentication failed')) refused = await put();
+  assert.match(refused.err, /^quorate: too many failed logins/);
+  assert.equal(refused.code, 1);
+});
+
 testModes('a change whose response is lost is never sent again, a read is', async (t, mode) => {
   const { quorate, runEtcd } = mode;
-  const hangingUp = await runHangingUp(t, mode.serverPair);
+  const hangingUp = await runSilent(t, mode, true);
   const { member, address } = await runEtcd(t);
   const put = await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', address]);
   assert.equal(put.code, 5);
@@ -222,4 +279,19 @@ test('another web server is not taken for a member', async (t) => {
   t.after(() => web.close());
   const foreign = await plainQuorate(['put', 'k', 'v', '-e', `localhost:${(web.address() as AddressInfo).port}`]);
   assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: this is not a Quorate member\n']);
+});
+
+test('a proxy that speaks only HTTP/1.1 is named as the cause', async (t) => {
+  const proxy = createServer((_request, response) => response.end('{}'));
+  await once(proxy.listen(0, 'localhost'), 'listening');
+  t.after(() => proxy.close());
+  const { code, err } = await plainQuorate([
+    'put',
+    'k',
+    'v',
+    '-e',
+    `localhost:${(proxy.address() as AddressInfo).port}`,
+  ]);
+  assert.equal(code, 4);
+  assert.match(err, /it serves no gRPC: .* a proxy does not pass on HTTP\/2\n$/);
 });

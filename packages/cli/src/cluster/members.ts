@@ -1,41 +1,25 @@
-/** Commands for members, leadership and the key of tokens. */
+/** `quorate member`, `transfer-leadership` and `auth rotate-key`: the commands of the routes under /cluster. */
 import type { JoinResult, MemberInfo } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
 import { settings } from '@quorate/server/config/settings';
-import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
-import { type Call, type Endpoints, failureOf } from './endpoints.js';
-
-/** Context shared by all cluster commands. */
-export interface Context {
-  readonly io: CliIo;
-  readonly endpoints: Endpoints;
-  readonly json: boolean;
-}
-
-async function succeed(context: Context, call: Call): Promise<{ readonly status: number; readonly body: string }> {
-  const answer = await context.endpoints.call(call);
-  if (answer.status < 200 || answer.status > 299) throw failureOf(call, answer);
-  return answer;
-}
+import { CliFailure, EXIT, print, table } from '../common/io.js';
+import type { Context } from '../connection/client-command.js';
+import { succeed } from '../connection/http.js';
 
 function named({ name, id }: MemberInfo): string {
   return `${printable(name)} (${memberIdText(id)})`;
 }
 
-function print(context: Context, value: unknown, text: string): void {
-  context.io.out(context.json ? `${JSON.stringify(value)}\n` : text);
-}
-
 export async function rotateKey(context: Context): Promise<void> {
   await succeed(context, { method: 'POST', path: '/cluster/rotate-token-key' });
-  print(context, { rotated: true }, 'tokens are signed with a new key: every client must log in again\n');
+  print(context.io, context, { rotated: true }, 'tokens are signed with a new key: every client must log in again\n');
 }
 
 export async function memberList(context: Context): Promise<void> {
-  const { body } = await succeed(context, { method: 'GET', path: '/cluster/members' });
+  const body = await succeed(context, { method: 'GET', path: '/cluster/members' });
   const { members } = JSON.parse(body) as { readonly members: readonly MemberInfo[] };
-  print(context, { members }, memberTable(members));
+  print(context.io, context, { members }, memberTable(members));
 }
 
 function memberTable(members: readonly MemberInfo[]): string {
@@ -67,32 +51,32 @@ export async function memberAdd(
   }
   const { clientAddress, promote: promoteWhenCaughtUp } = options;
   const body = { name, peerAddress, promoteWhenCaughtUp, ...(clientAddress === undefined ? {} : { clientAddress }) };
-  const answer = await succeed(context, { method: 'POST', path: '/cluster/members', body });
-  const result = JSON.parse(answer.body) as JoinResult;
-  print(context, result, `added ${printable(name)} as ${memberIdText(result.memberId)}\n`);
+  const response = await succeed(context, { method: 'POST', path: '/cluster/members', body });
+  const result = JSON.parse(response) as JoinResult;
+  print(context.io, context, result, `added ${printable(name)} as ${memberIdText(result.memberId)}\n`);
 }
 
 export async function memberPromote(context: Context, idOrName: string): Promise<void> {
   const path = `/cluster/members/${encodeURIComponent(idOrName)}/promote`;
-  const { body } = await succeed(context, { method: 'POST', path, body: {} });
+  const body = await succeed(context, { method: 'POST', path, body: {} });
   const { promoted } = JSON.parse(body) as { readonly promoted: MemberInfo };
-  print(context, { promoted }, `promoted ${named(promoted)}\n`);
+  print(context.io, context, { promoted }, `promoted ${named(promoted)}\n`);
 }
 
 export async function memberRemove(context: Context, idOrName: string, mayRejoin = false): Promise<void> {
   const path = `/cluster/members/${encodeURIComponent(idOrName)}${mayRejoin ? '?rejoin=true' : ''}`;
-  const { body } = await succeed(context, { method: 'DELETE', path });
+  const body = await succeed(context, { method: 'DELETE', path });
   const { removed } = JSON.parse(body) as { readonly removed: MemberInfo };
-  print(context, { removed }, `removed ${named(removed)}\n`);
+  print(context.io, context, { removed }, `removed ${named(removed)}\n`);
 }
 
 export async function transferLeadership(context: Context, target: string | undefined): Promise<void> {
   const body = target === undefined ? {} : { target };
-  const answer = await succeed(context, { method: 'POST', path: '/cluster/transfer-leadership', body });
-  const { leaderId } = JSON.parse(answer.body) as { readonly leaderId: number };
+  const response = await succeed(context, { method: 'POST', path: '/cluster/transfer-leadership', body });
+  const { leaderId } = JSON.parse(response) as { readonly leaderId: number };
   const members = await succeed(context, { method: 'GET', path: '/cluster/members?consistency=serializable' });
-  const { members: all } = JSON.parse(members.body) as { readonly members: readonly MemberInfo[] };
+  const { members: all } = JSON.parse(members) as { readonly members: readonly MemberInfo[] };
   const leader = all.find((member) => member.id === leaderId);
   const text = leader === undefined ? 'leadership was handed over\n' : `the leader is ${named(leader)}\n`;
-  print(context, { leaderId }, text);
+  print(context.io, context, { leaderId }, text);
 }

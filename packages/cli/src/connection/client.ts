@@ -1,0 +1,120 @@
+/** Connects a command to etcd's API through @quorate/client, and turns the client's errors into exit codes. */
+import {
+  type CallOptions,
+  Client,
+  ClientError,
+  type ClientOptions as ClientSettings,
+  type ClientStore,
+  connect,
+  StoreError,
+} from '@quorate/client';
+import { plainMessage, withAdvice } from '../common/advice.js';
+import { CliFailure, type CliIo, EXIT, type ExitCode } from '../common/io.js';
+import { type ClientOptions, contextOf, type Reach } from './client-command.js';
+import { loginHeaders } from './credentials.js';
+import { failOver, outcomeUnknown, TryNext } from './failover.js';
+
+/** The longest duration that the client accepts. */
+const NEVER_MS = 2 ** 31 - 1;
+/** Settings that leave the call's deadline as the only timer. The client does not retry if its pause would outlast the deadline. */
+const ONE_ATTEMPT = { backoffMs: NEVER_MS, connectTimeoutMs: NEVER_MS, keepAliveMs: NEVER_MS } as const;
+/** Errors of a member that has not begun the request, and that another member may not have. */
+const NOT_HERE: ReadonlySet<ClientError['etcdName']> = new Set([
+  'NoLeader',
+  'TooManyRequests',
+  'NotSupportedForLearner',
+]);
+
+export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): ClientSettings {
+  return {
+    endpoints: tls === undefined ? addresses : addresses.map((address) => `https://${address}`),
+    callTimeoutMs: Math.min(timeoutMs, NEVER_MS),
+    ...(tls && { tls }),
+    ...(credentials && { auth: credentials }),
+  };
+}
+
+/** Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its timeout. */
+export async function withStore<Result>(
+  io: CliIo,
+  options: ClientOptions,
+  work: (store: ClientStore) => Promise<Result>,
+): Promise<Result> {
+  let store: ClientStore | undefined;
+  try {
+    store = await connect(settingsOf(contextOf(io, options)));
+    return await work(store);
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error;
+    throw new CliFailure(exitCodeOf(error), withAdvice(error.message), { cause: error });
+  } finally {
+    await store?.close();
+  }
+}
+
+function exitCodeOf({ kind }: StoreError): ExitCode {
+  if (kind === 'unavailable') return EXIT.unavailable;
+  return kind === 'outcome-unknown' ? EXIT.unknown : EXIT.failed;
+}
+
+/** Like withStore(), for the commands that administer a cluster. */
+export async function withClient<Result>(
+  io: CliIo,
+  options: ClientOptions,
+  work: (client: Client) => Promise<Result>,
+): Promise<Result> {
+  const client = new Client(settingsOf(contextOf(io, options)));
+  try {
+    return await work(client);
+  } catch (error) {
+    throw clientFailure(error);
+  } finally {
+    await client.close();
+  }
+}
+
+/** Converts the client error of an administrative command into a message and an exit code. */
+export function clientFailure(error: unknown): unknown {
+  if (!(error instanceof ClientError)) return error;
+  const { outcome, grpcName, endpoint, message } = error;
+  const code = outcome === 'invalid' ? EXIT.usage : grpcName === 'UNAVAILABLE' ? exitCodeOf(error) : EXIT.failed;
+  return new CliFailure(code, endpoint === undefined ? message : `${endpoint}: ${message}`, { cause: error });
+}
+
+/**
+ * Makes one call, at the first endpoint that serves it. `call` must pass its options on, because they carry the password. A token would
+ * need a login at a voter with a leader, which a serializable read must do without.
+ */
+export function callOnce<Result>(
+  reach: Reach,
+  call: (client: Client, options: CallOptions) => Promise<Result>,
+): Promise<Result> {
+  return failOver(reach.addresses, async (address) => {
+    const client = new Client({
+      ...settingsOf({ ...reach, addresses: [address], credentials: undefined }),
+      ...ONE_ATTEMPT,
+    });
+    try {
+      return await call(client, { metadata: loginHeaders(reach.credentials) });
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      const isUnconnected = error.endpoint === undefined && error.grpcName === 'UNAVAILABLE';
+      throw isUnconnected
+        ? await (await import('./http.js')).whyNoGrpc(reach, address)
+        : attemptFailure(address, error);
+    } finally {
+      await client.close();
+    }
+  });
+}
+
+function attemptFailure(address: string, error: ClientError): Error {
+  const reason = `${address}: ${plainMessage(error.message)}`;
+  if (NOT_HERE.has(error.etcdName)) return new TryNext(reason);
+  // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.
+  const isRefused = error.grpcName === 'RESOURCE_EXHAUSTED' || error.code === 'corrupt';
+  const code = isRefused ? EXIT.failed : exitCodeOf(error);
+  if (code === EXIT.unavailable) return new TryNext(reason);
+  if (code === EXIT.unknown) return outcomeUnknown(reason, error);
+  return new CliFailure(code, withAdvice(error.message), { cause: error });
+}

@@ -1,0 +1,83 @@
+/** Requests to the routes that only Quorate's HTTP API has, such as /cluster. Requests to etcd's API use the client (client.ts). */
+import { printable } from '@quorate/server/common/printable';
+import { type ClientResponse, RequestFailure, send } from '@quorate/server/http-api/client';
+import { plainMessage } from '../common/advice.js';
+import { CliFailure, EXIT, type ExitCode } from '../common/io.js';
+import type { Reach } from './client-command.js';
+import { loginHeaders } from './credentials.js';
+import { failOver, outcomeUnknown, TryNext } from './failover.js';
+import { callSecurity } from './tls-options.js';
+
+export interface Call {
+  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly path: string;
+  readonly body?: unknown;
+  /** Whether the request is safe to repeat. Default: true for GET. */
+  readonly isRepeatable?: boolean;
+  /** Whether a response with this status sends the request on to the next endpoint. Default: only status 503. */
+  readonly triesNext?: (status: number) => boolean;
+}
+
+/** Asks one member. Rejects with a RequestFailure. */
+export async function ask(
+  { tls, credentials, timeoutMs }: Reach,
+  address: string,
+  call: Call,
+): Promise<ClientResponse> {
+  return await send({
+    ...call,
+    address,
+    timeoutMs,
+    security: await callSecurity(tls),
+    headers: loginHeaders(credentials),
+  });
+}
+
+/** Resolves with the first definitive response of the endpoints. Rejects with a CliFailure. */
+export function request(reach: Reach, call: Call): Promise<ClientResponse> {
+  const { isRepeatable = call.method === 'GET', triesNext = (status) => status === 503 } = call;
+  return failOver(reach.addresses, async (address) => {
+    const response = await ask(reach, address, call).catch((error: unknown) => {
+      if (!(error instanceof RequestFailure)) throw error;
+      throw error.kind === 'lost' && !isRepeatable ? outcomeUnknown(error.message, error) : new TryNext(error.message);
+    });
+    if (triesNext(response.status)) throw new TryNext(`${address}: ${messageOf(response)}`);
+    return response;
+  });
+}
+
+/** Like request(), but resolves with the body, and rejects if the response is an error. */
+export async function succeed(reach: Reach, call: Call): Promise<string> {
+  const response = await request(reach, call);
+  if (response.status >= 200 && response.status <= 299) return response.body;
+  throw new CliFailure(exitCodeOf(call, response.status), messageOf(response));
+}
+
+function exitCodeOf(call: Call, status: number): ExitCode {
+  if (status === 404) return EXIT.notFound;
+  if (status === 504) return call.method === 'GET' ? EXIT.unavailable : EXIT.unknown;
+  return EXIT.failed;
+}
+
+/** Extracts the message from an error response, whose body is either `{"error", "message"}` or a line of text. */
+export function messageOf({ status, body }: ClientResponse): string {
+  try {
+    const value: unknown = JSON.parse(body);
+    if (typeof value === 'object' && value !== null && 'message' in value) return plainMessage(String(value.message));
+  } catch {
+    // The body is not JSON. Quorate's HTTP API at /key reports errors as a line of text.
+  }
+  return printable(body.trim()) || `HTTP ${status}`;
+}
+
+/** Finds out why no gRPC connection to an address could be made. HTTP/1.1 tells a missing TLS option from a proxy or another server. */
+export async function whyNoGrpc(reach: Reach, address: string): Promise<Error> {
+  try {
+    const { status } = await ask({ ...reach, credentials: undefined }, address, { method: 'GET', path: '/version' });
+    if (status === 404) return new CliFailure(EXIT.failed, 'this is not a Quorate member');
+    return new TryNext(`${address}: it serves no gRPC: the member is starting, or a proxy does not pass on HTTP/2`);
+  } catch (error) {
+    if (!(error instanceof RequestFailure)) throw error;
+    return new TryNext(error.message);
+  }
+}
