@@ -288,10 +288,10 @@ test('get loads nothing of a member', async () => {
 });
 
 test('only simulate loads the simulator', () => {
-  const start = (...argv: readonly string[]): SpawnSyncReturns<string> => startWithout(/^@quorate\/simulator/, ...argv);
-  assert.equal(start('--help').status, 0);
-  assert.equal(start(...SERVE, '--print-config').status, 0);
-  const simulate = start('simulate');
+  const simulator = /^@quorate\/simulator/;
+  assert.equal(startWithout(simulator, '--help').status, 0);
+  assert.equal(startWithout(simulator, ...SERVE, '--print-config').status, 0);
+  const simulate = startWithout(simulator, 'simulate');
   assert.equal(simulate.status, 1);
   assert.match(simulate.stderr, /simulator\/cli is loaded/);
 });
