@@ -16,7 +16,7 @@ import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterCalls } from './cluster-calls.js';
 import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
-import { ROUTES } from './routes.js';
+import { findPath, ROUTES, type Route } from './routes.js';
 import { rotateTokenKey } from './token-key.js';
 
 export interface HttpApiOptions {
@@ -177,34 +177,62 @@ export class HttpApi implements RequestHandler {
         return oneKey(request, path.slice(KEY_PATH.length + 1), query, keys);
       }
     }
-    if (path === '/cluster/rotate-token-key') {
-      if (request.method !== 'POST') return methodRefused('POST');
-      return handlers === undefined ? this.#withoutMember() : handlers.rotateTokenKey();
-    }
-    return this.#other(request, path, query, handlers?.cluster);
+    const found = findPath(path);
+    if (found === undefined) return unknownPath(path);
+    const { pattern, methods, segment } = found;
+    // /metrics accepts any method, as etcd's does.
+    const method = pattern === '/metrics' ? 'GET' : request.method;
+    if (!methods.includes(method)) return wrongMethod(pattern, methods.join(', '));
+    return this.#dispatch(`${method} ${pattern}` as Route, request, segment, query, handlers);
   }
 
-  #other(request: HttpRequest, path: string, query: string, cluster: ClusterCalls | undefined): Answer {
-    switch (path) {
-      case '/hello':
-        return request.method === 'GET' ? answers.WORLD : answers.methodNotAllowed('GET');
-      case '/register-follower':
-        return request.method === 'POST' ? this.#register(request, cluster) : answers.methodNotAllowed('POST');
-      case '/version':
-        return get(request, () => ({
-          ...answers.json(200, this.#options.version),
-          body: JSON.stringify(this.#options.version),
-        }));
-      case '/metrics': {
-        const { metrics } = this.#options;
+  #dispatch(
+    route: Route,
+    request: HttpRequest,
+    segment: string | undefined,
+    query: string,
+    handlers: Handlers | undefined,
+  ): Answer {
+    const { metrics, version } = this.#options;
+    const life = { member: this.#member, stopping: this.#stopping };
+    const withMember = (act: (handlers: Handlers) => Answer): Answer =>
+      handlers === undefined ? this.#withoutMember() : act(handlers);
+    switch (route) {
+      case 'GET /hello':
+        return answers.WORLD;
+      case 'POST /register-follower':
+        return this.#register(request, handlers?.cluster);
+      case 'GET /cluster/status':
+        return withMember(({ cluster }) => cluster.status());
+      case 'GET /cluster/members':
+        return withMember(({ cluster }) => cluster.members(query));
+      case 'POST /cluster/members':
+        return withMember(({ cluster }) => this.#refuseGrowth() ?? cluster.add(request.body));
+      case 'DELETE /cluster/members/{member}':
+        return decoded(segment, (member) => withMember(({ cluster }) => cluster.remove(member, query)));
+      case 'POST /cluster/members/{member}/promote':
+        return decoded(segment, (member) => withMember(({ cluster }) => cluster.promote(member)));
+      case 'POST /cluster/transfer-leadership':
+        return withMember(({ cluster }) => cluster.transferLeadership(request.body));
+      case 'POST /cluster/raise-revision':
+        return withMember(({ cluster }) => cluster.raiseRevision(request.body));
+      case 'POST /cluster/rotate-token-key':
+        return withMember((own) => own.rotateTokenKey());
+      case 'GET /health':
+        return this.health.health(life, query);
+      case 'GET /livez':
+      case 'GET /livez/{check}':
+        return orNotFound(this.health.livez(life, segment, query));
+      case 'GET /readyz':
+      case 'GET /readyz/{check}':
+        return orNotFound(this.health.readyz(life, segment, query));
+      case 'GET /metrics':
         if (metrics === undefined) return answers.PAGE_NOT_FOUND;
-        // Accept any HTTP method, as etcd does.
         return metrics.render().then((body) => ({ status: 200, contentType: metrics.contentType, body }));
-      }
+      case 'GET /version':
+        return { ...answers.json(200, version), body: JSON.stringify(version) };
       default:
-        return path.startsWith('/cluster/')
-          ? this.#clusterCall(request, path, query, cluster)
-          : this.#probe(request, path, query);
+        throw new Error(`${String(route satisfies never)} has no handler`);
     }
   }
 
@@ -222,42 +250,6 @@ export class HttpApi implements RequestHandler {
     const { misplaced } = this.health;
     if (misplaced === undefined) return undefined;
     return answers.jsonError(503, 'no-leader', `this member gives way to a second cluster: ${misplaced}`);
-  }
-
-  #probe(request: HttpRequest, path: string, query: string): Answer {
-    const [, name, check, rest] = path.split('/');
-    if (rest !== undefined || check === '') return answers.PAGE_NOT_FOUND;
-    const life = { member: this.#member, stopping: this.#stopping };
-    if (name === 'health' && check === undefined) return get(request, () => this.health.health(life, query));
-    if (name !== 'livez' && name !== 'readyz') return answers.PAGE_NOT_FOUND;
-    return get(request, async () => {
-      const answer = await this.health[name](life, check, query);
-      return answer ?? answers.PAGE_NOT_FOUND;
-    });
-  }
-
-  #clusterCall(request: HttpRequest, path: string, query: string, cluster: ClusterCalls | undefined): Answer {
-    const [, , noun = '', segment, verb, rest] = path.split('/');
-    if (rest !== undefined) return unknownPath(path);
-    const call = (method: string, act: (cluster: ClusterCalls) => Answer): Answer => {
-      if (request.method !== method) return methodRefused(method);
-      return cluster === undefined ? this.#withoutMember() : act(cluster);
-    };
-    if (segment === undefined) {
-      if (noun === 'status') return call('GET', (calls) => calls.status());
-      if (noun === 'transfer-leadership') return call('POST', (calls) => calls.transferLeadership(request.body));
-      if (noun === 'raise-revision') return call('POST', (calls) => calls.raiseRevision(request.body));
-      if (noun !== 'members') return unknownPath(path);
-      if (request.method === 'GET') return call('GET', (calls) => calls.members(query));
-      if (request.method !== 'POST') return methodRefused('GET, POST');
-      return call('POST', (calls) => this.#refuseGrowth() ?? calls.add(request.body));
-    }
-    if (noun !== 'members' || segment === '') return unknownPath(path);
-    const idOrName = decodeText(segment);
-    if (idOrName === undefined)
-      return answers.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
-    if (verb === undefined) return call('DELETE', (calls) => calls.remove(idOrName, query));
-    return verb === 'promote' ? call('POST', (calls) => calls.promote(idOrName)) : unknownPath(path);
   }
 
   #withoutMember(): HttpResponse {
@@ -285,23 +277,31 @@ function oneKey(request: HttpRequest, segment: string, query: string, keys: KeyC
   }
 }
 
-function get(request: HttpRequest, act: () => Answer): Answer {
-  // Use the same body as etcd's 405 response.
-  return request.method === 'GET' ? act() : answers.textError(405, 'Method Not Allowed', { allow: 'GET' });
-}
-
-function methodRefused(allow: string): HttpResponse {
-  return { ...answers.jsonError(405, 'method-not-allowed', `only ${allow} here`), headers: { allow } };
+/** Each group of routes has its own format for errors. The probes and /version use etcd's. */
+function wrongMethod(path: string, allow: string): HttpResponse {
+  if (path.startsWith('/cluster/')) {
+    return { ...answers.jsonError(405, 'method-not-allowed', `only ${allow} here`), headers: { allow } };
+  }
+  if (path === '/hello' || path === '/register-follower') return answers.methodNotAllowed(allow);
+  return answers.textError(405, 'Method Not Allowed', { allow });
 }
 
 function unknownPath(path: string): HttpResponse {
+  if (!path.startsWith('/cluster/')) return answers.PAGE_NOT_FOUND;
   return answers.jsonError(404, 'unknown-path', `there is nothing at ${path}`);
 }
 
-function decodeText(segment: string): string | undefined {
+async function orNotFound(response: Promise<HttpResponse | undefined>): Promise<HttpResponse> {
+  return (await response) ?? answers.PAGE_NOT_FOUND;
+}
+
+/** Calls `act` with the text of a path's segment. */
+function decoded(segment: string | undefined, act: (text: string) => Answer): Answer {
+  let text: string;
   try {
-    return decodeURIComponent(segment);
+    text = decodeURIComponent(segment ?? '');
   } catch {
-    return undefined;
+    return answers.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
   }
+  return act(text);
 }

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { FakeMember, type Trouble } from '@quorate/testkit/servers/fake-member';
 import * as fc from 'fast-check';
 import { HttpApi } from '../../src/http-api/api.js';
+import { ROUTES } from '../../src/http-api/routes.js';
 import type { HttpResponse } from '../../src/listen/types.js';
 
 const TEXT = 'text/plain; charset=utf-8';
@@ -232,6 +233,18 @@ test('a wrong method is answered with 405 and the methods allowed', async () => 
     assert.equal(response.status, 405, path);
     assert.equal(response.headers?.['allow'], allow, path);
     assert.ok(response.body.endsWith('\n'), path);
+  }
+});
+
+test('each path allows the methods that the table of routes lists, also on the fast path', async () => {
+  const { api } = setUp();
+  for (const [, pattern] of ROUTES.filter(([, path]) => path !== '/metrics')) {
+    const listed = ROUTES.filter(([, path]) => path === pattern).map(([method]) => method);
+    for (const method of ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE']) {
+      if (listed.some((one) => one === method)) continue;
+      const { status, headers } = await call(api, method, pattern.replace(/\{\w+\}/, 'a'));
+      assert.deepEqual([status, headers?.['allow']], [405, listed.join(', ')], `${method} ${pattern}`);
+    }
   }
 });
 
