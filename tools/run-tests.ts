@@ -10,15 +10,15 @@
  * Without `CI=true`, long random tests run a third of their rounds (`FEWER_ROUNDS=false` runs all), and most members start from
  * precompiled code. In CI, property-based tests have a fixed seed; the simulator and the fuzzers also run fresh seeds.
  */
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, tmpdir } from 'node:os';
 import path from 'node:path';
 import { run } from 'node:test';
 import { spec } from 'node:test/reporters';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
+import { filesOf, packages, ROOT } from './files.js';
 import { precompile } from './precompile.js';
 
-const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const IS_CI = process.env['CI'] === 'true';
 const SEED_PROPERTIES = path.join(ROOT, 'tools', 'dist', 'seed-properties.js');
 /** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
@@ -57,6 +57,7 @@ const SLOW = ['installed', '/deploy/', 'processes/upgrades', 'test/migrate/', 'l
 
 /** Path fragments of the tests that CI runs on macOS and Windows. These tests need no shell, no /proc and no handler of a signal. */
 const PORTABLE = [
+  'packages/common/',
   'packages/raft/',
   'packages/proto/',
   'packages/store/',
@@ -114,18 +115,12 @@ const ALONE = [
   '/deploy/',
 ];
 
+/** Lists the compiled tests by their sources, because `dist` may hold tests that were removed, and may lack some that the build skipped. */
 function testFiles(folder: string): string[] {
-  return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
-    const at = path.join(folder, entry.name);
-    if (entry.isDirectory()) return testFiles(at);
-    return entry.name.endsWith('.test.js') ? [at] : [];
-  });
-}
-
-/** Whether the source of a compiled test still exists. */
-function hasSource(compiled: string): boolean {
-  const source = compiled.replace(`${path.sep}dist${path.sep}`, path.sep).replace(/\.js$/, '.ts');
-  return statSync(source, { throwIfNoEntry: false }) !== undefined;
+  const tests = `${folder}/test`;
+  return filesOf(tests, '.test.ts').map((source) =>
+    path.join(ROOT, folder, 'dist', 'test', source.slice(tests.length).replace(/\.ts$/, '.js')),
+  );
 }
 
 /** Whether the file's path within the repository contains `part`. */
@@ -187,10 +182,8 @@ function entryOf(group: readonly string[], scratch: string): string {
 }
 
 const wanted = process.argv.slice(2).flatMap((part) => (part === '--portable' ? PORTABLE : [part]));
-const folders = readdirSync(path.join(ROOT, 'packages')).map((name) => path.join(ROOT, 'packages', name));
-const chosen = [...folders, path.join(ROOT, 'bench')]
-  .flatMap((folder) => testFiles(path.join(folder, 'dist', 'test')))
-  .filter((file) => hasSource(file))
+const chosen = [...packages().map((name) => `packages/${name}`), 'bench']
+  .flatMap(testFiles)
   .filter((file) => wanted.length === 0 || wanted.some((part) => isWanted(file, part)))
   .toSorted((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1));
 const files = chosen.filter((file) => IS_CI || wanted.length > 0 || !SLOW.some((part) => matches(file, part)));
