@@ -1,6 +1,5 @@
 /** Connects a command to etcd's API through @quorate/client, and turns the client's errors into exit codes. */
 import {
-  type CallOptions,
   Client,
   ClientError,
   type ClientOptions as ClientSettings,
@@ -8,6 +7,7 @@ import {
   connect,
   StoreError,
 } from '@quorate/client';
+import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
 import { plainMessage, withAdvice } from '../common/advice.js';
 import { CliFailure, type CliIo, EXIT, type ExitCode } from '../common/io.js';
 import { type ClientOptions, contextOf, type Reach } from './client-command.js';
@@ -24,6 +24,8 @@ const NOT_HERE: ReadonlySet<ClientError['etcdName']> = new Set([
   'TooManyRequests',
   'NotSupportedForLearner',
 ]);
+/** Errors of the JSON gateway itself, which has not passed the request on. */
+const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
 
 export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): ClientSettings {
   return {
@@ -82,30 +84,63 @@ export function clientFailure(error: unknown): unknown {
 }
 
 /**
- * Makes one call, at the first endpoint that serves it. `call` must pass its options on, because they carry the password. A token would
- * need a login at a voter with a leader, which a serializable read must do without.
+ * Makes one call, at the first endpoint that serves it. The call carries the password, because a token needs a login at a voter with a
+ * leader, which a serializable read must do without.
  */
-export function callOnce<Result>(
+export function callOnce<Request, Response>(
   reach: Reach,
-  call: (client: Client, options: CallOptions) => Promise<Result>,
-): Promise<Result> {
+  method: Method<Request, Response, 'unary'>,
+  request: MessageInit<Request>,
+): Promise<Response> {
   return failOver(reach.addresses, async (address) => {
     const client = new Client({
       ...settingsOf({ ...reach, addresses: [address], credentials: undefined }),
       ...ONE_ATTEMPT,
     });
     try {
-      return await call(client, { metadata: loginHeaders(reach.credentials) });
+      return await client.call(method, request, { metadata: loginHeaders(reach.credentials) });
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       const isUnconnected = error.endpoint === undefined && error.grpcName === 'UNAVAILABLE';
-      throw isUnconnected
-        ? await (await import('./http.js')).whyNoGrpc(reach, address)
-        : attemptFailure(address, error);
+      if (isUnconnected) return await callAsJson(reach, address, method, request);
+      throw attemptFailure(address, error);
     } finally {
       await client.close();
     }
   });
+}
+
+/** Makes the call at the JSON gateway, for an endpoint without HTTP/2, such as a proxy. */
+async function callAsJson<Request, Response>(
+  reach: Reach,
+  address: string,
+  method: Method<Request, Response>,
+  request: MessageInit<Request>,
+): Promise<Response> {
+  const { attempt } = await import('./http.js');
+  const isRepeatable = method.name === 'Range';
+  const call = {
+    method: 'POST',
+    path: method.httpPaths[0] ?? '',
+    body: method.request.toJson(request),
+    isRepeatable,
+  } as const;
+  const { status, body } = await attempt(reach, address, call);
+  let failure: { readonly code?: unknown; readonly message?: unknown } = {};
+  try {
+    if (status === 200) return method.response.fromJson(JSON.parse(body));
+    failure = { ...JSON.parse(body) };
+  } catch {
+    // The response did not come from the JSON gateway.
+  }
+  const { code: grpcCode, message } = failure;
+  if (typeof grpcCode !== 'number' || typeof message !== 'string')
+    throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
+  if (GATEWAY_REFUSALS.has(message)) throw new TryNext(`${address}: ${message}`);
+  // gRPC's codes for a refusal map to the HTTP statuses below 500, apart from those of a canceled or aborted call.
+  const isRejected =
+    isRepeatable || (status < 500 && grpcCode !== GRPC_CODES.CANCELED && grpcCode !== GRPC_CODES.ABORTED);
+  throw attemptFailure(address, new ClientError(grpcCode, isRejected ? 'rejected' : 'unknown', message));
 }
 
 function attemptFailure(address: string, error: ClientError): Error {

@@ -35,12 +35,9 @@ export async function ask(
 
 /** Resolves with the first definitive response of the endpoints. Rejects with a CliFailure. */
 export function request(reach: Reach, call: Call): Promise<ClientResponse> {
-  const { isRepeatable = call.method === 'GET', triesNext = (status) => status === 503 } = call;
+  const { triesNext = (status) => status === 503 } = call;
   return failOver(reach.addresses, async (address) => {
-    const response = await ask(reach, address, call).catch((error: unknown) => {
-      if (!(error instanceof RequestFailure)) throw error;
-      throw error.kind === 'lost' && !isRepeatable ? outcomeUnknown(error.message, error) : new TryNext(error.message);
-    });
+    const response = await attempt(reach, address, call);
     if (triesNext(response.status)) throw new TryNext(`${address}: ${messageOf(response)}`);
     return response;
   });
@@ -70,14 +67,11 @@ export function messageOf({ status, body }: ClientResponse): string {
   return printable(body.trim()) || `HTTP ${status}`;
 }
 
-/** Finds out why no gRPC connection to an address could be made. HTTP/1.1 tells a missing TLS option from a proxy or another server. */
-export async function whyNoGrpc(reach: Reach, address: string): Promise<Error> {
-  try {
-    const { status } = await ask({ ...reach, credentials: undefined }, address, { method: 'GET', path: '/version' });
-    if (status === 404) return new CliFailure(EXIT.failed, 'this is not a Quorate member');
-    return new TryNext(`${address}: it serves no gRPC: the member is starting, or a proxy does not pass on HTTP/2`);
-  } catch (error) {
+/** Sends a request to one member. Rejects with TryNext if that is safe, otherwise with a CliFailure. */
+export function attempt(reach: Reach, address: string, call: Call): Promise<ClientResponse> {
+  const { isRepeatable = call.method === 'GET' } = call;
+  return ask(reach, address, call).catch((error: unknown) => {
     if (!(error instanceof RequestFailure)) throw error;
-    return new TryNext(error.message);
-  }
+    throw error.kind === 'lost' && !isRepeatable ? outcomeUnknown(error.message, error) : new TryNext(error.message);
+  });
 }

@@ -1,10 +1,13 @@
 /** `quorate put`, `get` and `del`. They use etcd's API, so keys may have any bytes, and the limits of /key do not apply. */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
+import { SERVICES } from '@quorate/proto';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { callOnce } from '../connection/client.js';
 import type { Context } from '../connection/client-command.js';
+
+const { Range, Txn, DeleteRange } = SERVICES['etcdserverpb.KV'];
 
 /** Delay before telling the user that the command is waiting for standard input. */
 const SILENCE_MS = 1_000;
@@ -13,9 +16,16 @@ const SILENCE_MS = 1_000;
 export async function put(context: Context, key: string, value: string | Buffer, createOnly: boolean): Promise<void> {
   const keyBytes = keyOf(key);
   const bytes = typeof value === 'string' ? bytesOfArgument(value) : value;
-  const { created } = await callOnce(context, ({ kv }, login) =>
-    kv[createOnly ? 'create' : 'put'](keyBytes, bytes, login),
+  // One transaction writes the key and tells whether the key existed.
+  const change = { requestPut: { key: keyBytes, value: bytes } };
+  const { succeeded, responses } = await callOnce(
+    context,
+    Txn,
+    createOnly
+      ? { compare: [{ key: keyBytes, target: 'CREATE', result: 'EQUAL', createRevision: 0 }], success: [change] }
+      : { success: [{ requestRange: { key: keyBytes, countOnly: true } }, change] },
   );
+  const created = createOnly ? succeeded : responses[0]?.responseRange?.count === 0;
   if (createOnly && !created) throw new CliFailure(EXIT.failed, 'key already exists');
   print(context.io, context, { ...named('key', keyBytes), created }, created ? 'created\n' : 'updated\n');
 }
@@ -28,10 +38,10 @@ export interface GetOptions {
 
 export async function get(context: Context, key: string, options: GetOptions): Promise<void> {
   const keyBytes = keyOf(key);
-  const consistency = options.consistency === 'serializable' ? 'serializable' : 'linearizable';
-  const found = await callOnce(context, ({ kv }, login) => kv.get(keyBytes, { ...login, consistency }));
+  const serializable = options.consistency === 'serializable';
+  const [found] = (await callOnce(context, Range, { key: keyBytes, serializable })).kvs;
   if (found === undefined) throw notFound();
-  const { value } = found;
+  const value = Buffer.from(found.value);
   if (context.json) {
     context.io.out(`${JSON.stringify({ ...named('key', keyBytes), ...named('value', value) })}\n`);
     return;
@@ -44,7 +54,7 @@ export async function get(context: Context, key: string, options: GetOptions): P
 
 export async function del(context: Context, key: string): Promise<void> {
   const keyBytes = keyOf(key);
-  const { deleted } = await callOnce(context, ({ kv }, login) => kv.delete(keyBytes, login));
+  const { deleted } = await callOnce(context, DeleteRange, { key: keyBytes });
   if (deleted === 0) throw notFound();
   print(context.io, context, { ...named('key', keyBytes), deleted: true }, 'deleted\n');
 }

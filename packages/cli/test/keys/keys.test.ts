@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, request as httpRequest } from 'node:http';
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -208,11 +208,6 @@ async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): P
   return `localhost:${(relay.address() as AddressInfo).port}`;
 }
 
-testModes('a change that an endpoint never got goes to the next one', async (t, { quorate, runEtcd, serverPair }) => {
-  const [hangingUp, { address }] = [await runHangingUp(t, serverPair), await runEtcd(t)];
-  assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', address])).out, 'created\n');
-});
-
 testModes('each endpoint has its own time limit', async (t, mode) => {
   const [silent, { address }] = [await runSilent(t, mode, false), await mode.runEtcd(t)];
   const run = (...argv: readonly string[]) => mode.quorate([...argv, '--timeout', '1s', '-e', silent, '-e', address]);
@@ -281,17 +276,36 @@ test('another web server is not taken for a member', async (t) => {
   assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: this is not a Quorate member\n']);
 });
 
-test('a proxy that speaks only HTTP/1.1 is named as the cause', async (t) => {
-  const proxy = createServer((_request, response) => response.end('{}'));
+test('put, get and del work through a proxy that speaks only HTTP/1.1', async (t) => {
+  const server = await runPlainEtcd(t);
+  await guard(server);
+  const proxy = createServer((request, response) => {
+    const { url, method, headers } = request;
+    const forwarded = httpRequest(`http://${server.address}${url}`, { method, headers, agent: false });
+    request.pipe(forwarded).once('response', (reply) => reply.pipe(response.writeHead(reply.statusCode ?? 502)));
+  });
   await once(proxy.listen(0, 'localhost'), 'listening');
   t.after(() => proxy.close());
-  const { code, err } = await plainQuorate([
-    'put',
-    'k',
-    'v',
-    '-e',
-    `localhost:${(proxy.address() as AddressInfo).port}`,
-  ]);
-  assert.equal(code, 4);
-  assert.match(err, /it serves no gRPC: .* a proxy does not pass on HTTP\/2\n$/);
+  const endpoint = `localhost:${(proxy.address() as AddressInfo).port}`;
+  for (const [user, line, code, text] of [
+    ['root', 'put a 1', 0, 'created'],
+    ['root', 'put a 2', 0, 'updated'],
+    ['root', 'put --create a 3', 1, 'quorate: key already exists'],
+    ['reader', 'put a 4', 1, 'quorate: permission denied'],
+    ['root', 'get a', 0, '2'],
+    ['root', 'del a', 0, 'deleted'],
+    ['root', 'get a', 3, 'quorate: key not found'],
+  ] as const) {
+    const ran = await plainQuorate([...line.split(' '), '--user', `${user}:${PASSWORD}`, '-e', endpoint]);
+    assert.deepEqual([ran.code, ran.out + ran.err], [code, `${text}\n`], line);
+  }
 });
+
+testModes(
+  'a change that is lost over HTTP/1.1 is not sent again either',
+  async (t, { quorate, runEtcd, serverPair }) => {
+    const [hangingUp, { address }] = [await runHangingUp(t, serverPair), await runEtcd(t)];
+    assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', address])).code, 5);
+    assert.equal((await quorate(['get', 'a', '-e', hangingUp, '-e', address])).code, 3);
+  },
+);
