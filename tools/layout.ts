@@ -59,7 +59,8 @@ interface Import {
   readonly isType: boolean;
 }
 
-const IMPORT = /^(?:import|export)\s[^;]*?from\s+'([^']+)'|^import\s+'([^']+)'/gm;
+/** Matches static imports, re-exports, and `import()` of a literal. */
+const IMPORT = /^(?:import|export)\s[^;]*?from\s+'([^']+)'|(?:^import\s+|\bimport\(\s*)'([^']+)'/gm;
 
 function importsOf(file: string): readonly Import[] {
   return [...read(file).matchAll(IMPORT)].map(([statement, from, bare]) => {
@@ -96,7 +97,10 @@ function* orderProblems(name: string): Generator<string> {
     const own = placeOf(file);
     if (!order.includes(own)) yield `${file}: tools/layout.ts does not list the folder ${own}`;
     for (const { specifier, target } of importsOf(file)) {
-      if (specifier.startsWith('.') && order.indexOf(placeOf(target)) > order.indexOf(own)) {
+      if (!specifier.startsWith('.')) continue;
+      if (!target.startsWith(`${root}/`)) {
+        yield `${file}: ${specifier} is outside ${root}; import another package by its name`;
+      } else if (order.indexOf(placeOf(target)) > order.indexOf(own)) {
         yield `${file}: ${own} may not import ${specifier}, because ${placeOf(target)} comes later`;
       }
     }
