@@ -84,7 +84,7 @@ describe('arguments', () => {
     for (const ask of [deleteRange, range, scan, (options: unknown) => client.watch(options as object)]) {
       for (const field of ['key', 'prefix', 'from', 'to']) {
         await refused(() => ask({ [field]: user.id }), new RegExp(`${field}: undefined, which names no key`));
-        await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is 5; allowed`));
+        await refused(() => ask({ [field]: 5 }), new RegExp(`^${field} is a number; allowed`));
         await refused(() => ask({ [field]: null }), new RegExp(`^${field} is null; allowed`));
       }
       await refused(() => ask({ from: 'a', to: user.id }), /to is undefined; leave it out for no end/);

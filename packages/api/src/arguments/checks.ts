@@ -4,7 +4,7 @@
  * A check takes an argument's name and value. It returns the value, or throws an error that gives the name, the value and what is allowed.
  * Lists and objects are returned as copies, so that the caller cannot change them afterwards.
  */
-import { type Bytes, hint, isBytes, isDetached, isObject, isUint8Array, shown } from './values.js';
+import { type Bytes, hint, isBytes, isDetached, isObject, isUint8Array, shown, shownType } from './values.js';
 
 export type Check<Value> = (name: string, value: unknown) => Value;
 
@@ -119,23 +119,16 @@ export class Checks {
     };
   }
 
-  /** A string or a Uint8Array, returned as it is. */
+  /** A string or a Uint8Array, returned as it is. The error gives only the type of a wrong value, which may be a secret to store. */
   readonly textOrBytes: Check<Bytes> = (name, value) => {
-    if (typeof value === 'string') return value;
-    if (isUint8Array(value)) return this.uint8Array(name, value);
-    throw this.wrong(
-      name,
-      value,
-      typeof value === 'object' ? `${BYTES}; JSON.stringify() makes a string of an object` : BYTES,
-    );
+    if (typeof value === 'string' || (isUint8Array(value) && !isDetached(value))) return value;
+    const advice = typeof value === 'object' && !isBytes(value) ? '; JSON.stringify() makes a string of an object' : '';
+    throw this.#invalid(`${name} is ${shownType(value)}; allowed: ${BYTES}${advice}`);
   };
 
   readonly uint8Array: Check<Uint8Array> = (name, value) => {
     if (isUint8Array(value) && !isDetached(value)) return value;
-    if (!isBytes(value)) throw this.wrong(name, value, 'a Uint8Array');
-    // The message omits a string, which is probably a value to store and may be secret.
-    const given = typeof value === 'string' ? 'a string' : 'a Uint8Array whose memory was transferred';
-    throw this.#invalid(`${name} is ${given}; allowed: a Uint8Array`);
+    throw this.#invalid(`${name} is ${shownType(value)}; allowed: a Uint8Array`);
   };
 
   /** Returns the bytes without copying an array. The caller must encode its request before the application can run again. */

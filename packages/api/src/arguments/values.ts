@@ -28,9 +28,18 @@ export function hint(given: string, known: readonly string[]): string {
   return near === undefined ? '' : `; did you mean ${near}?`;
 }
 
+/** Describes a value by its type alone, for an argument that may hold a secret. */
+export function shownType(value: unknown): string {
+  if (value === undefined) return 'missing';
+  if (value === null) return 'null';
+  if (isUint8Array(value) && isDetached(value)) return 'a Uint8Array whose memory was transferred';
+  return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
+}
+
 /** Like `instanceof Uint8Array`, but also accepts arrays from another realm, such as Jest or node:vm. */
 export function isUint8Array(value: unknown): value is Uint8Array {
-  return ArrayBuffer.isView(value) && Object.prototype.toString.call(value) === '[object Uint8Array]';
+  // Every put and get runs this check. Reading the tag is many times faster than Object.prototype.toString().
+  return ArrayBuffer.isView(value) && (value as Uint8Array)[Symbol.toStringTag] === 'Uint8Array';
 }
 
 export function isBytes(value: unknown): value is Bytes {

@@ -87,9 +87,9 @@ describe('keys and values', () => {
     const alone = openStandalone();
     const { kv } = alone;
     const number = 5 as unknown as Bytes;
-    await assert.rejects(kv.put('a', number), { message: /^value is 5; allowed: a string or a Uint8Array/ });
+    await assert.rejects(kv.put('a', number), { message: /^value is a number; allowed: a string or a Uint8Array/ });
     await assert.rejects(kv.get(new Map() as unknown as Bytes), {
-      message: /^key is (\[Map\]|Map\(0\) \{\}); allowed/,
+      message: /^key is an object; allowed/,
     });
     await alone.close();
   });

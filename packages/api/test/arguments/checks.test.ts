@@ -1,0 +1,33 @@
+/** The checks of keys and values, which the member and the client share. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runInNewContext } from 'node:vm';
+import { checks } from '../../src/arguments/kinds.js';
+
+const BYTE_CHECKS = [checks.textOrBytes, checks.uint8Array, checks.sharedBytes, checks.bytes];
+
+test('the error for a value of the wrong type gives the type, and not the value', () => {
+  const rows = [
+    [4711, 'a number'],
+    [4711n, 'a bigint'],
+    [Object('4711'), 'an object'],
+    [new Error('4711'), 'an object'],
+    [null, 'null'],
+    [undefined, 'missing'],
+  ] as const;
+  for (const check of BYTE_CHECKS) {
+    for (const [value, type] of rows) {
+      assert.throws(() => check('value', value), { message: new RegExp(`^value is ${type}; allowed: `) });
+    }
+  }
+});
+
+test('a Uint8Array of any realm is taken as bytes, and no other view or lookalike is', () => {
+  const lookalike = { length: 1, [Symbol.toStringTag]: 'Uint8Array' };
+  for (const check of BYTE_CHECKS) {
+    for (const value of [Buffer.of(7), runInNewContext('Uint8Array.of(7)')]) assert.equal(check('value', value)[0], 7);
+    for (const value of [Int8Array.of(7), Uint8ClampedArray.of(7), new DataView(new ArrayBuffer(1)), lookalike]) {
+      assert.throws(() => check('value', value), { kind: 'invalid' });
+    }
+  }
+});
