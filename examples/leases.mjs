@@ -2,7 +2,7 @@ import { open } from 'quorate';
 
 const store = await open({ dir: './data' });
 
-// The store object renews the lease. If this process dies, both keys go within about 10 s.
+// The store object renews the lease. If this process dies, both keys expire within about 10 s.
 const lease = await store.leases.grant({ ttlMs: 10_000 });
 await store.kv.put('workers/1/address', '10.0.0.7:8080', { lease: lease.id });
 await store.kv.put('workers/1/state', 'ready', { lease: lease.id });
