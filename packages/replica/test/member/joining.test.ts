@@ -43,7 +43,9 @@ describe('a member that joins', () => {
       name: 'QuorateError',
       code: 'data-folder',
       outcome: 'rejected',
-      message: new RegExp(`join returned nothing, but member ${id} of cluster ${clusterId} knows this member`),
+      message: new RegExp(
+        `join returned nothing, but member ${id.toString(16)} of cluster ${clusterId.toString(16)} knows this member`,
+      ),
     });
   });
 

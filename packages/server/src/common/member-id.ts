@@ -1,9 +1,8 @@
-/** Formats and looks up member ids. Ids are shown in hexadecimal, as in etcd's tools and metrics. */
+/** Formats and looks up member ids. */
 import type { MemberInfo } from '@quorate/replica';
+import { memberIdText } from '@quorate/replica/core/common/member-id';
 
-export function memberIdText(id: number): string {
-  return id.toString(16);
-}
+export { memberIdText };
 
 /** Finds a member by hexadecimal id, decimal id or name. Returns undefined if there is no match or the id is ambiguous. */
 export function findMember(members: readonly MemberInfo[], idOrName: string): MemberInfo | undefined {

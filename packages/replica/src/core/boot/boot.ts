@@ -14,6 +14,7 @@ import { FORMER_IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from
 import { SNAPSHOT_DIRECTORY } from '../../wal/snapshot-file.js';
 import type { WalOptions } from '../../wal/wal.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
+import { memberIdText } from '../common/member-id.js';
 import { outgrown } from '../state/command-version.js';
 import {
   type Booting,
@@ -187,7 +188,7 @@ function* refuseIfKnown(): Booting<void> {
   const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as Caller | undefined;
   if (caller === undefined) return;
   throw new StartRefused(
-    `join returned nothing, but member ${caller.from} of cluster ${caller.clusterId} knows this member already: ` +
+    `join returned nothing, but member ${memberIdText(caller.from)} of cluster ${memberIdText(caller.clusterId)} knows this member already: ` +
       "let join return the result of cluster.join(), or { found: 'alone' } where there is no cluster",
   );
 }

@@ -21,6 +21,7 @@
  * The bootstrap members' first entries must never change between releases [M5]. A test checks their bytes.
  */
 import { type MemberId, majorityOf } from '@quorate/raft';
+import { memberIdText } from '../common/member-id.js';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
 
 export type Verdict<T> =
@@ -49,7 +50,7 @@ export function judgeBootstrap(
   const foreign = views.find((view) => view.clusterId !== clusterId && view.isMember && view.clusterId !== 0);
   if (foreign !== undefined) {
     return refuse(
-      `cluster ID mismatch: member ${foreign.memberId} belongs to ${foreign.clusterId}, not to ${clusterId}`,
+      `cluster ID mismatch: member ${memberIdText(foreign.memberId)} belongs to ${memberIdText(foreign.clusterId)}, not to ${memberIdText(clusterId)}`,
     );
   }
   const known = judgeMember(memberId, views);
@@ -81,7 +82,8 @@ export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLa
   const [first] = informed;
   if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster answers' };
   const other = informed.find((view) => view.clusterId !== first.clusterId);
-  if (other !== undefined) return refuse(`cluster ID mismatch: ${first.clusterId} and ${other.clusterId}`);
+  if (other !== undefined)
+    return refuse(`cluster ID mismatch: ${memberIdText(first.clusterId)} and ${memberIdText(other.clusterId)}`);
   const candidates = informed.map((view) => matchMembers(plan, view));
   const found = candidates.find((candidate) => typeof candidate !== 'string');
   if (found === undefined) {
@@ -99,13 +101,13 @@ export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLa
 function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'refuse'; reason: string } | undefined {
   if (views.some((view) => view.isRemoved)) {
     return refuse(
-      `the member ${memberId} has been permanently removed from the cluster; its id can never be used again`,
+      `the member ${memberIdText(memberId)} has been permanently removed from the cluster; its id can never be used again`,
     );
   }
   for (const view of views) {
     if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted)) continue;
     return refuse(
-      `member ${memberId} has already been bootstrapped: its data directory has been lost, and its votes with it. ` +
+      `member ${memberIdText(memberId)} has already been bootstrapped: its data directory has been lost, and its votes with it. ` +
         'Remove it from the cluster, add it again, and start it with --initial-cluster-state existing',
     );
   }

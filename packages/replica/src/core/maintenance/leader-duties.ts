@@ -5,6 +5,7 @@
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { RandomStream, Tracer } from '../../seams/index.js';
 import { type Failure, failure, success } from '../common/failure.js';
+import { memberIdText } from '../common/member-id.js';
 import { encodePublication, type Publication, removalContext } from '../members/directory.js';
 import {
   type AddPlan,
@@ -281,12 +282,19 @@ export class LeaderDuties {
     if (target === this.#options.memberId) {
       this.#succeed(request, target);
     } else if (target !== NO_MEMBER && !isVoter(this.#owner.state().config, target)) {
-      const refusal = failure('bad-transferee', 'rejected', `leadership cannot move: member ${target} is no voter`);
+      const refusal = failure(
+        'bad-transferee',
+        'rejected',
+        `leadership cannot move: member ${memberIdText(target)} is no voter`,
+      );
       this.#owner.requests.end(request, refusal);
     } else if (this.#owner.raft.transferLeadership(target)) {
       this.#transfers.push(request);
     } else {
-      const who = target === NO_MEMBER ? 'no other voter is up' : `member ${target} is not another voter that is up`;
+      const who =
+        target === NO_MEMBER
+          ? 'no other voter is up'
+          : `member ${memberIdText(target)} is not another voter that is up`;
       const refusal = failure('configuration-refused', 'rejected', `leadership cannot move: ${who}`);
       this.#refuse(request, { failure: refusal, transient: 'new-leader' });
     }

@@ -18,6 +18,7 @@
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
 import { type Failure, failure } from '../common/failure.js';
+import { memberIdText } from '../common/member-id.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { Directory } from '../members/directory.js';
 import type { StateMachine } from '../state/state-machine.js';
@@ -69,7 +70,7 @@ export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Di
   if (directoryOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';
   if (taken === '' || taken === directoryOfGivenId) return undefined;
-  const reason = `member ${memberId} has already been bootstrapped, from another data directory; remove it and add it again`;
+  const reason = `member ${memberIdText(memberId)} has already been bootstrapped, from another data directory; remove it and add it again`;
   return failure('data-folder', 'rejected', reason);
 }
 
@@ -100,7 +101,7 @@ function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterab
     return failure(
       'data-folder',
       'rejected',
-      `member ${id} belongs to this cluster and is unknown to member ${self}, which is alone in it: its data directory was lost after ` +
+      `member ${memberIdText(id)} belongs to this cluster and is unknown to member ${memberIdText(self)}, which is alone in it: its data directory was lost after ` +
         'others had been added. Remove it there and add it again',
     );
   }

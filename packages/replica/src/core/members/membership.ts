@@ -9,6 +9,7 @@
 import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
 import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
 import { type Failure, failure } from '../common/failure.js';
+import { memberIdText } from '../common/member-id.js';
 import {
   DIRECTORY_FULL_BYTES,
   type Directory,
@@ -133,7 +134,7 @@ export function planAdmit(view: ClusterView, request: AdmitRequest, newId: Membe
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
   const neighbour = view.directory.byPeerUrls(peerUrls);
   if (neighbour !== undefined)
-    return refused('member-exists', `${peerUrls.join(',')}: member ${neighbour.id} is there`);
+    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(neighbour.id)} is there`);
   if (unsafe !== undefined) return unsafe;
   const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
   if (request.isLearner && learners >= learnersMax) {
@@ -192,11 +193,11 @@ export function planUpdate(view: ClusterView, id: MemberId, urls: readonly strin
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(urls);
   const member = view.directory.get(id);
-  if (member === undefined) return refused('member-not-found', `no member has the id ${id}`);
+  if (member === undefined) return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return DIRECTORY_FULL;
   const neighbour = view.directory.byPeerUrls(peerUrls, id);
   if (neighbour !== undefined)
-    return refused('member-exists', `${peerUrls.join(',')}: member ${neighbour.id} is there`);
+    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(neighbour.id)} is there`);
   return { kind: 'update', publication: { id, peerAddress, peerUrls } };
 }
 
@@ -230,13 +231,15 @@ export function planPromote(
   /** A voter is refused too. */
   learnerOnly = false,
 ): ChangePlan {
-  if (view.directory.get(id) === undefined) return refused('member-not-found', `no member has the id ${id}`);
+  if (view.directory.get(id) === undefined)
+    return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   if (isVoter(view.config, id) && !learnerOnly) return { kind: 'done' };
   const isToVote = learnerOnly && votersToBe(view).includes(id);
-  if (isToVote || !isLearner(view.config, id)) return refused('not-a-learner', `member ${id} is not a learner`);
+  if (isToVote || !isLearner(view.config, id))
+    return refused('not-a-learner', `member ${memberIdText(id)} is not a learner`);
   if (progress === undefined || !view.isActive(id) || !isCaughtUp(progress)) {
     return {
-      ...refused('member-not-caught-up', `member ${id} has not caught up with the leader's log`),
+      ...refused('member-not-caught-up', `member ${memberIdText(id)} has not caught up with the leader's log`),
       transient: 'new-leader',
     };
   }
@@ -250,7 +253,8 @@ function isCaughtUp(progress: { readonly match: number; readonly lastIndex: numb
 
 /** `isStrict`: by etcd's rules, and in its words. `context` is the result of removalContext(). */
 export function planRemove(view: ClusterView, id: MemberId, isStrict = false, context?: Uint8Array): ChangePlan {
-  if (view.directory.get(id) === undefined) return refused('member-not-found', `no member has the id ${id}`);
+  if (view.directory.get(id) === undefined)
+    return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   if (isVoter(view.config, id)) {
     const unsafe = isStrict ? checkRemoval(view, id) : checkQuorum(view, id);
     if (unsafe !== undefined) return unsafe;

@@ -14,6 +14,7 @@
  * leader, and the writes that this member acknowledged in between would be discarded with its data.
  */
 import type { MemberId } from '@quorate/raft';
+import { memberIdText } from '../common/member-id.js';
 
 /** The part of a member's status that describes its cluster. */
 export interface ClusterReport {
@@ -51,7 +52,9 @@ export function secondCluster(
   const met = others.map((other) => (other.clusterId === own.clusterId ? forked(own, other) : foreign(own, other)));
   if (diallingId !== undefined) {
     const caller =
-      diallingId === own.clusterId ? 'a member from another restore of the same backup' : `cluster ${diallingId}`;
+      diallingId === own.clusterId
+        ? 'a member from another restore of the same backup'
+        : `cluster ${memberIdText(diallingId)}`;
     const reason = `${describe(own)}, and ${caller} dials its peer address`;
     met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || diallingId === yieldedId });
   }
@@ -69,7 +72,7 @@ function forked(own: ClusterReport, other: ClusterReport): SecondCluster | undef
   if (own.leaderId === 0 || !hasLeader(other)) return undefined;
   // A member that is catching up may follow a leader that it does not list yet.
   if (leaderId === own.leaderId || own.members.some(({ id }) => id === leaderId)) return undefined;
-  const reason = `cluster ${own.clusterId} has two leaders: ${name} follows member ${leaderId}, which ${own.name} no longer lists`;
+  const reason = `cluster ${memberIdText(own.clusterId)} has two leaders: ${name} follows member ${memberIdText(leaderId)}, which ${own.name} no longer lists`;
   return { clusterId: other.clusterId, reason, mustYield: true };
 }
 
@@ -88,7 +91,7 @@ function foreign(own: ClusterReport, other: ClusterReport): SecondCluster {
   const isOutnumbered = hasLeader(other) && votersOf(other) >= votersOf(own);
   return {
     clusterId: other.clusterId,
-    reason: `${describe(own)}, and ${other.name} ${relation} cluster ${other.clusterId}`,
+    reason: `${describe(own)}, and ${other.name} ${relation} cluster ${memberIdText(other.clusterId)}`,
     mustYield: isOutnumbered || (isListed && own.members.length === 1),
   };
 }
@@ -98,5 +101,5 @@ function votersOf({ members }: ClusterReport): number {
 }
 
 function describe({ name, clusterId, members }: ClusterReport): string {
-  return `${name} ${members.length === 1 ? 'is a cluster of its own,' : 'belongs to cluster'} ${clusterId}`;
+  return `${name} ${members.length === 1 ? 'is a cluster of its own,' : 'belongs to cluster'} ${memberIdText(clusterId)}`;
 }

@@ -313,6 +313,18 @@ describe('planPromote', () => {
     assert.deepEqual(plan.kind === 'change' && plan.change.changes, [{ type: 'add-voter', member: 4 }]);
   });
 
+  it('names a refused member by its id in hexadecimal, as member lists do', () => {
+    const plans = [
+      planPromote(cluster({ voters: [1, 2, 0xab] }), 0xab, undefined, true),
+      planPromote(cluster({ learners: [0xab] }), 0xab, { match: 50, lastIndex: 100 }),
+      planPromote(cluster(), 0xab, undefined),
+    ];
+    assert.deepEqual(
+      plans.map((plan) => plan.kind === 'refused' && plan.failure.message),
+      ['member ab is not a learner', "member ab has not caught up with the leader's log", 'no member has the id ab'],
+    );
+  });
+
   it('refuses a learner that has not caught up', () => {
     const plan = planPromote(cluster({ learners: [4] }), 4, { match: 50, lastIndex: 100 });
     assert.equal(plan.kind === 'refused' && plan.failure.code, 'member-not-caught-up');
