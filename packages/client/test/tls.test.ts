@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { createSecureServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { test } from 'node:test';
-import type { TLSSocket } from 'node:tls';
+import { createServer, type TLSSocket } from 'node:tls';
 import { TestCa } from '@quorate/testkit';
 import { configOf } from '../src/arguments/client-options.js';
 import { Client, type TlsOptions } from '../src/index.js';
@@ -79,6 +79,16 @@ test('errors of certificates say what to do', async (t) => {
     [`https://${address}`, { caFile: ca.caFile, certFile: forServers, keyFile }, /web.crt is not for clients/],
   ];
   for (const [endpoint, tls, expected] of rows) await assert.rejects(dial(endpoint, tls), expected);
+});
+
+test('a reset right after the handshake is explained as a refused certificate', async (t) => {
+  const ca = new TestCa(t);
+  const server = createServer({ ...ca.issue('server', 'server'), ALPNProtocols: ['h2'] });
+  server.on('connection', (socket: Socket) => server.once('secureConnection', () => socket.resetAndDestroy()));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => server.close());
+  const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /it may need a certificate/);
 });
 
 test('an intermediate alone is a CA for its own servers, and not for those of a sister CA', async (t) => {

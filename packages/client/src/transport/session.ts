@@ -169,6 +169,9 @@ export class Session {
     const { code = '' } = error as NodeJS.ErrnoException;
     // A server that refuses the client's certificate sends an alert or resets the connection.
     const unfitness = /ALERT|ECONNRESET|EPIPE/.test(code) ? this.#owner.security.unfitness : undefined;
+    // #problem already explains a disconnect after the TLS handshake, which a reset would hide.
+    const isAfterHandshake = this.#headers[':scheme'] === 'https' && this.#http2 !== undefined;
+    if (isAfterHandshake && !this.#isReady && /ECONNRESET|EPIPE/.test(code)) return this.#problem;
     const advice = this.#isReady ? undefined : (unfitness ?? ADVICE.get(code));
     if (advice === undefined) return error;
     return new Error(advice, { cause: error });
