@@ -279,7 +279,8 @@ function requirePresence(key: SettingKey, values: Partial<Record<SettingKey, unk
   const needed = required === 'always' || (required !== 'no' && values.debug !== true && !isFounded);
   // Skip settings that are absent from `values`: they failed to parse and were already reported.
   if (!needed || !(key in values) || values[key] !== undefined) return;
-  errors.push(`${name} is required: set it, or give --${flagName(name)}; allowed: ${kind.allowed}`);
+  const unless = required === 'founder' ? ` unless ${settings.expect.name} is set` : '';
+  errors.push(`${name} is required${unless}: set it, or give --${flagName(name)}; allowed: ${kind.allowed}`);
 }
 
 /** Derives the settings that follow from others, such as the advertised addresses from the listen addresses. */

@@ -357,7 +357,7 @@ LAST.NAME-1=x=y`;
 
 test("members that bootstrap a cluster together need no designated bootstrap member, and each other's addresses", () => {
   const file = SEED_FILE.replace('SERVICE_RAFT_LEADER=false\n', '');
-  assert.match(refused({ file }).join(), /^SERVICE_RAFT_LEADER is required/);
+  assert.match(refused({ file }).join(), /^SERVICE_RAFT_LEADER is required unless QUORATE_EXPECT is set: /);
   const raftJoinAddresses = 'a:1,b:1,c:1';
   const config = accepted({ file, flags: { expect: '3', raftJoinAddresses } });
   assert.deepEqual([config.expect, config.raftLeader], [3, undefined]);
