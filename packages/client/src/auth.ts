@@ -1,4 +1,4 @@
-/** `client.auth`: manages users, roles and permissions. Once authentication is enabled, these calls require the `root` role. */
+/** `client.auth`: etcd's Auth service. */
 import { Buffer } from 'node:buffer';
 import { type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { checks, optionsOf } from './arguments/kinds.js';
@@ -32,6 +32,7 @@ function permissionOf({ permType, key, rangeEnd }: PermissionMessage): Permissio
   return { access: found ?? 'read', key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) };
 }
 
+/** Manages users, roles and permissions. Once authentication is enabled, these calls require the `root` role. */
 export class Auth {
   readonly #calls: Calls;
 
@@ -39,6 +40,7 @@ export class Auth {
     this.#calls = calls;
   }
 
+  /** Returns whether authentication is enabled, and the revision of the users and roles. */
   async status(options?: CallOptions): Promise<AuthStatus> {
     const taken = optionsOf('status', options, CALL);
     const { enabled, authRevision } = await this.#calls.call(METHODS.AuthStatus, {}, taken);
@@ -50,6 +52,7 @@ export class Auth {
     await this.#calls.call(METHODS.AuthEnable, {}, optionsOf('enable', options, CALL));
   }
 
+  /** Disables authentication, which gives every client full access. Users and roles are kept. */
   async disable(options?: CallOptions): Promise<void> {
     await this.#calls.call(METHODS.AuthDisable, {}, optionsOf('disable', options, CALL));
   }
@@ -61,17 +64,20 @@ export class Auth {
     await this.#calls.call(METHODS.UserAdd, { ...request, options: { noPassword: password === undefined } }, taken);
   }
 
+  /** Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is enabled. */
   async deleteUser(name: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('deleteUser', options, CALL);
     await this.#calls.call(METHODS.UserDelete, { name: checks.text('name', name) }, taken);
   }
 
+  /** Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password. */
   async changePassword(name: string, password: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('changePassword', options, CALL);
     const request = { name: checks.text('name', name), password: secret(password) };
     await this.#calls.call(METHODS.UserChangePassword, request, taken);
   }
 
+  /** Returns the names of all users. */
   async users(options?: CallOptions): Promise<readonly string[]> {
     return (await this.#calls.call(METHODS.UserList, {}, optionsOf('users', options, CALL))).users;
   }
@@ -82,6 +88,7 @@ export class Auth {
     return (await this.#calls.call(METHODS.UserGet, { name: checks.text('user', user) }, taken)).roles;
   }
 
+  /** Grants a role to a user. The role must exist, unless it is `root`. */
   async grantRole(user: string, role: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('grantRole', options, CALL);
     await this.#calls.call(
@@ -91,6 +98,7 @@ export class Auth {
     );
   }
 
+  /** Revokes a role from a user. Rejects if the user does not have the role. */
   async revokeRole(user: string, role: string, options?: CallOptions): Promise<void> {
     const taken = optionsOf('revokeRole', options, CALL);
     await this.#calls.call(
@@ -100,10 +108,12 @@ export class Auth {
     );
   }
 
+  /** Creates a role without permissions. Rejects if the role exists. */
   async addRole(name: string, options?: CallOptions): Promise<void> {
     await this.#calls.call(METHODS.RoleAdd, { name: checks.text('name', name) }, optionsOf('addRole', options, CALL));
   }
 
+  /** Deletes a role and revokes it from all users. */
   async deleteRole(name: string, options?: CallOptions): Promise<void> {
     await this.#calls.call(
       METHODS.RoleDelete,
@@ -112,6 +122,7 @@ export class Auth {
     );
   }
 
+  /** Returns the names of all roles. */
   async roles(options?: CallOptions): Promise<readonly string[]> {
     return (await this.#calls.call(METHODS.RoleList, {}, optionsOf('roles', options, CALL))).roles;
   }

@@ -28,7 +28,7 @@ export class ClientStore extends Store {
 
 /**
  * Connects to a Quorate or etcd cluster. Takes endpoints, as in `connect('10.0.0.1:2379,10.0.0.2:2379')`, or Client options. Rejects if no
- * endpoint answers.
+ * endpoint responds.
  */
 export async function connect(to: string | readonly string[] | ClientOptions): Promise<ClientStore> {
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;

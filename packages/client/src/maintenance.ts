@@ -8,7 +8,7 @@ import type { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
 import { bufferOf } from './key-value.js';
 
-/** The status of the member that answered. */
+/** The status of the member that responded. */
 export interface Status {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -65,7 +65,7 @@ export class Maintenance {
     this.#calls = calls;
   }
 
-  /** Returns the status of one member. Any member may answer, unless `options.endpoint` names one. */
+  /** Returns the status of one member. Any member may respond, unless `options.endpoint` names one. */
   async status(options?: CallOptions): Promise<Status> {
     const response = await this.#calls.call(METHODS.Status, {}, optionsOf('status', options, CALL));
     const { header, version, leader, raftTerm, raftIndex, raftAppliedIndex, isLearner, errors } = response;

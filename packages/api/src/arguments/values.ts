@@ -2,7 +2,7 @@
 import type { inspect } from 'node:util';
 import { nearest } from '../common/nearest.js';
 
-/** A key or a value. A string stands for its UTF-8 bytes. */
+/** A key or a value. A string is encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
 
 /** Strings quoted in error messages are truncated to this many characters. */

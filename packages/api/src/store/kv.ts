@@ -109,7 +109,7 @@ export class Kv {
     };
   }
 
-  /** Writes a value only if the key does not exist. `created` tells whether the value was written. */
+  /** Writes a value only if the key does not exist. `created` is true if the value was written. */
   async create(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = checks.optionsOf('create', options, PUT_OPTIONS);
     const name = checks.key('key', key);

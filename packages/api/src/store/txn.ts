@@ -49,7 +49,8 @@ export class Txn {
 
   /**
    * Sends the transaction. It is skipped if a transaction with the same `once` id has already run. The result then has `repeated: true`, an
-   * empty `results` list, and the original transaction's `succeeded` and `revision`.
+   * empty `results` list, and the original transaction's `succeeded` and `revision`. A transaction whose condition was false does not use up
+   * its id, unless `otherwise()` writes.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const taken = checks.optionsOf('commit', options, COMMIT);

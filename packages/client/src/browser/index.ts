@@ -47,7 +47,7 @@ export class BrowserStore extends Store {
   }
 }
 
-/** Connects to a cluster: `connect('https://store.example.org')`. Rejects if no endpoint answers. */
+/** Connects to a cluster: `connect('https://store.example.org')`. Rejects if no endpoint responds. */
 export async function connect(to: string | readonly string[] | HttpOptions): Promise<BrowserStore> {
   const options = typeof to === 'string' ? { endpoints: to.split(',') } : Array.isArray(to) ? { endpoints: to } : to;
   const { endpoints } = options as HttpOptions;

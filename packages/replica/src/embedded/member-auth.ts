@@ -37,6 +37,7 @@ export class MemberAuth {
     return kvThrough(new UserDoor(door, { user: nameOf('user', user), revision: undefined }));
   }
 
+  /** Returns whether authentication is enabled, and the revision of the users and roles. */
   async status(): Promise<{ readonly enabled: boolean; readonly revision: number }> {
     const { isEnabled, revision } = await this.#present();
     return { enabled: isEnabled, revision };
@@ -47,6 +48,7 @@ export class MemberAuth {
     return this.#change({ change: 'enable', tokenKey: randomBytes(TOKEN_KEY_BYTES) });
   }
 
+  /** Disables authentication, which gives every client full access. Users and roles are kept. */
   disable(): Promise<void> {
     return this.#change({ change: 'disable' });
   }
@@ -58,19 +60,23 @@ export class MemberAuth {
     await this.#change({ change: 'add-user', user, passwordHash });
   }
 
+  /** Deletes a user and invalidates the user's tokens. The user `root` cannot be deleted while authentication is enabled. */
   async deleteUser(name: string): Promise<void> {
     await this.#change({ change: 'delete-user', user: nameOf('name', name) });
   }
 
+  /** Sets a user's password and invalidates the user's tokens. Has no effect on a user who was added without a password. */
   async changePassword(name: string, password: string): Promise<void> {
     const user = nameOf('name', name);
     await this.#change({ change: 'change-password', user, passwordHash: await hashOf(password) });
   }
 
+  /** Returns the names of all users. */
   async users(): Promise<readonly string[]> {
     return namesOf((await this.#present()).users.keys());
   }
 
+  /** Returns the names of a user's roles. */
   async rolesOf(user: string): Promise<readonly string[]> {
     const name = nameOf('user', user);
     const found = (await this.#present()).users.get(name);
@@ -78,26 +84,32 @@ export class MemberAuth {
     return namesOf(found.roles);
   }
 
+  /** Grants a role to a user. The role must exist, unless it is `root`. */
   async grantRole(user: string, role: string): Promise<void> {
     await this.#change({ change: 'grant-role', user: nameOf('user', user), role: nameOf('role', role) });
   }
 
+  /** Revokes a role from a user. Rejects if the user does not have the role. */
   async revokeRole(user: string, role: string): Promise<void> {
     await this.#change({ change: 'revoke-role', user: nameOf('user', user), role: nameOf('role', role) });
   }
 
+  /** Creates a role without permissions. Rejects if the role exists. */
   async addRole(name: string): Promise<void> {
     await this.#change({ change: 'add-role', role: nameOf('name', name) });
   }
 
+  /** Deletes a role and revokes it from all users. */
   async deleteRole(name: string): Promise<void> {
     await this.#change({ change: 'delete-role', role: nameOf('name', name) });
   }
 
+  /** Returns the names of all roles. */
   async roles(): Promise<readonly string[]> {
     return namesOf((await this.#present()).roles.keys());
   }
 
+  /** Returns a role's permissions. */
   async permissionsOf(role: string): Promise<readonly AuthPermission[]> {
     const name = nameOf('role', role);
     const found = (await this.#present()).roles.get(name);

@@ -91,7 +91,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     'longest graceful stop, which hands leadership over and finishes requests; a hanging disk gets at least 2s',
     { default: 5000 },
   ),
-  requestTimeoutMs: setting('ROUTER_REQUEST_TIMEOUT', duration(1, HOUR_MS), 'a longer request is answered with 504', {
+  requestTimeoutMs: setting('ROUTER_REQUEST_TIMEOUT', duration(1, HOUR_MS), 'a longer request fails with 504', {
     default: 30_000,
   }),
   keyBytesMax: setting(

@@ -55,7 +55,7 @@ export const MEMBER_ROWS: readonly MetricRow<MemberReading>[] = [
   ],
   ['etcd_mvcc_put_total', 'counter', 'Puts applied.', ({ metrics: m }) => m.puts],
   ['etcd_mvcc_delete_total', 'counter', 'Deletes applied.', ({ metrics: m }) => m.deletes],
-  ['etcd_mvcc_range_total', 'counter', 'Ranges and gets answered.', ({ metrics: m }) => m.ranges],
+  ['etcd_mvcc_range_total', 'counter', 'Ranges and gets served.', ({ metrics: m }) => m.ranges],
   ['etcd_mvcc_txn_total', 'counter', 'Transactions applied.', ({ metrics: m }) => m.txns],
   [
     'etcd_mvcc_db_total_size_in_bytes',

@@ -1,4 +1,4 @@
-/** TLS settings. Uses no Node.js types, so that applications compile without @types/node. */
+/** TLS settings of a port. */
 
 export interface TlsOptions {
   /** PEM file with the certificate, followed by any intermediate certificates. */
