@@ -3,7 +3,7 @@ import { etcdFlags } from '@quorate/cli/etcd-command/flags';
 import { code, prose, table } from './markdown.js';
 
 export function etcdFlagBlocks(): ReadonlyMap<string, string> {
-  const supported = etcdFlags.filter(({ standing }) => standing === 'supported');
+  const supported = etcdFlags.filter(({ support }) => support === 'supported');
   const rows = supported.map((flag) => [code(`--${flag.name}`), code(flag.default), prose(flag.remark)]);
   return new Map([
     ['supported-flags', table(['supported flag', "etcd's default", 'in Quorate'], rows)],
@@ -13,7 +13,7 @@ export function etcdFlagBlocks(): ReadonlyMap<string, string> {
 }
 
 function byReason(treatment: 'refused' | 'ignored'): string {
-  const flags = etcdFlags.filter(({ standing }) => standing === treatment);
+  const flags = etcdFlags.filter(({ support }) => support === treatment);
   const rows = [...new Set(flags.map(({ remark }) => remark))].map((reason) => {
     const names = flags.filter(({ remark }) => remark === reason).map(({ name }) => code(`--${name}`));
     return [prose(reason), names.join(' ')];
@@ -24,6 +24,6 @@ function byReason(treatment: 'refused' | 'ignored'): string {
 export function etcdFlagLines(): readonly string[] {
   return etcdFlags.map(
     (flag) =>
-      `quorate-etcd --${flag.name}: ${flag.kind}, ${flag.standing}${flag.default === '' ? '' : `, default ${flag.default}`}`,
+      `quorate-etcd --${flag.name}: ${flag.kind}, ${flag.support}${flag.default === '' ? '' : `, default ${flag.default}`}`,
   );
 }

@@ -77,7 +77,7 @@ function addMigrate(program: Command, io: CliIo): void {
       "copy even if the target cannot raise its revision above the source's; all clients must restart then",
     )
     .addOption(new Option('--rate <n>', 'keys copied per second (0: no limit)').argParser(parseCount).default(0))
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print JSON')
     .addHelpText(
       'after',
       '\nAfter an interruption, the same command continues. At the end, both clusters are compared.\n' +
@@ -117,7 +117,7 @@ function addSave(snapshot: Command, io: CliIo): void {
       '--stale',
       'save what the member has, even without a leader: for a lost majority (docs/operating/lost-majority.md)',
     )
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate snapshot save backup.db -e localhost:8888\n  quorate snapshot save - | gzip > backup.db.gz',
@@ -132,7 +132,7 @@ function addSave(snapshot: Command, io: CliIo): void {
 function addStatus(snapshot: Command, io: CliIo): void {
   skipOption(snapshot.command('status').description('Verify a whole backup and show what it contains.'))
     .argument('<file>')
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print JSON')
     .addHelpText('after', '\nExample:\n  quorate snapshot status backup.db')
     .action(async (file: string, { skipHashCheck, json }: StatusFlags) => {
       const { snapshotStatus } = await import('./backup/snapshot.js');
@@ -142,10 +142,10 @@ function addStatus(snapshot: Command, io: CliIo): void {
 
 function addRestore(snapshot: Command, io: CliIo): void {
   skipOption(
-    snapshot.command('restore').description('Create the data folder of one member of a new cluster from a backup.'),
+    snapshot.command('restore').description('Create the data directory of one member of a new cluster from a backup.'),
   )
     .argument('<file>')
-    .requiredOption('--data-dir <folder>', 'folder to create; an existing one must be empty')
+    .requiredOption('--data-dir <directory>', 'directory to create; an existing one must be empty')
     .option('--name <name>', 'name of the member, which must start under this name', 'default')
     .option(
       '--initial-cluster <list>',
@@ -163,7 +163,7 @@ function addRestore(snapshot: Command, io: CliIo): void {
         .default(0),
     )
     .option('--mark-compacted', 'mark all revisions up to the raised one as compacted, so that watches start again')
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate snapshot restore backup.db --data-dir ./node1\n' +

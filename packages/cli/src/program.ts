@@ -26,7 +26,7 @@ Exit codes: 0 done; 1 the operation failed; 2 wrong arguments or configuration; 
 /** Printed if no command is given. */
 const INTRODUCTION = `Quorate ${QUORATE_VERSION}: a strongly consistent, replicated key-value store that etcd's clients can use.
 
-  quorate dev       try it: one member in a temporary folder, and lines to copy
+  quorate dev       try it: one member in a temporary directory, and lines to copy
   quorate serve     run a member of a cluster
   quorate --help    everything else
 `;
@@ -137,7 +137,7 @@ function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModul
   const command = program
     .command('dev')
     .description(
-      'Run a member in a temporary folder and print commands to try. Ctrl-C stops it and deletes the folder.',
+      'Run a member in a temporary directory and print commands to try. Ctrl-C stops it and deletes the directory.',
     )
     .option('--port <number>', "port for clients (default: etcd's 2379, or a free one if that is in use)", parsePort)
     .action(async ({ port }: { readonly port?: string }) => {

@@ -192,21 +192,21 @@ function refuseBolt(piece: Buffer): void {
   }
 }
 
-/** Fails if the folder does not exist. Creating the folder could hide a mistyped path or an unmounted disk. */
+/** Fails if the directory does not exist. Creating the directory could hide a mistyped path or an unmounted disk. */
 async function requireFolder(folder: string): Promise<void> {
   let isFolder: boolean;
   try {
     isFolder = (await stat(folder)).isDirectory();
   } catch (error) {
-    const message = `a backup cannot be saved in the folder ${folder}: ${error instanceof Error ? error.message : String(error)}`;
+    const message = `a backup cannot be saved in the directory ${folder}: ${error instanceof Error ? error.message : String(error)}`;
     throw new CliFailure(EXIT.failed, message, { cause: error });
   }
-  if (!isFolder) throw new CliFailure(EXIT.failed, `${folder} is not a folder: a backup cannot be saved in it`);
+  if (!isFolder) throw new CliFailure(EXIT.failed, `${folder} is not a directory: a backup cannot be saved in it`);
 }
 
 function requireReplaceable(file: string, present: Stats | undefined, overwrite: boolean): void {
   if (present?.isDirectory() === true || file === '' || file.endsWith('/') || file.endsWith(path.sep)) {
-    throw new CliFailure(EXIT.failed, `"${file}" is a folder: name a file in it for the backup`);
+    throw new CliFailure(EXIT.failed, `"${file}" is a directory: name a file in it for the backup`);
   }
   if (present !== undefined && !overwrite) {
     throw new CliFailure(EXIT.failed, `${file} exists already; --overwrite replaces it`);
@@ -252,7 +252,7 @@ async function* gathered(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> 
   if (bytes > 0) yield Buffer.concat(waiting);
 }
 
-/** Syncs the folder to make the file's directory entry durable. Some platforms neither support nor need this. */
+/** Syncs the directory to make the file's directory entry durable. Some platforms neither support nor need this. */
 async function syncFolder(folder: string): Promise<void> {
   const handle = await open(folder, 'r');
   try {

@@ -20,10 +20,13 @@ export function addCertificates(program: Command, io: CliIo): void {
   program
     .command('certificates')
     .description('Make a CA, and certificates for members and clients. Run it again to renew, add or revoke them.')
-    .argument('[members...]', 'SERVICE_RAFT_NODE_ID of each member (default: those in the folder, or node1 to node3)')
+    .argument(
+      '[members...]',
+      'SERVICE_RAFT_NODE_ID of each member (default: those in the directory, or node1 to node3)',
+    )
     .option(
-      '--dir <folder>',
-      'folder for the files, which QUORATE_TLS_DIR then names (default: certificates; with --revoke, QUORATE_TLS_DIR if set)',
+      '--dir <directory>',
+      'directory for the files, which QUORATE_TLS_DIR then names (default: certificates; with --revoke, QUORATE_TLS_DIR if set)',
     )
     .addOption(
       new Option('--host <name>', 'host name, wildcard or IP address at which members are reached; may be repeated')
@@ -43,7 +46,7 @@ export function addCertificates(program: Command, io: CliIo): void {
         .argParser(gather)
         .conflicts(['host', 'client', 'days']),
     )
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print JSON')
     .addHelpText(
       'after',
       '\nExamples:\n  quorate certificates\n  quorate certificates kv1 kv2 kv3 --host kv1.example.org --host kv2.example.org --host kv3.example.org\n' +
@@ -54,7 +57,7 @@ export function addCertificates(program: Command, io: CliIo): void {
       if (flags.revoke !== undefined) {
         if (members.length > 0) throw new CliFailure(EXIT.usage, `give each name its own flag: --revoke ${members[0]}`);
         const { revoke } = await import('./revoke.js');
-        // A revocation must reach the folder that the members read.
+        // A revocation must reach the directory that the members read.
         const dir = flags.dir ?? (meaningOf(io.env['QUORATE_TLS_DIR'] ?? '') || DIR);
         await revoke(io, { dir, names: flags.revoke, json });
         return;

@@ -113,7 +113,7 @@ function namesToIssue({ members, clients, hosts }: CertificatesOptions, issued: 
     if (clients.length === 0) {
       throw new CliFailure(
         EXIT.usage,
-        `the folder's member certificates are incomplete, revoked or not issued by Quorate's CA: name the members to replace them`,
+        `the directory's member certificates are incomplete, revoked or not issued by Quorate's CA: name the members to replace them`,
       );
     }
   }

@@ -1,11 +1,11 @@
-/** Reads and writes the files in the folder of `quorate certificates`. */
+/** Reads and writes the files in the directory of `quorate certificates`. */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { certificatesIn, privateKeyIn } from '@quorate/api/common/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
 import { FOLDER_FILES, USERS_CA } from '@quorate/server/tls/plan';
 
-/** One of the folder's two CAs: its common name and its files. */
+/** One of the directory's two CAs: its common name and its files. */
 export interface AuthorityFiles {
   readonly commonName: string;
   readonly certFile: string;

@@ -1,4 +1,4 @@
-/** Reads a folder's existing certificates, so that `quorate certificates` can renew them with the same hosts and validity period. */
+/** Reads a directory's existing certificates, so that `quorate certificates` can renew them with the same hosts and validity period. */
 import { X509Certificate } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -30,7 +30,7 @@ export interface Issued {
 
 /**
  * Returns the certificates, keyed by file name without `.crt`. Skips damaged files, so that new certificates can replace them.
- * `otherLists` are the absolute paths of revocation lists outside the folder.
+ * `otherLists` are the absolute paths of revocation lists outside the directory.
  */
 export async function issuedIn(
   dir: string,
@@ -77,7 +77,7 @@ export async function issuedIn(
   return issued;
 }
 
-/** Returns the folder's certificates that its record lacks: those made by an earlier release, or by hand. */
+/** Returns the directory's certificates that its record lacks: those made by an earlier release, or by hand. */
 export function unrecorded(issued: ReadonlyMap<string, Issued>, record: readonly Recorded[]): readonly Recorded[] {
   return [...issued]
     .filter(([name, { kind }]) => kind !== 'authority' && !/\s/u.test(name))

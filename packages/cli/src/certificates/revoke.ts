@@ -1,5 +1,5 @@
 /**
- * `quorate certificates --revoke`: adds every certificate that a member or a user has had to the folder's revocation lists. Members with
+ * `quorate certificates --revoke`: adds every certificate that a member or a user has had to the directory's revocation lists. Members with
  * QUORATE_TLS_DIR reload those lists, refuse the certificates and end their connections.
  */
 import { rm, writeFile } from 'node:fs/promises';
@@ -44,7 +44,8 @@ async function exclusively<T>(dir: string, work: () => Promise<T>): Promise<T> {
       break;
     } catch (cause) {
       const { code, message } = cause as NodeJS.ErrnoException;
-      if (code === 'ENOENT') throw new Error(`there is no folder ${dir}: name the CA's folder with --dir`, { cause });
+      if (code === 'ENOENT')
+        throw new Error(`there is no directory ${dir}: name the CA's directory with --dir`, { cause });
       if (code !== 'EEXIST') throw new Error(`${dir} cannot be written: ${message}`, { cause });
     }
     if (waitedMs >= LOCK_WAIT_MS) throw new Error(`another revocation is running; if it was killed, delete ${lock}`);
@@ -100,6 +101,6 @@ function filesOf(name: string): readonly string[] {
 function adviceFor(names: readonly string[], lists: readonly string[], isMember: boolean): string {
   return `revoked the certificates of ${names.join(', ')}
 
-Members that run with this folder as QUORATE_TLS_DIR end their connections now. Copy ${lists.join(' and ')} to the folder of every other member.
+Members that run with this directory as QUORATE_TLS_DIR end their connections now. Copy ${lists.join(' and ')} to the directory of every other member.
 ${isMember ? 'A revoked member still counts for the quorum until you remove it: quorate member remove NAME\n' : ''}`;
 }

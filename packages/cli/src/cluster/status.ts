@@ -51,7 +51,7 @@ export async function status(context: Context, neighbours: readonly string[]): P
   const within = (timeoutMs: number): Promise<Report> =>
     collect((address) => askStatus(context, address, timeoutMs), context.addresses, neighbours);
   const quick = await within(MEMBER_TIMEOUT_MS);
-  const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no answer in time'));
+  const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no response in time'));
   const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
   if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
   if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor })}\n`);

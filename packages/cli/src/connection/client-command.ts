@@ -34,7 +34,7 @@ export function clientCommand(parent: Command, name: string, description: string
     .description(description)
     .addOption(endpointOption('member to ask; may be repeated: the next one is tried where that is safe'))
     .addOption(timeoutOption('time limit for each endpoint', DEFAULT_TIMEOUT_MS, '30s'))
-    .option('--json', 'answer as JSON')
+    .option('--json', 'print JSON')
     .configureHelp({ showGlobalOptions: false });
 }
 

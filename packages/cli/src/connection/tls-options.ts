@@ -1,6 +1,6 @@
 /**
  * TLS options for commands that connect to a cluster, named as in etcdctl. Certificate paths come from flags, environment variables or a
- * folder created by `quorate certificates`.
+ * directory created by `quorate certificates`.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -85,7 +85,7 @@ function pairIn(cert: ReadFile, key: ReadFile, io: Pick<CliIo, 'err'>): Pick<Tls
   return { cert: cert.content, key: key.content };
 }
 
-/** Adds the folder's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
+/** Adds the directory's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
 function refusingRevoked({ name, content }: ReadFile): typeof nodeTls.checkServerIdentity {
   // Loaded here, because node:tls would add several milliseconds to every command.
   const { checkServerIdentity } = createRequire(import.meta.url)('node:tls') as typeof nodeTls;

@@ -10,7 +10,7 @@ import { notifyReady } from './notify.js';
 import { planServer, type UrlDoubt } from './plan.js';
 import { haveSameAddresses } from './same-addresses.js';
 
-/** A folder contains member data if this file exists in it. */
+/** A directory contains member data if this file exists in it. */
 const IDENTITY_FILE = 'identity.json';
 
 /**

@@ -9,14 +9,14 @@
  */
 
 export type FlagKind = 'text' | 'boolean' | 'integer' | 'natural' | 'duration' | 'urls';
-export type FlagStanding = 'supported' | 'ignored' | 'refused';
+export type FlagSupport = 'supported' | 'ignored' | 'refused';
 
 export interface EtcdFlag {
   readonly name: string;
   readonly kind: FlagKind;
   /** etcd's default as text; '' if there is none. */
   readonly default: string;
-  readonly standing: FlagStanding;
+  readonly support: FlagSupport;
   /** How Quorate's behaviour differs from etcd's, or why the flag is not supported. */
   readonly remark: string;
 }
@@ -55,7 +55,7 @@ const SUPPORTED: readonly Row[] = [
     'auto-compaction-retention',
     'text',
     '',
-    'default: one hour, within 64 MiB of history; a value here holds as long as the quota has room; 0: everything',
+    'default: one hour, within 64 MiB of history; a value here holds as long as the quota allows; 0: everything',
   ],
   ['auth-token', 'text', 'simple', 'or jwt,sign-method=…,pub-key=…,priv-key=…,ttl=…'],
   ['auth-token-ttl', 'natural', '300', 'seconds after the login and after each use; valid at every member'],
@@ -220,6 +220,6 @@ export function variableOf(name: string): string {
   return `ETCD_${name.toUpperCase().replaceAll('-', '_')}`;
 }
 
-function flag([name, kind, value, remark = '']: Row, standing: FlagStanding): EtcdFlag {
-  return { name, kind, default: value, standing, remark };
+function flag([name, kind, value, remark = '']: Row, support: FlagSupport): EtcdFlag {
+  return { name, kind, default: value, support, remark };
 }

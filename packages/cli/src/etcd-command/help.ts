@@ -1,16 +1,16 @@
 /** Text of `quorate-etcd --help`: etcd's flags, grouped by how they are treated. */
-import { type EtcdFlag, etcdFlags, type FlagStanding } from './flags.js';
+import { type EtcdFlag, etcdFlags, type FlagSupport } from './flags.js';
 
-const HEADINGS: Readonly<Record<FlagStanding, string>> = {
+const HEADINGS: Readonly<Record<FlagSupport, string>> = {
   supported: 'Supported:',
   ignored: 'Ignored, with a warning if another value than etcd’s default is given:',
   refused: 'Refused, if another value than etcd’s default is given:',
 };
 
 export function helpText(): string {
-  const sections = (['supported', 'ignored', 'refused'] as const).map((standing) => {
-    const flags = etcdFlags.filter((flag) => flag.standing === standing);
-    return `${HEADINGS[standing]}\n${flags.map(flagText).join('')}`;
+  const sections = (['supported', 'ignored', 'refused'] as const).map((support) => {
+    const flags = etcdFlags.filter((flag) => flag.support === support);
+    return `${HEADINGS[support]}\n${flags.map(flagText).join('')}`;
   });
   return `Usage:
 

@@ -60,7 +60,7 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
 /** Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing member data. */
 export function planServer(values: FlagValues, hasData: (dir: string) => boolean, env: Environment = {}): Plan {
   const reader = new Reader(values);
-  judgeStandings(reader);
+  checkSupport(reader);
   refuseSecureStart(reader, env);
   const name = reader.text('name');
   const dir = reader.text('data-dir') === '' ? `${name}.etcd` : reader.text('data-dir');
@@ -180,12 +180,12 @@ function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
 }
 
 /** Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default. */
-function judgeStandings(reader: Reader): void {
-  for (const { name, kind, standing, remark, default: normal } of etcdFlags) {
+function checkSupport(reader: Reader): void {
+  for (const { name, kind, support, remark, default: normal } of etcdFlags) {
     const value = reader.given(name);
-    if (standing === 'supported' || value === undefined || isSame(kind, value, normal)) continue;
+    if (support === 'supported' || value === undefined || isSame(kind, value, normal)) continue;
     const shown = `--${name}=${value}`;
-    if (standing === 'refused') reader.errors.push(`${shown} is refused: ${remark}`);
+    if (support === 'refused') reader.errors.push(`${shown} is refused: ${remark}`);
     else reader.warnings.push(`${shown} is ignored: ${remark}`);
   }
   if (reader.given('snapshot-count') !== undefined) {

@@ -1,4 +1,4 @@
-/** `quorate dev`: runs a member for experiments. Its data is in a temporary folder that is deleted at the end. */
+/** `quorate dev`: runs a member for experiments. Its data is in a temporary directory that is deleted at the end. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';

@@ -22,7 +22,7 @@ export async function loadMemberModules(): Promise<ServeModules> {
 /**
  * Wraps open() to keep a member from creating a cluster without permission.
  *
- * Given an empty data folder and no `join` callback, open() would create a cluster. So a member that may not create one gets a `join`
+ * Given an empty data directory and no `join` callback, open() would create a cluster. So a member that may not create one gets a `join`
  * callback that always rejects.
  */
 export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenMember {
@@ -54,7 +54,7 @@ function hasIpv6(): Promise<boolean> {
 
 function refuse(): Promise<JoinResult> {
   const reason =
-    'the data folder is empty, SERVICE_RAFT_LEADER is false and SERVICE_RAFT_JOIN_ADDR names nobody: ' +
-    'set one of them to found or to join a cluster';
+    'the data directory is empty, SERVICE_RAFT_LEADER is false and SERVICE_RAFT_JOIN_ADDR names nobody: ' +
+    'set one of them to bootstrap or to join a cluster';
   return Promise.reject(new Error(reason));
 }

@@ -192,7 +192,7 @@ function readFile(file: string): string | undefined {
   }
 }
 
-/** Reads the member's name from the identity file in its data folder. */
+/** Reads the member's name from the identity file in its data directory. */
 function memberIn(dir: string): string | undefined {
   try {
     const { name } = JSON.parse(readFileSync(path.join(dir, 'identity.json'), 'utf8')) as { readonly name?: unknown };

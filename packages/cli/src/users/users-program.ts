@@ -7,7 +7,7 @@ import type { KeyFlags, Keys } from './users.js';
 export function addUsers(program: Command, io: CliIo): void {
   addAuth(program.command('auth').description('Switch authentication on and off.'), io);
   addUser(program.command('user').description('Add users, and give them roles.'), io);
-  addRole(program.command('role').description('Add roles, and give them rights on keys.'), io);
+  addRole(program.command('role').description('Add roles, and give them permissions on keys.'), io);
 }
 
 function addAuth(auth: Command, io: CliIo): void {
@@ -99,7 +99,7 @@ function addRole(role: Command, io: CliIo): void {
   clientCommand(role, 'list', 'List the roles.').action(async (options: ClientOptions) =>
     (await import('./users.js')).listRoles(io, options),
   );
-  clientCommand(role, 'get', 'Show the rights of a role.')
+  clientCommand(role, 'get', 'Show the permissions of a role.')
     .argument('<role>')
     .action(async (name: string, options: ClientOptions) => (await import('./users.js')).showRole(io, name, options));
   const grant = withKeys(

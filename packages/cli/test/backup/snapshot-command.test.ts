@@ -84,11 +84,11 @@ function suite(mode: Mode): void {
     const endpoint = servers.endpoints[0] as string;
     const missing = path.join(folder, 'missing');
     for (const [file, expected] of [
-      [path.join(missing, 'x.db'), `a backup cannot be saved in the folder ${missing}: ENOENT`],
-      [path.join(backup, 'x.db'), `${backup} is not a folder: a backup cannot be saved in it`],
-      [folder, `"${folder}" is a folder: name a file in it`],
-      [`${missing}/`, `"${missing}/" is a folder: name a file in it`],
-      ['', '"" is a folder: name a file in it'],
+      [path.join(missing, 'x.db'), `a backup cannot be saved in the directory ${missing}: ENOENT`],
+      [path.join(backup, 'x.db'), `${backup} is not a directory: a backup cannot be saved in it`],
+      [folder, `"${folder}" is a directory: name a file in it`],
+      [`${missing}/`, `"${missing}/" is a directory: name a file in it`],
+      ['', '"" is a directory: name a file in it'],
     ] as const) {
       for (const flags of [[], ['--overwrite']]) {
         const { code, err } = await quorate('snapshot', 'save', file, '-e', endpoint, ...flags);

@@ -125,7 +125,7 @@ export class TcpLink {
     this.#socket = socket;
     let reason = 'closed by the peer';
     this.#timer = later(() => {
-      reason = 'no answer in time';
+      reason = 'no response in time';
       socket.destroy();
     }, this.#options.limits.handshakeTimeoutMs).unref();
     socket.on('error', (error) => {

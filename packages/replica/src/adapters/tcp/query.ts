@@ -34,7 +34,7 @@ export function askPeer(
       if (view === undefined) reject(error ?? new Error('closed without a response'));
       else resolve(view);
     };
-    const timer = later(() => end(new Error('no answer in time')), timeoutMs);
+    const timer = later(() => end(new Error('no response in time')), timeoutMs);
     const onAbort = (): void => end(new Error('stopped'));
     signal?.addEventListener('abort', onAbort, { once: true });
     socket.on('error', (error) => end(error));

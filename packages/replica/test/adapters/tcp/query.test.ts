@@ -102,7 +102,10 @@ describe('a query', () => {
     await new Promise<void>((resolve) => void silent.listen(0, '127.0.0.1', resolve));
     ends.push(() => new Promise((resolve) => void silent.close(resolve)));
     const bound = silent.address();
-    await assert.rejects(ask(typeof bound === 'object' && bound !== null ? bound.port : 0, 7, 50), /no answer in time/);
+    await assert.rejects(
+      ask(typeof bound === 'object' && bound !== null ? bound.port : 0, 7, 50),
+      /no response in time/,
+    );
   });
 
   it('another version is refused with the version, in both directions', async () => {
