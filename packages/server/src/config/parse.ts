@@ -168,9 +168,12 @@ interface Problems {
   readonly warnings: string[];
 }
 
-/** Whether a variable is taken as written. Quotes and # belong to a secret that is valid with them, and a secret is never a comment. */
-function isVerbatim({ secret, kind }: Setting<unknown>, text: string): boolean {
-  return secret && (kind.parse(text) !== undefined || isHashWord(text.trimStart()));
+/**
+ * Whether a variable is taken as written. A secret is never a comment. Quotes belong to a password, but not to the join token, which must
+ * mean the same to a member that reads it from an env file.
+ */
+function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: string): boolean {
+  return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || isHashWord(text.trimStart()));
 }
 
 /** Reports a secret that is written but has no value, because the member would then lack the protection that its operator expects. */
@@ -196,7 +199,7 @@ function findValue(
   problems: Problems,
 ): Found | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
-  const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(setting, text));
+  const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
   if (setting.secret && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
   if (named === undefined) return given;
@@ -256,6 +259,10 @@ function valueOf(setting: Setting<unknown>, found: Found, errors: string[], warn
   const shown = (value: string | undefined): string => (secret ? 'the value' : JSON.stringify(value));
   if (text === undefined) {
     errors.push(`${name} (${origin}): ${shown(readings[0])} is not allowed; allowed: ${kind.allowed}`);
+    return undefined;
+  }
+  if (allowed.length > 1 && line === undefined) {
+    errors.push(`${name} (${origin}) is valid with and without the quotes, comments and spaces around it: remove them`);
     return undefined;
   }
   if (allowed.length > 1) {

@@ -80,6 +80,16 @@ test('a join token that begins with # never counts as not set', () => {
   }
 });
 
+test('quotes around a join token in a variable never become part of it, because other members read it without them', () => {
+  const token = 'sixteen-characters';
+  for (const text of [`"${token}"\r`, `'${token}'\n`, `\ufeff"${token}"`]) {
+    assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: text } }).joinToken, token);
+  }
+  assert.deepEqual(refused({ env: { QUORATE_JOIN_TOKEN: `"${token}"` } }), [
+    'QUORATE_JOIN_TOKEN (environment) is valid with and without the quotes, comments and spaces around it: remove them',
+  ]);
+});
+
 test('an empty join token counts as not set, with a warning', () => {
   for (const name of ['QUORATE_JOIN_TOKEN', 'QUORATE_JOIN_TOKEN_FILE']) {
     const { ok, warnings } = parseWith({ [name]: '' });
