@@ -80,13 +80,13 @@ async function append(path: string, text: string): Promise<void> {
 type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
 
 /**
- * Identifies a caller before the call runs, because the call may invalidate the caller's token. The returned function gives the audit
- * fields afterwards, when a password that was still unchecked has been verified.
+ * Identifies a caller before the call runs, because the call may invalidate the caller's credentials. The returned function gives the audit
+ * fields. It identifies an unknown caller again, whose password may have been verified meanwhile, and remembers the first user it finds.
  */
 export function whoOf(callers: Callers | undefined, credentials: Credentials): () => Who {
-  const before = callers?.identify(credentials);
+  let caller = callers?.identify(credentials);
   return () => {
-    const caller = typeof before === 'object' ? before : callers?.identify(credentials);
+    if (typeof caller !== 'object') caller = callers?.identify(credentials);
     if (caller !== 'unchecked') return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };
     const name = basicOf(credentials.authorization ?? '')?.name ?? '';
     // Do not log an unknown user name: it may be a password or token sent in the wrong field.

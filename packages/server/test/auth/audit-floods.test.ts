@@ -162,6 +162,34 @@ test('a write with a long line waits for capacity, is refused if too many wait, 
   );
 });
 
+test('a write whose password is not verified yet needs a reservation too, and a wrong password gets none', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  await guard(server);
+  const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
+  const waiting = auditLog.reserve(LONG, 65 * 1024 * 1024);
+  t.after(release);
+  const write = (password: string) =>
+    call(server, Txn, longTxn('a'), { authorization: `Basic ${btoa(`root:${password}`)}` });
+  await assert.rejects(write('wrong'), /authentication failed/u);
+  await assert.rejects(write(PASSWORD), /too many requests/u);
+  release();
+  ((await waiting) ?? assert.fail())();
+  const { header } = await write(PASSWORD);
+  const last = (await lines()).at(-1);
+  assert.deepEqual([last?.user, last?.outcome, last?.revision], ['root', 'ok', header?.revision]);
+});
+
+test('a call that ends the password with which it came is recorded with its user', async (t) => {
+  const server = await runEtcd(t, { isAudited: true });
+  await guard(server);
+  const { UserChangePassword } = SERVICES['etcdserverpb.Auth'];
+  const authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;
+  await call(server, UserChangePassword, { name: 'root', password: 'another password' }, { authorization });
+  const last = server.entries.at(-1);
+  assert.deepEqual([last?.call, last?.user, last?.claimedUser], ['UserChangePassword', 'root', undefined]);
+});
+
 test('a waiting candidate is recorded with its key before the wait ends', async (t) => {
   const server = await runEtcd(t, { isAudited: true });
   const { LeaseGrant, LeaseRevoke } = SERVICES['etcdserverpb.Lease'];

@@ -60,6 +60,11 @@ export interface Reply<Response> {
    * usually immediately. The callback never runs if the call ends first.
    */
   whenCapacity(then: () => void): void;
+  /**
+   * Reports that the caller is identified and that the call is about to run. If the result is false, the call must not run: the reply's
+   * owner then fails the call or starts it again.
+   */
+  mayRun?(request: unknown): boolean;
   /** Reports that a Lock or Campaign has written its key, which may be long before the response. */
   queued?(candidate: { readonly key: Uint8Array; readonly lease: bigint }, mustWait: boolean): void;
 }

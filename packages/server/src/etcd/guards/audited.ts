@@ -1,6 +1,5 @@
 /** Adds an audit log entry for each etcd API call that writes data or is denied. */
 import {
-  type Codec,
   GRPC_CODES,
   type MemberAddResponse,
   type TxnResponse,
@@ -131,10 +130,44 @@ function auditedUnary(
       // The fields of a transaction are its writes.
       const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
       const { record, isAdmitted } = begin(name, call, callers, audit);
-      // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
-      const about = KEY_WRITES.has(name) && isAdmitted() ? fields : undefined;
       let release: Release | undefined;
+      const start = (message: unknown): void => {
+        try {
+          one.handler(message, call, recording);
+        } catch (error) {
+          release?.();
+          throw error;
+        }
+      };
+      const refuse = (): void => {
+        release?.();
+        record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+        reply.fail(TOO_MANY);
+      };
       const recording: typeof reply = {
+        mayRun: (admitted) => {
+          // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
+          if (!isAdmitted() || !KEY_WRITES.has(name) || release !== undefined) return true;
+          if (fields === undefined || audit.reserve === undefined) return true;
+          const reservation = audit.reserve(fields, call.requestBytes);
+          if (reservation instanceof Promise) {
+            // The request's bytes are valid only until its handler returns.
+            const copy = copyOf(one.method.request, admitted);
+            reservation
+              .then((granted) => {
+                release = granted;
+                // The write starts again, because the member's state may have changed during the wait.
+                if (granted === undefined || call.isCancelled) refuse();
+                else start(copy);
+              })
+              .catch((error: unknown) => {
+                onFault(error);
+                recording.fail(INTERNAL);
+              });
+          } else if (reservation === undefined) refuse();
+          else release = reservation;
+          return release !== undefined;
+        },
         queued: (candidate, mustWait) => {
           fields = { ...fields, ...fieldsOf(candidate) };
           if (mustWait) record('waiting', { about: aboutOf(fields) });
@@ -163,47 +196,9 @@ function auditedUnary(
         },
         whenCapacity: (then) => reply.whenCapacity(then),
       };
-      const reservation =
-        about === undefined || audit.reserve === undefined ? () => {} : audit.reserve(about, call.requestBytes);
-      whenReserved(reservation, { codec: one.method.request, request, call }, (granted, message) => {
-        release = granted;
-        if (granted !== undefined) one.handler(message, call, recording);
-        else {
-          record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
-          reply.fail(TOO_MANY);
-        }
-      })?.catch((error: unknown) => {
-        onFault(error);
-        recording.fail(INTERNAL);
-      });
+      start(request);
     },
   };
-}
-
-/**
- * Calls `run` once the log has capacity, or without a reservation if the write is refused or its client has left. Returns a promise if it
- * must wait.
- */
-function whenReserved(
-  reservation: Release | Promise<Release | undefined> | undefined,
-  { codec, request, call }: { readonly codec: Codec<unknown>; readonly request: unknown; readonly call: CallContext },
-  run: (granted: Release | undefined, request: unknown) => void,
-): Promise<void> | undefined {
-  if (reservation instanceof Promise) {
-    // The request's bytes are valid only until its handler returns.
-    const copy = copyOf(codec, request);
-    return reservation.then((granted) => {
-      if (call.isCancelled) granted?.();
-      return run(call.isCancelled ? undefined : granted, copy);
-    });
-  }
-  try {
-    run(reservation, request);
-    return undefined;
-  } catch (error) {
-    reservation?.();
-    throw error;
-  }
 }
 
 /** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */

@@ -90,6 +90,7 @@ export class ServicesByCaller {
     const ownOf = (services: Services): Unary =>
       services === this.#byCaller.anonymous ? anonymous : (services.served.get(path) as Unary);
     const serve = (services: Services, request: unknown, call: CallContext, reply: Reply<unknown>): void => {
+      if (reply.mayRun?.(request) === false) return;
       const demand = right.answer?.(request as never);
       ownOf(services).handler(request, call, demand === undefined ? reply : judged(reply, services.door, demand));
     };
