@@ -7,7 +7,7 @@
  */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { packages, ROOT, read, sources } from './files.js';
+import { filesOf, packages, ROOT, read, sources } from './files.js';
 
 const FOLDER_FILES_MAX = 20;
 /** The largest share of all source lines that one package may hold. */
@@ -133,7 +133,11 @@ function* cycles(files: readonly string[]): Generator<string> {
 
 function* sizeProblems(): Generator<string> {
   const shipped = PACKAGES.map((name) => sources(`packages/${name}/src`));
-  const programs = [...shipped.flat(), ...['tools', 'bench', 'packages/simulator/mutants'].flatMap(sources)];
+  const programs = [
+    ...shipped.flat(),
+    ...['tools', 'bench', 'packages/simulator/mutants'].flatMap(sources),
+    ...filesOf('examples', '.mjs'),
+  ];
   for (const folder of new Set(programs.map((file) => path.posix.dirname(file)))) {
     const count = readdirSync(path.join(ROOT, folder), { withFileTypes: true }).filter((one) => one.isFile()).length;
     if (count > FOLDER_FILES_MAX) yield `${folder}: ${count} files; split a folder with more than ${FOLDER_FILES_MAX}`;

@@ -18,11 +18,14 @@ import { userFolder } from './user-folder.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const read = (file: string): string => readFileSync(path.join(ROOT, file), 'utf8');
-const filesIn = (folder: string): string[] => readdirSync(path.join(ROOT, folder)).map((name) => `${folder}/${name}`);
+const filesIn = (folder: string): string[] =>
+  readdirSync(path.join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map(
+    (name) => `${folder}/${name.replaceAll(path.sep, '/')}`,
+  );
 
 const PAGES = ['README.md', 'docs/start.md', 'docs/concepts.md', ...filesIn('docs/guide')];
 /** A block of JavaScript on a page, with the link to its file if there is one. */
-const BLOCK = /(\[(examples\/[\w-]+\.mjs)\]\(\S+\):\n\n)?```js\n[^]*?```/g;
+const BLOCK = /(\[(examples\/[\w/-]+\.mjs)\]\(\S+\):\n\n)?```js\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => file.endsWith('.mjs'));
 /** Programs that run until they are stopped. example.test.ts runs them, and kills processes meanwhile. */
 const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs'];
@@ -32,13 +35,13 @@ const OPENING = "const store = await open({ dir: './data' });";
 
 /** Requests and expected responses for the programs that are web servers. */
 const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
-  'examples/rate-limits.mjs': async (url) => {
+  'examples/recipes/rate-limits.mjs': async (url) => {
     const [first, second, third] = [await fetch(url), await fetch(url), await fetch(url)];
     assert.deepEqual([await first.text(), await second.text(), third.status], ['visit 1', 'visit 2', 429]);
     const retryAfter = Number(third.headers.get('retry-after'));
     assert.ok(retryAfter > 30 && retryAfter <= 60, `retry-after is ${retryAfter}`);
   },
-  'examples/sessions.mjs': async (url) => {
+  'examples/basics/sessions.mjs': async (url) => {
     assert.equal((await fetch(`${url}/me`)).status, 401);
     const login = await fetch(`${url}/login`, { method: 'POST' });
     const [cookie = ''] = login.headers.getSetCookie();
