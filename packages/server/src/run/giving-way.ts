@@ -2,17 +2,26 @@
  * Records in the data directory that a member gives way to a second cluster. A restarted member would otherwise acknowledge writes, and
  * accept joins, until it has found that cluster again.
  */
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { SecondCluster } from '@quorate/replica/core/members/second-cluster';
 import type { Log } from './log.js';
+import { syncDirectory } from './sync-directory.js';
 
 const GIVING_WAY_FILE = 'giving-way.json';
+/** No cluster has the id 0, so the member judges anew whichever cluster its next rounds find. */
+const UNKNOWN: SecondCluster = {
+  clusterId: 0,
+  reason: `this member gave way to a second cluster before its restart, and ${GIVING_WAY_FILE} cannot be read`,
+  mustYield: true,
+};
 
 export class GivingWay {
   readonly #file: string | undefined;
   readonly #log: Log;
   #to: SecondCluster | undefined;
+  /** True while the file lags behind, because the last change could not be written. */
+  #isUnsaved = false;
 
   /** A member without a data directory keeps the record in memory. */
   constructor(dir: string | undefined, log: Log) {
@@ -26,26 +35,36 @@ export class GivingWay {
     return this.#to;
   }
 
+  /** Every round calls this method, so a write that fails is repeated. */
   record(to: SecondCluster | undefined): void {
-    const isSame = to?.clusterId === this.#to?.clusterId;
+    const isSaved = to?.clusterId === this.#to?.clusterId && !this.#isUnsaved;
     this.#to = to;
-    if (isSame || this.#file === undefined) return;
+    if (isSaved || this.#file === undefined) return;
     try {
       if (to === undefined) rmSync(this.#file, { force: true });
-      else writeFileSync(this.#file, JSON.stringify({ clusterId: to.clusterId, reason: to.reason }), { flush: true });
+      else write(this.#file, to);
+      this.#isUnsaved = false;
     } catch (error) {
-      this.#log.warn({ file: this.#file, reason: String(error) }, 'could not record whether this member gives way');
+      const fields = { file: this.#file, reason: String(error) };
+      if (!this.#isUnsaved) this.#log.warn(fields, 'could not record whether this member gives way');
+      this.#isUnsaved = true;
     }
   }
 }
 
-/** Returns undefined if the file is missing, or if a crash has cut it off. */
+function write(file: string, { clusterId, reason }: SecondCluster): void {
+  writeFileSync(`${file}.tmp`, JSON.stringify({ clusterId, reason }), { flush: true });
+  renameSync(`${file}.tmp`, file);
+  syncDirectory(path.dirname(file));
+}
+
+/** Returns undefined only if the file is missing. A damaged file still proves that the member gave way. */
 function read(file: string): SecondCluster | undefined {
   try {
     const { clusterId, reason } = JSON.parse(readFileSync(file, 'utf8')) as Readonly<Record<string, unknown>>;
     const isWhole = typeof clusterId === 'number' && typeof reason === 'string';
-    return isWhole ? { clusterId, reason, mustYield: true } : undefined;
-  } catch {
-    return undefined;
+    return isWhole ? { clusterId, reason, mustYield: true } : UNKNOWN;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOENT' ? undefined : UNKNOWN;
   }
 }

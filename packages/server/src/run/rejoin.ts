@@ -7,24 +7,13 @@
  *     identity.json -> identity.leaving -> former-identity.json
  *                      the log and the snapshots move; a start after a crash completes the move
  */
-import {
-  closeSync,
-  copyFileSync,
-  existsSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  realpathSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-} from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { MEMBER_DATA } from '@quorate/replica/core/boot/boot';
 import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/replica/wal/identity';
 import { FOUNDERS_FILE } from './bootstrap-list.js';
 import type { Log } from './log.js';
+import { syncDirectory } from './sync-directory.js';
 
 const LEAVING_FILE = 'identity.leaving';
 
@@ -83,15 +72,4 @@ function moveData(dir: string, kept: string): void {
   }
   copyFileSync(path.join(dir, LEAVING_FILE), path.join(kept, IDENTITY_FILE));
   syncDirectory(kept);
-}
-
-function syncDirectory(dir: string): void {
-  // Windows cannot open a directory.
-  if (process.platform === 'win32') return;
-  const handle = openSync(dir, 'r');
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }

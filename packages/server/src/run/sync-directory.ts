@@ -1,0 +1,13 @@
+/** Makes the creation, renaming and deletion of a directory's files durable. */
+import { closeSync, fsyncSync, openSync } from 'node:fs';
+
+export function syncDirectory(dir: string): void {
+  // Windows cannot open a directory.
+  if (process.platform === 'win32') return;
+  const handle = openSync(dir, 'r');
+  try {
+    fsyncSync(handle);
+  } finally {
+    closeSync(handle);
+  }
+}
