@@ -4,14 +4,13 @@
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { SecondCluster } from '@quorate/replica/core/members/second-cluster';
+import { ANY_CLUSTER, type SecondCluster } from '@quorate/replica/core/members/second-cluster';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';
 
 const GIVING_WAY_FILE = 'giving-way.json';
-/** No cluster has the id 0, so the member judges anew whichever cluster its next rounds find. */
 const UNKNOWN: SecondCluster = {
-  clusterId: 0,
+  clusterId: ANY_CLUSTER,
   reason: `this member gave way to a second cluster before its restart, and ${GIVING_WAY_FILE} cannot be read`,
   mustYield: true,
 };

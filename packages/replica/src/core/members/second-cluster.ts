@@ -38,6 +38,9 @@ export interface SecondCluster {
   readonly mustYield: boolean;
 }
 
+/** Stands for the cluster to which a member gives way, if the member has lost that cluster's id. No cluster has the id 0. */
+export const ANY_CLUSTER = 0;
+
 /**
  * `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member, and `yieldedId` that
  * of the cluster to which this member already gives way.
@@ -49,6 +52,7 @@ export function secondCluster(
   yieldedId?: number,
 ): SecondCluster | undefined {
   if (own.members.length === 0) return undefined;
+  const hasYieldedTo = (clusterId: number): boolean => yieldedId === clusterId || yieldedId === ANY_CLUSTER;
   const met = others.map((other) => (other.clusterId === own.clusterId ? forked(own, other) : foreign(own, other)));
   if (diallingId !== undefined) {
     const caller =
@@ -56,9 +60,9 @@ export function secondCluster(
         ? 'a member from another restore of the same backup'
         : `cluster ${memberIdText(diallingId)}`;
     const reason = `${describe(own)}, and ${caller} dials its peer address`;
-    met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || diallingId === yieldedId });
+    met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || hasYieldedTo(diallingId) });
   }
-  met.push(...others.filter(({ clusterId }) => clusterId === yieldedId).map((other) => remaining(own, other)));
+  met.push(...others.filter(({ clusterId }) => hasYieldedTo(clusterId)).map((other) => remaining(own, other)));
   return met.find((one) => one?.mustYield === true) ?? met.find((one) => one !== undefined);
 }
 

@@ -1,7 +1,12 @@
 /** Tests which side gives way when a member meets a second cluster. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { type ClusterReport, type SecondCluster, secondCluster } from '../../../src/core/members/second-cluster.js';
+import {
+  ANY_CLUSTER,
+  type ClusterReport,
+  type SecondCluster,
+  secondCluster,
+} from '../../../src/core/members/second-cluster.js';
 
 /** The report of the first of `ids`. */
 function report(clusterId: number, ids: readonly number[], leaderId: number = ids[0] ?? 0): ClusterReport {
@@ -64,6 +69,9 @@ const AFTER_YIELDING: readonly (readonly [string, number, ClusterReport | 'dials
   ['that cluster without a leader', 8, report(8, [3, 4, 5], 0), 'yields'],
   ['that cluster, which is now smaller', 8, report(8, [3]), 'yields'],
   ['a caller from that cluster', 8, 'dials', 'yields'],
+  ['a cluster without a leader, after losing the id', ANY_CLUSTER, report(8, [3, 4, 5], 0), 'yields'],
+  ['a caller, after losing the id', ANY_CLUSTER, 'dials', 'yields'],
+  ['only its own cluster, after losing the id', ANY_CLUSTER, report(7, [2, 1], 1), 'sees none'],
   ['only a third cluster', 8, report(9, [3]), 'stays'],
 ];
 
