@@ -138,7 +138,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftJoinAddresses: setting(
     'SERVICE_RAFT_JOIN_ADDR',
     addressList,
-    'HTTP addresses of members to join, separated by commas; used only while the data directory is empty',
+    'HTTP addresses of members to join, separated by commas; a member with data asks them only to find moved members and a second cluster',
     { default: [] },
   ),
   expect: setting(

@@ -26,14 +26,15 @@ export interface TlsConfig {
   readonly joinTokenProof: 'required' | 'optional';
 }
 
-const file = text('the path of a file, without quotes around it', /^(?!(["'`]).*\1$)\P{Cc}+$/u);
+const PATH = /^(?!(["'`]).*\1$)\P{Cc}+$/u;
+const file = text('the path of a file, without quotes around it', PATH);
 const TOKEN = /^[!-~]{16,256}$/;
 
 export const tlsSettings: { readonly [K in keyof TlsConfig]: Setting<NonNullable<TlsConfig[K]>> } = {
   tlsDir: setting(
     'QUORATE_TLS_DIR',
-    file,
-    'directory that `quorate certificates` has made: encrypts both ports, and lets in only who has a certificate',
+    text('the path of a directory, without quotes around it', PATH),
+    'directory that `quorate certificates` has made: encrypts both ports, and admits only clients and members with a certificate',
   ),
   tlsCertFile: setting('QUORATE_TLS_CERT_FILE', file, 'certificate for clients, in PEM; they need https then'),
   tlsKeyFile: setting('QUORATE_TLS_KEY_FILE', file, 'private key of that certificate'),
