@@ -12,7 +12,7 @@ await store.kv.delete('jobs/1');
 
 for await (const { type, keyValue } of store.watch({ prefix: 'jobs/', startRevision: revision + 1 })) {
   if (type === 'delete') break;
-  console.log(`${keyValue.key} is ${keyValue.value}`);
+  console.log(`${String(keyValue.key)} is ${String(keyValue.value)}`);
 }
 // => jobs/1 is new
 // => jobs/1 is done
