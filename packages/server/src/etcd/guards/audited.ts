@@ -6,15 +6,15 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '@quorate/proto';
-import { type Audit, type AuditEntry, type Release, whoOf } from '../../auth/audit.js';
+import { type Audit, type AuditEntry, whoOf } from '../../auth/audit.js';
 import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
 import type { Callers } from '../../auth/callers.js';
 import { INTERNAL } from '../common/errors.js';
 import { THROTTLED } from '../common/login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from '../common/service.js';
 import { txnMessage } from '../common/translate.js';
-import { copyOf } from './judged-stream.js';
 import { TOO_MANY } from './limited.js';
+import { Reservation } from './reservation.js';
 import { authorizationOf } from './services-by-caller.js';
 
 /** Read-only methods, which are audited only when access is denied. */
@@ -130,62 +130,45 @@ function auditedUnary(
       // The fields of a transaction are its writes.
       const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
       const { record, isAdmitted } = begin(name, call, callers, audit);
-      let release: Release | undefined;
-      const start = (message: unknown): void => {
-        try {
-          one.handler(message, call, recording);
-        } catch (error) {
-          release?.();
-          throw error;
-        }
-      };
-      const refuse = (): void => {
-        release?.();
-        record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
-        reply.fail(TOO_MANY);
-      };
-      const recording: typeof reply = {
-        mayRun: (admitted) => {
-          // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
-          if (!isAdmitted() || !KEY_WRITES.has(name) || release !== undefined) return true;
-          if (fields === undefined || audit.reserve === undefined) return true;
-          const reservation = audit.reserve(fields, call.requestBytes);
-          if (reservation instanceof Promise) {
-            // The request's bytes are valid only until its handler returns.
-            const copy = copyOf(one.method.request, admitted);
-            reservation
-              .then((granted) => {
-                release = granted;
-                // The write starts again, because the member's state may have changed during the wait.
-                if (granted === undefined || call.isCancelled) refuse();
-                else start(copy);
-              })
-              .catch((error: unknown) => {
-                onFault(error);
-                recording.fail(INTERNAL);
-              });
-          } else if (reservation === undefined) refuse();
-          else release = reservation;
-          return release !== undefined;
+      const line = new Reservation({
+        // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
+        // isAdmitted() comes first, because it also remembers the caller before the call can change that caller's password.
+        reserve: () =>
+          isAdmitted() && KEY_WRITES.has(name) && fields && audit.reserve
+            ? audit.reserve(fields, call.requestBytes)
+            : () => {},
+        call,
+        codec: one.method.request,
+        run: (message) => one.handler(message, call, recording),
+        refuse: () => {
+          record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+          reply.fail(TOO_MANY);
         },
+        fault: (error) => {
+          onFault(error);
+          recording.fail(INTERNAL);
+        },
+      });
+      const recording: typeof reply = {
+        mayRun: (admitted) => line.mayRun(admitted),
         queued: (candidate, mustWait) => {
           fields = { ...fields, ...fieldsOf(candidate) };
           if (mustWait) record('waiting', { about: aboutOf(fields) });
         },
         ok: (message) => {
-          release?.();
+          line.release();
           if (!isRead) record('ok', detailsOf(name, fields, message));
           reply.ok(message);
         },
         list: (list) => {
-          release?.();
+          line.release();
           const { response, header } = list;
           if (!isRead)
             record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
           reply.list(list);
         },
         fail: (failure) => {
-          release?.();
+          line.release();
           const isDenied = isDenial(failure);
           if (!isRead || isDenied) {
             const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
@@ -196,7 +179,7 @@ function auditedUnary(
         },
         whenCapacity: (then) => reply.whenCapacity(then),
       };
-      start(request);
+      line.start(request);
     },
   };
 }
