@@ -48,6 +48,8 @@ export interface EtcdOptions extends Partial<EtcdSettings> {
   readonly waitingBytesMax?: number;
   readonly unreadMs?: number;
   readonly isAudited?: boolean;
+  /** Returns true while the member is to give way to a second cluster. */
+  readonly isYielding?: () => boolean;
   readonly limits?: (callers: Callers) => RequestLimits;
   /** Serves TLS too. `client` stays plain. */
   readonly tls?: HttpTlsOptions | undefined;
@@ -62,6 +64,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     unreadMs,
     isAudited = false,
     auditLog,
+    isYielding,
     limits,
     tls,
     ...settings
@@ -78,6 +81,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   };
   const faults: unknown[] = [];
   const callers = new Callers(() => alone.door.rights());
+  if (isYielding !== undefined) callers.isYielding = isYielding;
   const requestLimits = limits?.(callers);
   const entries: AuditEntry[] = [];
   const audit = auditLog ?? { record: (entry: AuditEntry) => entries.push(entry) };

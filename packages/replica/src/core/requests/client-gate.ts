@@ -96,6 +96,7 @@ export class ClientGate {
     }
     door.read('linearizable', (result) => {
       if (!result.ok && result.code === 'stopped') done(result);
+      else if (purpose === 'data' && this.#isYielding()) done(YIELDING);
       else if (this.#canJudge || this.#helpsRecovery(purpose)) done(PASSED);
       else done(result.ok ? UNPROTECTED : BEHIND);
     });

@@ -159,6 +159,18 @@ describe('the gate for clients', () => {
     assert.equal(gate.isOpen, true);
   });
 
+  it('refuses a waiting call if the member has begun to give way meanwhile', () => {
+    const trio = new Trio();
+    trio.changeUnseen(ENABLE);
+    let isYielding = false;
+    const gate = new ClientGate(doorOf(trio.follower), { isYielding: () => isYielding });
+    const outcome = trio.outcome((done) => {
+      gate.pass('data', done);
+      isYielding = true;
+    });
+    assert.equal(outcome, 'no-leader');
+  });
+
   it('waits for authentication if that is required', () => {
     const trio = new Trio();
     const gate = new ClientGate(doorOf(trio.follower), { isAuthRequired: true });

@@ -29,6 +29,8 @@ export interface EtcdOwner {
    * which may have changed since the caller logged in.
    */
   readonly lossOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
+  /** Returns true while the member gives way to a second cluster. Only a call that waits must ask: ClientGate refuses new calls. */
+  readonly isYielding?: (() => boolean) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;
   readonly watchTimes: WatchTimes;

@@ -58,6 +58,7 @@ export interface Ticket {
 }
 
 export class Candidacy {
+  readonly #owner: EtcdOwner;
   readonly #candidates: Candidates;
   readonly #options: CandidacyOptions;
   readonly #done: Done<Ticket>;
@@ -65,6 +66,7 @@ export class Candidacy {
   #isOver = false;
 
   private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>) {
+    this.#owner = owner;
     this.#candidates = new Candidates(owner);
     this.#options = options;
     this.#done = done;
@@ -150,6 +152,11 @@ export class Candidacy {
 
   #win(ticket: Ticket): void {
     if (this.#isOver) return;
+    // A member that gives way refuses new lease renewals, which drives the holder out, and the second cluster grants the same lock too.
+    if (ticket.hasWaited && this.#owner.isYielding?.() === true) {
+      this.#giveUp(ticket, etcdFailure('NoLeader'));
+      return;
+    }
     this.#isOver = true;
     this.#done(succeeded(ticket));
   }

@@ -73,6 +73,7 @@ export class ServicesByCaller {
         cluster: clusterThrough(owner.cluster, door),
         refusalOf: (demand, call) => (call && this.#credentialsFailure(call)) ?? refusalOf(door, demand),
         lossOf: (demand) => lossOf(door, demand),
+        isYielding: () => callers.isYielding(),
       });
       return { door, served: new Map(served.map((one) => [one.method.path, one])) };
     });
