@@ -15,7 +15,8 @@ import type { Reach } from '../connection/client-command.js';
 import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
 import { messageOf, request } from '../connection/http.js';
 import { MigrationFailure } from './failure.js';
-import { Migration, type Progress } from './migration.js';
+import { type Grants, grantsOf, revokeOutdated, surplusOf } from './grants.js';
+import { Migration, type MigrationOptions, type Progress } from './migration.js';
 import type { Replacement } from './replacement.js';
 import { MARK_KEY, persistently } from './target.js';
 import { copyUsers } from './users.js';
@@ -54,9 +55,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   });
   if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
   try {
-    const onAccepted = async (): Promise<void> => {
-      if (usersFile !== undefined) await migrateUsers(io, source, target, usersFile);
-    };
+    const users = usersFile === undefined ? {} : userSteps(io, source, target, usersFile);
     const onProgress = reporter(io);
     const onReplace = ({ deleted, targetKeys }: Replacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
@@ -70,7 +69,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
       io.err(`${problem}: ${RESTART}\n`);
       return false;
     };
-    const callbacks = { onAccepted, onProgress, onReplace, raiseRevision };
+    const callbacks = { ...users, onProgress, onReplace, raiseRevision };
     const result = await Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
     const text = `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); source revision ${sourceRevision}, target revision ${targetRevision}\n`;
@@ -88,6 +87,29 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
     removeHandler();
     await Promise.all([source.close(), target.close()]);
   }
+}
+
+/** A watch reports no change of users and roles, so they are copied again at the cut-over. The first copy makes a wrong login fail early. */
+function userSteps(
+  io: CliIo,
+  source: Client,
+  target: Client,
+  file: string,
+): Pick<MigrationOptions, 'onAccepted' | 'onVerified'> {
+  let own: Grants = new Map();
+  return {
+    onAccepted: async () => {
+      own = await grantsOf(target);
+      await migrateUsers(io, source, target, file);
+    },
+    onVerified: async () => {
+      await revokeOutdated(source, target, own);
+      await migrateUsers(io, source, target, file);
+      for (const grant of await surplusOf(source, target)) {
+        io.err(`warning: only the target has the ${printable(grant)}: remove it unless it is meant to stay\n`);
+      }
+    },
+  };
 }
 
 async function migrateUsers(io: CliIo, source: Client, target: Client, file: string): Promise<void> {

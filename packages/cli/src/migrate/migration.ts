@@ -52,6 +52,8 @@ export interface MigrationOptions {
   readonly onReplace?: (replacement: Replacement) => void;
   /** Called when the target has passed all checks, before anything is written to it. */
   readonly onAccepted?: () => Promise<void>;
+  /** Called at the cut-over, once the keys are equal. If it rejects, another run continues the migration. */
+  readonly onVerified?: () => Promise<void>;
   /** Whether to cut over as soon as the target has caught up, without waiting for the `cutOver` signal. */
   readonly untilSynced: boolean;
   /** Abort this signal to start the cut-over. */
@@ -340,6 +342,7 @@ export class Migration {
         `the target is not a copy: ${here.keys} keys (${here.hash.slice(0, 16)}), the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }
+    await this.#options.onVerified?.();
     await this.#leases.look();
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
     // The progress marker goes last, so that the same command continues if this raise fails.

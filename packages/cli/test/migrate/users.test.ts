@@ -3,13 +3,24 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
+import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { call, runEtcd } from '@quorate/testkit/servers/server';
+import { call, runEtcd, until } from '@quorate/testkit/servers/server';
+import { MARK_KEY } from '../../src/migrate/target.js';
 import { copyUsers } from '../../src/migrate/users.js';
+
+/** Starts a real member, because all members of runEtcd() share one cluster id, which a migration refuses. */
+async function otherCluster(t: TestContext): Promise<{ readonly address: string; readonly target: Client }> {
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+  const { address } = servers.member(0);
+  const target = new Client({ endpoints: [address] });
+  t.after(() => target.close().then(() => servers.stop()));
+  return { address, target };
+}
 
 test('users and roles are copied, and a second time nothing changes', async (t) => {
   const [from, to] = [await runEtcd(t), await runEtcd(t)];
@@ -32,13 +43,46 @@ test('users and roles are copied, and a second time nothing changes', async (t) 
   assert.equal((await root.auth.status()).revision, revision);
 });
 
+test('the cut-over brings the changes of users and roles since the start, and names what only the target has', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const [from, to] = [await runEtcd(t), await otherCluster(t)];
+  const [source, target] = [new Client({ endpoints: [from.address] }), to.target];
+  t.after(() => source.close());
+  await target.auth.addUser('own');
+  for (const role of ['app', 'gone']) await source.auth.addRole(role);
+  for (const key of ['lowered', 'revoked']) await source.auth.grantPermission('app', 'readwrite', { key });
+  for (const user of ['anna', 'ben']) {
+    await source.auth.addUser(user);
+    for (const role of ['app', 'gone']) await source.auth.grantRole(user, role);
+  }
+  const words = ['migrate', '--from', from.address, '--to', to.address, '--users', path.join(dir, 'users')];
+  const others = process.listeners('SIGINT');
+  const migrated = quorate(words);
+  await until(async () => (await target.kv.get(MARK_KEY)) !== undefined, 'the progress marker is written');
+  await source.auth.deleteUser('anna');
+  await source.auth.deleteRole('gone');
+  await source.auth.revokeRole('ben', 'app');
+  await source.auth.revokePermission('app', { key: 'revoked' });
+  await source.auth.grantPermission('app', 'read', { key: 'lowered' });
+  await source.auth.addUser('carl');
+  // Only the command gets the interrupt, because the test kit would stop the target.
+  for (const listener of process.listeners('SIGINT')) if (!others.includes(listener)) listener('SIGINT');
+  const { code, err } = await migrated;
+  assert.equal(code, 0, err);
+  assert.deepEqual(await target.auth.users(), ['ben', 'carl', 'own']);
+  assert.deepEqual([await target.auth.roles(), await target.auth.rolesOf('ben')], [['app'], []]);
+  assert.deepEqual(await target.auth.permissionsOf('app'), await source.auth.permissionsOf('app'));
+  assert.deepEqual(err.match(/only the target has [^:]*/gu), ['only the target has the user "own"']);
+});
+
 test('a target that is refused gets no users', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  const [from, to] = [await runEtcd(t), await runEtcd(t)];
+  const [from, to] = [await runEtcd(t), await otherCluster(t)];
   await call(from, SERVICES['etcdserverpb.Auth'].UserAdd, { name: 'anna', options: { noPassword: true } });
-  await to.member.kv.put('a', '1');
-  const { code } = await quorate([
+  await to.target.kv.put('a', '1');
+  const { code, err } = await quorate([
     'migrate',
     '--from',
     from.address,
@@ -47,7 +91,8 @@ test('a target that is refused gets no users', async (t) => {
     '--users',
     path.join(dir, 'users'),
   ]);
-  assert.deepEqual([code, to.member.door.rights().auth.users.size], [1, 0]);
+  assert.match(err, /the target is not empty/u);
+  assert.deepEqual([code, await to.target.auth.users()], [1, []]);
 });
 
 test('the responses of etcd 3.4 to logins tell that it asks for users, and who has no password', async (t) => {
