@@ -80,8 +80,9 @@ async function currentRevision({ client, reach }: Pick<BackupSource, 'client' | 
   } catch (error) {
     if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
-  // A learner serves backups, but linearizable reads only through the HTTP API. The status fails if the learner has refused the login.
-  await client.maintenance.status();
+  // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even while it gives way to a second
+  // cluster. A read of any key fails then, and also if the learner has refused the login.
+  await client.kv.get('any', { consistency: 'serializable' });
   await succeed(reach, { method: 'GET', path: '/cluster/members' });
   return 0;
 }

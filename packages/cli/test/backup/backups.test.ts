@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import type { Failure, MemberDoor } from '@quorate/replica';
-import { nobodyAt } from '@quorate/testkit/servers/command-line';
+import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
-import { doorWith } from '@quorate/testkit/servers/server';
+import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
 import { backupWarning, bestSurvivor } from '../../src/cluster/survivor.js';
 
 const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
@@ -44,6 +44,15 @@ testModes(
     assert.equal(keysOf(out), login === 'password' ? 1 : 0);
   },
 );
+
+test('a learner that gives way to a second cluster gives a backup only with --stale', async (t) => {
+  const door = (own: MemberDoor): MemberDoor => doorWith(own, { isLearner: () => true });
+  const { address } = await runPlain(t, { door, isYielding: () => true });
+  const save = ['snapshot', 'save', backupFile(t), '-e', address, '--timeout', '500ms'];
+  const refused = await plainQuorate(save);
+  assert.equal(refused.code, 4, refused.err);
+  assert.equal((await plainQuorate([...save, '--stale'])).code, 0);
+});
 
 testModes('a backup that is older than its proof, as a proxy may give it, is not kept', async (t, mode) => {
   const behind = await mode.runEtcd(t);
