@@ -44,6 +44,9 @@ async function restoresScheduledBackup({ pods, release }: Installed): Promise<vo
   const [old, saved = ''] = readdirSync(folder).toSorted();
   assert.equal(old, 'quorate-2026-01-02T00-00-00.db');
 
+  await put(pods, 'quorate-0', 'unsaved');
+  const before = (await pods.cluster.member('quorate-0').status())?.revision ?? Infinity;
+
   const claims = pods.names.map((name) => `data-${name}`);
   await pods.scale(0);
   for (const claim of claims) pods.deleteClaim(claim);
@@ -52,6 +55,8 @@ async function restoresScheduledBackup({ pods, release }: Installed): Promise<vo
   await pods.scale(3);
   await pods.settle();
   await expectKey(pods, 'quorate-2', 'saved');
+  const after = (await pods.cluster.member('quorate-2').status())?.revision ?? 0;
+  assert.ok(after > before, `the revision, and so the fencing tokens, went from ${before} back to ${after}`);
 }
 
 /** Follows "Restore" of docs/operating/kubernetes.md. */
