@@ -6,7 +6,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client, ClientError } from '@quorate/client';
-import { SERVICES } from '@quorate/proto';
+import { type ResponseHeader, SERVICES } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { settingsOf } from '../connection/client.js';
@@ -25,9 +25,12 @@ export interface BackupSource {
   readonly client: Client;
   /** This member alone, for requests to the HTTP API. */
   readonly reach: Reach;
-  /** Revision that a current backup has at least, or 0 if unknown. */
-  readonly revision: number;
+  /** Undefined with `stale`. */
+  readonly proof: Proof | undefined;
 }
+
+/** A current backup is of this cluster, and has at least this revision. */
+export type Proof = Pick<ResponseHeader, 'clusterId' | 'revision'>;
 
 /** Time for a member to prove that it is current. It is long enough for an election. */
 const PROOF_TIMEOUT_MS = 10_000;
@@ -58,9 +61,9 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
     chosen = await Promise.any(
       members.map(async (member, index) => {
         await delay(index * HEAD_START_MS, undefined, { signal: decided.signal });
-        if (!stale) return { ...member, revision: await currentRevision(member) };
+        if (!stale) return { ...member, proof: await proveCurrent(member) };
         await member.client.maintenance.status();
-        return { ...member, revision: 0 };
+        return { ...member, proof: undefined };
       }),
     );
     return chosen;
@@ -72,19 +75,22 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
   }
 }
 
-async function currentRevision({ client, reach }: Pick<BackupSource, 'client' | 'reach'>): Promise<number> {
+async function proveCurrent({ client, reach }: Pick<BackupSource, 'client' | 'reach'>): Promise<Proof | undefined> {
   try {
     // The list of alarms is the linearizable read that needs no permission on a key, and that no alarm forbids.
     const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
-    return header?.revision ?? 0;
+    return header;
   } catch (error) {
     if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
   // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even while it gives way to a second
   // cluster. A read of any key fails then, and also if the learner has refused the login.
-  await client.kv.get('any', { consistency: 'serializable' });
+  const { header } = await client.call(SERVICES['etcdserverpb.KV'].Range, {
+    key: Buffer.from('any'),
+    serializable: true,
+  });
   await succeed(reach, { method: 'GET', path: '/cluster/members' });
-  return 0;
+  return header;
 }
 
 /** A member waits for a leader before it refuses a login, so the deadline may pass first. */

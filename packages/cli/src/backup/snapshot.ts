@@ -9,7 +9,7 @@ import { backupWarning } from '../cluster/survivor.js';
 import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
 import { clientFailure } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
-import { chooseSource, isNoLeader, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
+import { chooseSource, isNoLeader, type Proof, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
 import {
   inspectFile,
@@ -28,12 +28,11 @@ export interface SaveOptions extends SourceOptions {
 
 export async function snapshotSave(io: CliIo, file: string, options: SaveOptions): Promise<void> {
   const { timeoutMs, overwrite, json, stale } = options;
-  const { address, client, reach, revision } = await chooseSource(options);
-  // A proxy at the endpoint may send the proof and the backup to different members.
+  const { address, client, reach, proof } = await chooseSource(options);
   const check = (summary: SnapshotSummary): void => {
-    if (summary.revision >= revision) return;
-    const message = `${address}: the backup has revision ${summary.revision}, but the cluster has ${revision}: try again, or name a member as the endpoint`;
-    throw new CliFailure(EXIT.unavailable, message);
+    const problem = proof && mismatch(summary, proof);
+    if (problem === undefined) return;
+    throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or name a member as the endpoint`);
   };
   try {
     const pieces = client.maintenance.snapshot({ deadlineMs: timeoutMs });
@@ -54,6 +53,15 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   } finally {
     await client.close();
   }
+}
+
+/** A proxy at the endpoint may send the proof and the backup to different members, even of different clusters. */
+function mismatch({ clusterId, revision }: SnapshotSummary, proof: Proof): string | undefined {
+  if (BigInt(clusterId) !== proof.clusterId) {
+    return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${proof.clusterId.toString(16)} confirmed that it is current`;
+  }
+  if (revision < proof.revision) return `the backup has revision ${revision}, but the cluster has ${proof.revision}`;
+  return undefined;
 }
 
 async function warnOfLog(io: CliIo, reach: Reach, address: string, summary: SnapshotSummary): Promise<void> {

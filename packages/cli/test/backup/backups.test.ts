@@ -65,6 +65,21 @@ testModes('a backup that is older than its proof, as a proxy may give it, is not
   assert.match(err, /the backup has revision 1, but the cluster has 2/);
 });
 
+for (const role of ['voter', 'learner']) {
+  test(`a backup of another cluster than that of the ${role} that gave the proof is not kept`, async (t) => {
+    const door = (own: MemberDoor): MemberDoor =>
+      doorWith(own, {
+        header: Object.create(own.header, { clusterId: { value: 2 } }) as MemberDoor['header'],
+        isLearner: () => role === 'learner',
+      });
+    const { address } = await runPlain(t, { door });
+    const file = backupFile(t);
+    const { code, err } = await plainQuorate(['snapshot', 'save', file, '-e', address]);
+    assert.deepEqual([code, existsSync(file)], [4, false]);
+    assert.match(err, /the backup is of cluster \w+, but cluster 2 confirmed/);
+  });
+}
+
 test('the survivor to keep has the highest last term, and then the longest log', () => {
   const deposed = { name: 'deposed', lastTerm: 2, lastIndex: 50, appliedIndex: 10 };
   const lagging = { name: 'lagging', lastTerm: 3, lastIndex: 12, appliedIndex: 12 };
