@@ -7,6 +7,7 @@
  *
  * When a lease expires in the source, the migration replays the deletion of its keys. The target's lease is left to expire.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError } from '@quorate/client';
 import { persistently } from './target.js';
 
@@ -90,6 +91,16 @@ export class LeaseMirror {
       ...ids.filter((id) => !this.#leases.has(id)).map((id) => () => this.#copy(id).then(() => undefined)),
       ...[...this.#leases.values()].filter(({ lookMs }) => lookMs <= nowMs).map((one) => () => this.#follow(one)),
     ]);
+  }
+
+  /** Calls look() while `work` is pending, and once more afterwards. A step that outlasts a TTL would otherwise cost the lease's keys. */
+  async during<T>(work: Promise<T>): Promise<T> {
+    const ended = Promise.allSettled([work]).then(() => true);
+    for (let hasEnded = false; !hasEnded; ) {
+      hasEnded = await Promise.race([ended, delay(LOOK_MIN_MS, false, { ref: false })]);
+      await this.look();
+    }
+    return work;
   }
 
   /** Copies a lease to the target. Returns false if the source no longer has it. */

@@ -52,7 +52,7 @@ export interface MigrationOptions {
   readonly onReplace?: (replacement: Replacement) => void;
   /** Called when the target has passed all checks, before anything is written to it. */
   readonly onAccepted?: () => Promise<void>;
-  /** Called at the cut-over, once the keys are equal. If it rejects, another run continues the migration. */
+  /** Called at the cut-over, each time that the keys are found equal. If it rejects, another run continues the migration. */
   readonly onVerified?: () => Promise<void>;
   /** Whether to cut over as soon as the target has caught up, without waiting for the `cutOver` signal. */
   readonly untilSynced: boolean;
@@ -142,7 +142,8 @@ export class Migration {
       try {
         await this.#copy();
         const end = await this.#follow();
-        if (end !== undefined) return await this.#finish(end);
+        const result = end === undefined ? undefined : await this.#finish(end);
+        if (result !== undefined) return result;
       } catch (error) {
         if (!(error instanceof ClientError) || !isRestart(error)) throw error;
       }
@@ -333,17 +334,19 @@ export class Migration {
     this.#changes += 1;
   }
 
-  async #finish(end: number): Promise<MigrationResult> {
-    const { source, target } = this.#options;
+  /** Resolves with undefined if the target has lost a lease, in which case the keys must be compared again. */
+  async #finish(end: number): Promise<MigrationResult | undefined> {
+    const { source, target, onVerified } = this.#options;
     this.#report('verify', 0);
-    const [there, here] = await Promise.all([contentsOf(source, end), contentsOf(target)]);
+    const [there, here] = await this.#leases.during(Promise.all([contentsOf(source, end), contentsOf(target)]));
+    if (this.#leases.takeLoss()) return undefined;
     if (there.keys !== here.keys || there.hash !== here.hash) {
       throw new MigrationFailure(
         `the target is not a copy: ${here.keys} keys (${here.hash.slice(0, 16)}), the source has ${there.keys} (${there.hash.slice(0, 16)}) at revision ${end}; did another client write to the target?`,
       );
     }
-    await this.#options.onVerified?.();
-    await this.#leases.look();
+    if (onVerified !== undefined) await this.#leases.during(onVerified());
+    if (this.#leases.takeLoss()) return undefined;
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
     // The progress marker goes last, so that the same command continues if this raise fails.
     if (this.#raisedAbove !== Infinity) await this.#options.raiseRevision?.(revision + REVISION_MARGIN);

@@ -7,7 +7,7 @@ import { describe, type TestContext, test } from 'node:test';
 import { Client, type KeyValue } from '@quorate/client';
 import type { Member, MemberDoor } from '@quorate/replica';
 import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
-import { doorWith, runEtcd } from '@quorate/testkit/servers/server';
+import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
 import { Difference, type SourceKey, type TargetKey } from '../../src/migrate/difference.js';
 import { Migration, type MigrationOptions } from '../../src/migrate/migration.js';
 import type { Replacement } from '../../src/migrate/replacement.js';
@@ -112,6 +112,33 @@ describe('a migration', () => {
     await assert.rejects(both.migrate({ onProgress: failAtVerify }), { code: 'ERR_ASSERTION' });
     await both.migrate({ raiseRevision: raiserOf(both.member) });
     await assertNotLowered(both, ['a']);
+  });
+
+  test('keeps a lock whose lease is shorter than the cut-over', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    const lease = await source.leases.grant(2);
+    await source.kv.put('lock/1', 'holder', { lease: lease.id });
+    const onVerified = async (): Promise<void> => {
+      const { id } = await target.leases.grant(2, { keepAlive: false });
+      await until(async () => !(await target.leases.list()).includes(id), 'a lease of the same TTL has expired');
+    };
+    await migrate({ onVerified });
+    assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
+  });
+
+  test('copies a lock again if the target loses its lease after the comparison', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    const lease = await source.leases.grant(2);
+    await source.kv.put('lock/1', 'holder', { lease: lease.id });
+    let comparisons = 0;
+    const onVerified = async (): Promise<void> => {
+      comparisons += 1;
+      if (comparisons > 1) return;
+      await target.leases.revoke(lease.id);
+      await until(async () => (await target.leases.list()).includes(lease.id), 'the lease is granted again');
+    };
+    await migrate({ onVerified });
+    assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
   });
 
   test('keeps who leads an election, also from a source whose lists of keys say nothing of leases', async (t) => {
