@@ -14,13 +14,19 @@ const MEMBER_TIMEOUT_MS = 2000;
 /** Timeout of the second round. A member that has just started waits for a leader before it answers, and must not be taken for lost. */
 const PATIENT_TIMEOUT_MS = 10_000;
 
+/** The response to `GET /cluster/status`. */
+interface ServedStatus extends MemberStatus {
+  /** The reason why the member gives way to a second cluster, if it does. */
+  readonly givesWay?: string;
+}
+
 export interface MemberRow {
   readonly id: number;
   readonly name: string;
   /** The member's address, or '' if it has not reported one. */
   readonly address: string;
   /** Undefined if the member did not respond, in which case `problem` gives the reason. */
-  readonly status: MemberStatus | undefined;
+  readonly status: ServedStatus | undefined;
   readonly problem: string | undefined;
   /** Whether the member responded with an error, which shows that it is not lost. */
   readonly isRefusing?: boolean;
@@ -69,12 +75,13 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
   const rows = await Promise.all(newest.members.map((member) => row(ask, member, views)));
   const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);
+  const answering = rows.flatMap(({ status: view }) => view ?? []);
   const remarks = [
     ...(answers === asked ? [] : asked.problems),
     ...strangers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
+    ...givingWay([...answering, ...strangers]),
     ...problemsOf(rows),
   ];
-  const answering = rows.flatMap(({ status: view }) => view ?? []);
   const voters = newest.members.filter(({ voter }) => voter);
   // A follower's word counts, because the leader may only be out of this command's reach, as behind a forwarded port. A learner's does
   // not: it never starts an election, so it goes on naming a dead leader.
@@ -104,6 +111,14 @@ async function askAll(
     views: answers.flatMap((answer) => ('problem' in answer ? [] : [answer])),
     problems: answers.flatMap((answer) => ('problem' in answer ? [answer.problem] : [])),
   };
+}
+
+function givingWay(views: readonly ServedStatus[]): readonly string[] {
+  return views.flatMap(({ name, givesWay }) =>
+    givesWay === undefined
+      ? []
+      : `${name} gives way to a second cluster, and serves no client: ${givesWay} (docs/operating/bootstrap.md)`,
+  );
 }
 
 /** One line per problem, with advice. */

@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
+import { quorate } from '@quorate/testkit/servers/command-line';
 import { expectStatus, startCluster } from './support.js';
 
 it('a bootstrap member that lost its directory waits for the others, bootstraps alone, and is not ready once they are back', async () => {
@@ -24,6 +25,8 @@ it('a bootstrap member that lost its directory waits for the others, bootstraps 
     const probe = await founder.call({ method: 'GET', path: '/readyz' });
     expectStatus(probe, 503);
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);
+    const { out } = await quorate(['status', '-e', founder.address]);
+    assert.match(out, /^node1 gives way to a second cluster, and serves no client: node1 is a cluster of its own/m);
     // The bootstrap member's log tells the operator to restart it with an empty data directory. Check that this advice works.
     await founder.kill('SIGTERM');
     founder.wipe();

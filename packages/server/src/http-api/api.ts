@@ -203,7 +203,7 @@ export class HttpApi implements RequestHandler {
       case 'POST /register-follower':
         return this.#register(request, handlers?.cluster);
       case 'GET /cluster/status':
-        return withMember(({ cluster }) => cluster.status());
+        return withMember(({ cluster }) => cluster.status(this.health.misplaced));
       case 'GET /cluster/members':
         return withMember(({ cluster }) => cluster.members(query));
       case 'POST /cluster/members':

@@ -64,8 +64,9 @@ export class ClusterCalls {
     }
   }
 
-  status(): HttpResponse {
-    const status = this.#cluster.status();
+  /** `givesWay` is the reason why this member gives way to a second cluster, if it does. */
+  status(givesWay?: string): HttpResponse {
+    const status = { ...this.#cluster.status(), ...(givesWay !== undefined && { givesWay }) };
     const isFounding = status.leaderId === 0 && this.#founders !== undefined;
     return answers.json(200, isFounding ? { ...status, founders: this.#founders } : status);
   }
