@@ -46,8 +46,10 @@ testModes(
 );
 
 test('a learner that gives way to a second cluster gives a backup only with --stale', async (t) => {
-  const door = (own: MemberDoor): MemberDoor => doorWith(own, { isLearner: () => true });
-  const { address } = await runPlain(t, { door, isYielding: () => true });
+  const { address } = await runPlain(t, {
+    door: (own) => doorWith(own, { isLearner: () => true }),
+    isYielding: () => true,
+  });
   const save = ['snapshot', 'save', backupFile(t), '-e', address, '--timeout', '500ms'];
   const refused = await plainQuorate(save);
   assert.equal(refused.code, 4, refused.err);
@@ -67,12 +69,13 @@ testModes('a backup that is older than its proof, as a proxy may give it, is not
 
 for (const role of ['voter', 'learner']) {
   test(`a backup of another cluster than that of the ${role} that gave the proof is not kept`, async (t) => {
-    const door = (own: MemberDoor): MemberDoor =>
-      doorWith(own, {
-        header: Object.create(own.header, { clusterId: { value: 2 } }) as MemberDoor['header'],
-        isLearner: () => role === 'learner',
-      });
-    const { address } = await runPlain(t, { door });
+    const { address } = await runPlain(t, {
+      door: (own) =>
+        doorWith(own, {
+          header: Object.create(own.header, { clusterId: { value: 2 } }) as MemberDoor['header'],
+          isLearner: () => role === 'learner',
+        }),
+    });
     const file = backupFile(t);
     const { code, err } = await plainQuorate(['snapshot', 'save', file, '-e', address]);
     assert.deepEqual([code, existsSync(file)], [4, false]);

@@ -87,7 +87,7 @@ const LEFT_OUT: Readonly<Record<string, string>> = {
 /** Matches the exports that the fuzzer skips: error classes, and helpers for display, logging and tests. */
 const FOR_OTHERS = /Error$|^raft\.(?:describe|check|snapshotState)/;
 /** Types that the fuzzer skips: internal types that the public API happens to expose, and the server's per-request permission checks. */
-const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|replica\.StoreRights$|recipes\.)/;
+const MACHINERY = /^(?:raft\.Core$|client\.ClientStore$|(?:replica|store)\.StoreRights$|api\.)/;
 /**
  * Types that the fuzzer treats as a simpler type. A MemberStore counts as a plain Member, so only Member's functions are called. The
  * additional functions of MemberStore are tested in packages/api.
@@ -391,7 +391,7 @@ function fitOf(surface: Surface, { parameters, hasRest }: Signature, values: rea
 /** Returns the outcome of a failed call if the error is a documented one. Returns undefined for any other error. */
 function outcomeOf(name: string, error: unknown, fit: Fit): replica.Outcome | undefined {
   if (isOwnFailure(error)) return 'invalid';
-  if (name.startsWith('replica.')) return error instanceof replica.QuorateError ? error.outcome : undefined;
+  if (/^(?:replica|store)\./.test(name)) return error instanceof replica.QuorateError ? error.outcome : undefined;
   if (name.startsWith('client.')) return error instanceof client.ClientError ? error.outcome : undefined;
   if (
     error instanceof RangeError ||

@@ -113,8 +113,8 @@ const TRANSACTIONS = 110_000;
  * stay in memory, as on a follower that installs a snapshot.
  */
 const LOADER = `
-  import { nodePlatform } from ${urlOf('adapters/platform')};
-  import { putOf, Store } from ${urlOf('store/index')};
+  import { nodePlatform } from ${urlOf('adapters/system/platform')};
+  import { putOf, Store } from ${JSON.stringify(import.meta.resolve('@quorate/store'))};
   const store = new Store(nodePlatform);
   for (let n = 0; n < ${TRANSACTIONS}; n++) {
     const success = [putOf('b' + n, new Uint8Array(1)), putOf('a' + n, new Uint8Array(1))];
