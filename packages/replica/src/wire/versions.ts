@@ -9,6 +9,7 @@
  *     2   release 0.2.0: hellos offer a range of versions, the cluster has a version, and revisions can be raised
  *     3   release 0.3.0: commands have an author, and there are users and roles
  *     4   release 0.4.0: changes of membership name their caller, hellos prove the join token, and leases have an owner
+ *     5   release 0.5.0: the TTL of a key runs while no member does, and the store checks rate limits
  *
  * To add a message, command or snapshot format that the previous release cannot read:
  * 1. Raise `highest` and the release's minor version together, and keep supporting the previous version.
@@ -23,7 +24,7 @@ export interface Versions {
 }
 
 /** Versions that this program supports. */
-export const VERSIONS: Versions = { lowest: 1, highest: 4 };
+export const VERSIONS: Versions = { lowest: 1, highest: 5 };
 
 /**
  * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version
