@@ -5,6 +5,7 @@
  *              poll()           watchers that are behind read the store's history, a slice at a time (catch-up.ts)
  *     gather()                  buffers published events until deliver(), so that several commands need only one sink call
  *     watch()                   opens a watcher, which must catch up unless it starts after the frontier
+ *                               or a waiter for a lock, which gets one event (wait-queues.ts)
  *     sink backpressure         pauses the watcher; resume() continues where it stopped
  *
  * The hub buffers nothing for slow sinks; their watchers catch up from the store's history instead. A slow or dead client therefore uses no
@@ -30,6 +31,7 @@ import {
   type WatchSink,
   type WatchStats,
 } from './types.js';
+import { WaitQueues } from './wait-queues.js';
 import { HubWatcher, type Match, type WatcherOwner, WatcherSet } from './watcher-set.js';
 
 /**
@@ -54,6 +56,7 @@ export class WatchHub {
   readonly #owner: WatchHubOwner;
   readonly #catchUp: CatchUp;
   readonly #watcherOwner: WatcherOwner;
+  readonly #waitQueues: WaitQueues;
   #synced: WatcherSet;
   #frontier: number;
   #watchers = 0;
@@ -104,6 +107,12 @@ export class WatchHub {
       resume: (watcher) => this.#resume(watcher),
       close: (watcher) => this.#close(watcher),
     };
+    this.#waitQueues = new WaitQueues({
+      store: source,
+      watch: (options, sink) => this.watch(options, sink),
+      requestTurn: () => owner.requestTurn(),
+      faulted: (error) => owner.faulted(error),
+    });
   }
 
   /** The last revision that all synced watchers have received. */
@@ -113,12 +122,12 @@ export class WatchHub {
 
   /** Whether the hub has reached its maximum number of watchers. */
   get isFull(): boolean {
-    return this.#watchers >= this.limits.watchersMax;
+    return this.#watchers + this.#waitQueues.waiters >= this.limits.watchersMax;
   }
 
   /** Whether poll() has something to do. */
   get hasWork(): boolean {
-    return this.#catchUp.hasWork;
+    return this.#catchUp.hasWork || this.#waitQueues.hasWork;
   }
 
   /** Number of events delivered, counted once per watcher. */
@@ -128,7 +137,7 @@ export class WatchHub {
 
   get stats(): WatchStats {
     return {
-      watchers: this.#watchers,
+      watchers: this.#watchers + this.#waitQueues.waiters,
       slowWatchers: this.#watchers - this.#synced.size,
       pendingWatchers: this.#catchUp.pending,
       eventsDelivered: this.#eventsDelivered,
@@ -173,6 +182,8 @@ export class WatchHub {
     assert(!this.isFull, () => `more than ${this.limits.watchersMax} watchers`);
     assert(rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd, () => 'a watch of an empty range');
     assert(Number.isSafeInteger(startRevision) && startRevision >= 0, () => `a watch from ${startRevision}`);
+    const waiter = this.#waitQueues.wait(options, sink);
+    if (waiter !== undefined) return waiter;
     const store = this.#source();
     if (this.#watchers === 0) {
       // Nothing is published while there are no watchers, so skip ahead to the store's current revision.
@@ -256,14 +267,15 @@ export class WatchHub {
    * Catching up is skipped if this method is called from a sink, or between gather() and deliver().
    */
   poll(budget: number): boolean {
-    if (this.#isPolling || this.#isPublishing || this.#isGathering) return this.#catchUp.hasWork;
+    if (this.#isPolling || this.#isPublishing || this.#isGathering) return this.hasWork;
     this.#isPolling = true;
     try {
+      this.#waitQueues.poll();
       this.#catchUp.run(budget);
     } finally {
       this.#isPolling = false;
     }
-    return this.#catchUp.hasWork;
+    return this.hasWork;
   }
 
   #collectFrom(store: Store): void {

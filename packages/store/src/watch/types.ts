@@ -12,6 +12,11 @@ export interface WatchOptions extends KeyRange {
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
+  /**
+   * Number of holders that a lock or semaphore allows. If above 0, the watcher gets one event, when the key that was created at
+   * `startRevision` becomes a holder.
+   */
+  readonly holdersMax?: number | undefined;
 }
 
 /**

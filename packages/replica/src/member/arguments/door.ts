@@ -45,6 +45,7 @@ const watchOptions = checks.record<WatchOptions>({
   previous: unsetFlag,
   noPut: unsetFlag,
   noDelete: unsetFlag,
+  holdersMax: checks.optional(checks.integer(0)),
 });
 
 export class CheckedDoor implements MemberDoor {

@@ -109,6 +109,7 @@ export class WatchStream implements WatchOwner {
       previous: prevKv,
       noPut: request.filters.includes('NOPUT'),
       noDelete: request.filters.includes('NODELETE'),
+      holdersMax: safeInteger(request.holdersMax),
     };
     const watch = new SingleWatch(this, id, options, { mayFragment: fragment, wantsProgress: progressNotify });
     this.#watches.set(id, watch);

@@ -1,0 +1,295 @@
+/**
+ * Wakes the waiters of locks, semaphores and elections, one for each hand-over.
+ *
+ * A place in the wait queue `NAME` is a key `NAME/<lease ID in hex>` that has this lease. The oldest `holdersMax` places are the holders. A
+ * client cannot learn cheaply when its place becomes a holder: it must read the older places again after each deletion. So a member reads
+ * the places once, follows them with one watcher, and tells each waiter. Nothing of this is replicated or stored.
+ *
+ * A waiter is a watch of the prefix `NAME/` with `holdersMax`, which starts at the create revision of its place. It gets one of these:
+ * - A put of its key with version 0, which no real put has: the place is a holder.
+ * - The event that ended its place.
+ * - WatchSink.compacted(), if the place ended before the watch began, or if the member missed changes.
+ *
+ * A watch that this module declines is an ordinary one, as at etcd. Its first event is the real put of the place, which tells the client
+ * to read the queue itself.
+ */
+import { type Key, type KeyValue, NO_LEASE, rangeOf } from '../model/types.js';
+import type { Store } from '../store.js';
+import type { WatchEvent, Watcher, WatchHubOwner, WatchOptions, WatchSink } from './types.js';
+
+/** Maximum number of keys that are read to find a queue's places. The read takes one turn, and other requests wait for it. */
+const KEYS_MAX = 50_000;
+const HEX_DIGITS = /^[0-9a-f]{1,16}$/;
+const NO_VALUE = new Uint8Array(0);
+
+export interface WaitQueuesOwner extends WatchHubOwner {
+  store(): Store;
+  /** Opens an ordinary watcher. */
+  watch(options: WatchOptions, sink: WatchSink): Watcher;
+}
+
+export class WaitQueues {
+  /** Number of open waiters. */
+  waiters = 0;
+  readonly #owner: WaitQueuesOwner;
+  /** The queues by prefix. A queue stays until it is empty, so that its places are read only once. */
+  readonly #queues = new Map<Key, WaitQueue>();
+  /** New waiters whose outcome was known at once. A sink must not be called before its watcher is returned. */
+  #due: (() => void)[] = [];
+
+  constructor(owner: WaitQueuesOwner) {
+    this.#owner = owner;
+  }
+
+  get hasWork(): boolean {
+    return this.#due.length > 0;
+  }
+
+  poll(): void {
+    const due = this.#due;
+    if (due.length === 0) return;
+    this.#due = [];
+    for (const settle of due) settle();
+  }
+
+  /** Opens a waiter. Returns undefined if the watch must be an ordinary one. */
+  wait({ key, rangeEnd, startRevision, holdersMax = 0 }: WatchOptions, sink: WatchSink): Watcher | undefined {
+    if (holdersMax <= 0 || startRevision === 0 || !key.endsWith('/') || rangeEnd !== `${key.slice(0, -1)}0`)
+      return undefined;
+    this.#queues.get(key)?.endIfUnused(holdersMax);
+    const queue = this.#queues.get(key) ?? this.#open(key, holdersMax);
+    if (queue?.holdersMax !== holdersMax) return undefined;
+    this.waiters += 1;
+    const waiter = new Waiter(startRevision, sink, this.#owner, () => {
+      this.waiters -= 1;
+      queue.remove(waiter);
+    });
+    const settle = queue.add(waiter);
+    if (settle !== undefined && this.#due.push(settle) === 1) this.#owner.requestTurn();
+    return waiter;
+  }
+
+  #open(prefix: Key, holdersMax: number): WaitQueue | undefined {
+    const store = this.#owner.store();
+    const range = { key: `${prefix}0`, rangeEnd: `${prefix}g` };
+    const counted = store.range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
+    if (counted.kind !== 'range' || counted.count > KEYS_MAX) return undefined;
+    const read = store.range(rangeOf(range.key, range.rangeEnd));
+    if (read.kind !== 'range') return undefined;
+    const queue = new WaitQueue(prefix, holdersMax, read, {
+      watch: (sink) =>
+        this.#owner.watch(
+          { ...range, startRevision: read.revision + 1, previous: false, noPut: false, noDelete: false },
+          sink,
+        ),
+      ended: () => this.#queues.delete(prefix),
+    });
+    this.#queues.set(prefix, queue);
+    return queue;
+  }
+}
+
+interface Place extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
+  isHolder: boolean;
+}
+
+interface WaitQueueOwner {
+  /** Watches the queue's keys from the revision after the read. */
+  watch(sink: WatchSink): Watcher;
+  ended(): void;
+}
+
+class WaitQueue implements WatchSink {
+  readonly holdersMax: number;
+  readonly #prefix: Key;
+  readonly #owner: WaitQueueOwner;
+  readonly #watcher: Watcher;
+  readonly #readAt: number;
+  readonly #places = new Map<Key, Place>();
+  /** The places by create revision. */
+  readonly #created = new Map<number, Place>();
+  /** The places that are not holders, oldest first. */
+  readonly #waiting = new Set<Place>();
+  /** One iterator for all hand-overs, because a new one would pass every deleted entry again. It is never advanced beyond the last place. */
+  readonly #oldest: Iterator<Place, undefined> = this.#waiting.values();
+  /** The waiters by the create revision of their place. A place has several while a client reconnects. */
+  readonly #waiters = new Map<number, Set<Waiter>>();
+  #isEnded = false;
+
+  constructor(
+    prefix: Key,
+    holdersMax: number,
+    read: { readonly keyValues: readonly KeyValue[]; readonly revision: number },
+    owner: WaitQueueOwner,
+  ) {
+    this.holdersMax = holdersMax;
+    this.#prefix = prefix;
+    this.#owner = owner;
+    this.#readAt = read.revision;
+    const places = read.keyValues.filter((found) => this.#isPlace(found));
+    for (const place of places.toSorted((one, other) => one.createRevision - other.createRevision)) this.#enter(place);
+    this.#admit();
+    this.#watcher = owner.watch(this);
+  }
+
+  /** The last revision whose changes are in this queue. */
+  get #revision(): number {
+    return Math.max(this.#readAt, this.#watcher.revision);
+  }
+
+  /** Adds a waiter. If its outcome is known already, returns a function that reports the outcome. */
+  add(waiter: Waiter): (() => void) | undefined {
+    const { createRevision } = waiter;
+    this.#waiters.set(createRevision, (this.#waiters.get(createRevision) ?? new Set<Waiter>()).add(waiter));
+    const place = this.#created.get(createRevision);
+    const revision = this.#revision;
+    if (place?.isHolder === true) return () => this.#wake(place);
+    // A member that lags behind the client has yet to see the place.
+    return place === undefined && createRevision <= revision ? () => waiter.compacted(revision + 1) : undefined;
+  }
+
+  remove(waiter: Waiter): void {
+    const waiters = this.#waiters.get(waiter.createRevision);
+    waiters?.delete(waiter);
+    if (waiters?.size === 0) this.#waiters.delete(waiter.createRevision);
+    this.#endIfEmpty();
+  }
+
+  /** Makes way for a queue with another number of holders, unless somebody waits here. */
+  endIfUnused(holdersMax: number): void {
+    if (holdersMax !== this.holdersMax && this.#waiters.size === 0) this.#end();
+  }
+
+  events(events: readonly WatchEvent[]): boolean {
+    // Update the whole queue before calling any sink, because a sink may open or close waiters.
+    const ends: (readonly [Place, WatchEvent])[] = [];
+    for (const event of events) {
+      const place = this.#places.get(event.keyValue.key);
+      const isPlace = event.type === 'put' && this.#isPlace(event.keyValue);
+      if (place === undefined && isPlace) this.#enter(event.keyValue);
+      if (place === undefined || isPlace) continue;
+      this.#leave(place);
+      ends.push([place, event]);
+    }
+    const admitted = this.#admit();
+    for (const [place, event] of ends) this.#tell(place, event);
+    for (const place of admitted) this.#wake(place);
+    this.#endIfEmpty();
+    return true;
+  }
+
+  compacted(compactRevision: number): void {
+    this.#end();
+    for (const waiters of this.#waiters.values()) for (const waiter of waiters) waiter.compacted(compactRevision);
+  }
+
+  #isPlace({ key, lease }: KeyValue): boolean {
+    if (lease === NO_LEASE) return false;
+    const digits = key.slice(this.#prefix.length);
+    return HEX_DIGITS.test(digits) && BigInt(`0x${digits}`) === lease;
+  }
+
+  #enter({ key, createRevision, lease }: KeyValue): void {
+    const place = { key, createRevision, lease, isHolder: false };
+    this.#places.set(key, place);
+    this.#created.set(createRevision, place);
+    this.#waiting.add(place);
+  }
+
+  #leave(place: Place): void {
+    place.isHolder = false;
+    this.#places.delete(place.key);
+    this.#created.delete(place.createRevision);
+    this.#waiting.delete(place);
+  }
+
+  /** Makes the oldest waiting places holders while there is room, and returns them. */
+  #admit(): readonly Place[] {
+    const admitted: Place[] = [];
+    while (this.#waiting.size > 0 && this.#places.size - this.#waiting.size < this.holdersMax) {
+      const place = this.#oldest.next().value as Place;
+      this.#waiting.delete(place);
+      place.isHolder = true;
+      admitted.push(place);
+    }
+    return admitted;
+  }
+
+  #wake(place: Place): void {
+    const { key, createRevision, lease, isHolder } = place;
+    if (!isHolder || !this.#waiters.has(createRevision)) return;
+    const keyValue = { key, value: NO_VALUE, createRevision, modRevision: this.#revision, version: 0, lease };
+    this.#tell(place, { type: 'put', keyValue, previous: undefined });
+  }
+
+  #tell({ createRevision }: Place, event: WatchEvent): void {
+    for (const waiter of this.#waiters.get(createRevision) ?? []) waiter.tell(event);
+  }
+
+  #endIfEmpty(): void {
+    if (this.#places.size === 0 && this.#waiters.size === 0) this.#end();
+  }
+
+  #end(): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#watcher.close();
+    this.#owner.ended();
+  }
+}
+
+/** A waiter ignores backpressure, because it gets only one small event. */
+class Waiter implements Watcher {
+  /** A waiter reports no progress, so that a client resumes it at the create revision of its place. */
+  readonly isSynced = false;
+  readonly isBehind = false;
+  readonly createRevision: number;
+  revision: number;
+  readonly #sink: WatchSink;
+  readonly #owner: WatchHubOwner;
+  readonly #closed: () => void;
+  #isTold = false;
+  #isClosed = false;
+
+  constructor(createRevision: number, sink: WatchSink, owner: WatchHubOwner, closed: () => void) {
+    this.createRevision = createRevision;
+    this.revision = createRevision - 1;
+    this.#sink = sink;
+    this.#owner = owner;
+    this.#closed = closed;
+  }
+
+  /** Delivers the outcome. The waiter counts towards the hub's limit until its client closes it. */
+  tell(event: WatchEvent): void {
+    this.#report(() => {
+      this.revision = event.keyValue.modRevision;
+      this.#sink.events([event], this.revision);
+    });
+  }
+
+  compacted(compactRevision: number): void {
+    this.#report(() => {
+      this.close();
+      this.#sink.compacted(compactRevision);
+    });
+  }
+
+  resume(): void {}
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#closed();
+  }
+
+  #report(callSink: () => void): void {
+    if (this.#isTold || this.#isClosed) return;
+    this.#isTold = true;
+    try {
+      callSink();
+    } catch (error) {
+      this.close();
+      this.#owner.faulted(error);
+    }
+  }
+}
