@@ -25,10 +25,16 @@ import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
 import { start } from './start/start.js';
 
-/** Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. */
-export async function open(options: OpenOptions): Promise<Member> {
+/**
+ * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With `mayAttach`, the directory's
+ * lock tells other processes that the caller will let them attach to the member.
+ */
+export async function open(
+  options: OpenOptions,
+  { mayAttach = false }: { readonly mayAttach?: boolean } = {},
+): Promise<Member> {
   const settings = memberSettings(options);
-  const folder = await OpenDirectory.claim(settings.dir);
+  const folder = await OpenDirectory.claim(settings.dir, mayAttach);
   try {
     const member = await openSecured(folder, settings);
     return new CheckedMember(member, ownerDoor(member.door));

@@ -245,7 +245,8 @@ describe('a data directory', () => {
   it('[D2] is used by one member at a time', async () => {
     const dir = folder();
     await withMember({ dir }, async () => {
-      await assert.rejects(open({ dir }), { name: 'QuorateError', code: 'data-folder' });
+      const message = /already open in this process.*; stop the member that uses it, or choose another directory/;
+      await assert.rejects(open({ dir }), { name: 'QuorateError', code: 'data-folder', kind: 'invalid', message });
     });
     await withMember({ dir }, () => Promise.resolve());
   });

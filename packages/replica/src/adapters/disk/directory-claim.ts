@@ -25,6 +25,8 @@ export interface Claim {
   readonly isLocal?: boolean | undefined;
   /** True if the process that wrote the lock file also took a kernel lock. */
   readonly isHeld?: boolean;
+  /** True if other processes can attach to this process's member. Also true in place of a lock file that cannot be read yet. */
+  readonly mayAttach?: boolean;
 }
 
 const CLAIM_NAME = /^lock-(\d+)-(\d*)$/;
@@ -74,14 +76,14 @@ export function readClaim(folder: string, name: string, own: Claim): Claim {
     // The content is unreadable: fall back to the file name.
   }
   const [, pid, startTime = ''] = CLAIM_NAME.exec(name) ?? [];
-  const named = { pid: Number(pid), startTime, boot: '' };
+  const named = { pid: Number(pid), startTime, boot: '', mayAttach: true };
   return existsSync(join(folder, `${name}${HELD_SUFFIX}`)) ? { ...named, isHeld: true, isLocal: own.isLocal } : named;
 }
 
 /**
  * State of the process or thread that created a lock file:
  * - `alive`: the process uses the directory or is about to.
- * - `dead`: the process has ended.
+ * - `dead`: the process has ended, or has given up the directory.
  * - `unknown`: the process may be running on another machine or in another container. If so, its only sign of life is that it renews the
  *   lock file.
  */
@@ -90,10 +92,17 @@ export type ClaimState = 'alive' | 'dead' | 'unknown';
 export async function stateOf(folder: string, name: string, own: Claim): Promise<{ state: ClaimState; claim: Claim }> {
   const isHeld = await isHeldByKernel(folder, `${name}${HELD_SUFFIX}`);
   const claim = readClaim(folder, name, own);
-  return {
-    state: isHeld ? 'alive' : claim.isHeld === undefined ? stateByProcess(claim, own) : stateByLock(claim, own),
-    claim,
-  };
+  if (isHeld) return { state: 'alive', claim };
+  if (isWithdrawn(folder, name)) return { state: 'dead', claim };
+  return { state: claim.isHeld === undefined ? stateByProcess(claim, own) : stateByLock(claim, own), claim };
+}
+
+/**
+ * True if a lock file was deleted after the directory was listed, as happens when processes start together. A revoked file may be renamed
+ * back at any moment, so the function looks for the original name twice.
+ */
+function isWithdrawn(folder: string, name: string): boolean {
+  return [name, `${name}${TAKEN_SUFFIX}`, name].every((file) => !existsSync(join(folder, file)));
 }
 
 /**

@@ -37,6 +37,19 @@ export interface LockOptions {
    * that time, this process takes over the directory. Default: 10 s.
    */
   readonly stillMs?: number;
+  /** Announces in the lock file that other processes can attach to this process's member. */
+  readonly mayAttach?: boolean;
+}
+
+/** The error for a directory that another member has locked. */
+export class DirectoryInUse extends DiskError {
+  /** True if the directory's owner runs on this machine, and may be about to accept processes that attach. */
+  readonly mayAttach: boolean;
+
+  constructor(folder: string, detail: string, mayAttach: boolean) {
+    super('denied', 'lock', folder, detail);
+    this.mayAttach = mayAttach;
+  }
 }
 
 const STILL_MS = 10_000;
@@ -48,7 +61,7 @@ const LOOK_MS = 250;
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 
-/** Locks an existing directory. If the directory is in use, rejects with a `denied` DiskError that names the process using it. */
+/** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
 export async function lockDirectory(root: string, options: LockOptions = {}): Promise<DirectoryLock> {
   const folder = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
@@ -104,7 +117,7 @@ class ClaimedDirectory implements DirectoryLock {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
     // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
     const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
-    const claim = ownClaim(folder, lock !== undefined);
+    const claim = { ...ownClaim(folder, lock !== undefined), ...(options.mayAttach === true && { mayAttach: true }) };
     try {
       writeFileSync(join(folder, name), JSON.stringify(claim), { mode: 0o644, flag: 'wx' });
     } catch (error) {
@@ -152,7 +165,7 @@ class ClaimedDirectory implements DirectoryLock {
     const unknown: string[] = [];
     for (const name of others) {
       const { state, claim } = await stateOf(this.#folder, name, this.#claim);
-      if (state === 'alive') throw this.#refusal(claim);
+      if (state === 'alive') throw this.#refusal(claim, claim.mayAttach === true);
       if (state === 'unknown') unknown.push(name);
     }
     const former = new FormerHolders(this.#folder, this.#name);
@@ -177,19 +190,19 @@ class ClaimedDirectory implements DirectoryLock {
     for (;;) {
       const seen = takeover.look(performance.now());
       if (seen === 'over') return;
-      if (seen !== undefined) throw this.#refusal(readClaim(this.#folder, seen.alive, this.#claim));
+      if (seen !== undefined) throw this.#refusal(readClaim(this.#folder, seen.alive, this.#claim), false);
       await pause(Math.min(LOOK_MS, stillMs));
     }
   }
 
-  #refusal({ pid, startTime, host }: Claim): DiskError {
+  #refusal({ pid, startTime, host }: Claim, mayAttach: boolean): DirectoryInUse {
     const own = this.#claim;
     const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
     const where = host === undefined || host === own.host ? '' : ` on ${host}`;
     const detail = isThisProcess
       ? `already open in this process (pid ${pid})`
       : `in use by the process with pid ${pid}${where}`;
-    return new DiskError('denied', 'lock', this.#folder, detail);
+    return new DirectoryInUse(this.#folder, detail, mayAttach);
   }
 }
 

@@ -20,7 +20,7 @@ export interface KernelLock {
  */
 const LOCK_FLAGS = process.platform === 'win32' ? 0x1000_0000 : 0x20 | 0x4;
 /** Maximum length of a Unix socket path. Longer paths are silently truncated. */
-const SOCKET_PATH_BYTES_MAX = 103;
+export const SOCKET_PATH_BYTES_MAX = 103;
 
 const hasSockets = process.platform === 'linux';
 

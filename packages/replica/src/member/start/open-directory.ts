@@ -1,10 +1,12 @@
 /** A data directory locked by this process, accessed through the Disk interface. */
 import { isAbsolute, resolve } from 'node:path';
-import { type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
+import { DirectoryInUse, type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
 import type { Ownership } from '../../core/ownership/ownership.js';
 import { unusable } from '../interface/data-directory.js';
+
+const IN_USE_ADVICE = '; stop the member that uses it, or choose another directory';
 
 export class OpenDirectory {
   readonly disk: FileDisk;
@@ -25,16 +27,16 @@ export class OpenDirectory {
   }
 
   /** Creates the directory if necessary, and locks it. Rejects with a QuorateError if the directory is unusable or already in use. */
-  static async claim(dir: string): Promise<OpenDirectory> {
+  static async claim(dir: string, mayAttach: boolean): Promise<OpenDirectory> {
     try {
       const root = absolute(dir);
       await makeFolder(root);
       let folder: OpenDirectory | undefined;
-      const lock = await lockDirectory(root, { lost: (error) => folder?.escaped(error) });
+      const lock = await lockDirectory(root, { mayAttach, lost: (error) => folder?.escaped(error) });
       folder = new OpenDirectory(lock, new FileDisk(root));
       return folder;
     } catch (error) {
-      throw unusable(error);
+      throw unusable(error, error instanceof DirectoryInUse ? IN_USE_ADVICE : '');
     }
   }
 
@@ -56,7 +58,7 @@ export class OpenDirectory {
  * Makes the path absolute, in case the working directory changes later. Does not resolve `..`, because `link/..` and `.` can be different
  * directories if `link` is a symbolic link.
  */
-function absolute(dir: string): string {
+export function absolute(dir: string): string {
   if (isAbsolute(dir)) return dir;
   return process.platform === 'win32' ? resolve(dir) : `${process.cwd()}/${dir}`;
 }

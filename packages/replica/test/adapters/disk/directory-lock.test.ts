@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { waitUntil } from '@quorate/testkit/common/waiting';
+import { ownClaim, stateOf } from '../../../src/adapters/disk/directory-claim.js';
 import { lockDirectory } from '../../../src/adapters/disk/directory-lock.js';
 import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
 import { FormerHolders } from '../../../src/adapters/disk/former-holder.js';
@@ -123,6 +124,14 @@ function currentBoot(): string {
 }
 
 describe('data directory lock', () => {
+  test('nobody waits for a claim that was withdrawn after the directory was listed, unless it was only revoked', () =>
+    withFolder(async (folder) => {
+      const [name, own] = [`lock-${process.pid}-7`, ownClaim(folder, true)];
+      assert.equal((await stateOf(folder, name, own)).state, 'dead');
+      fs.writeFileSync(join(folder, `${name}.taken`), '');
+      assert.notEqual((await stateOf(folder, name, own)).state, 'dead');
+    }));
+
   test('[D2] a directory can be locked once in a process, and again after its release', () =>
     withFolder(async (folder) => {
       const lock = await lockDirectory(folder);
