@@ -1,7 +1,7 @@
 import { open } from 'quorate';
 
 const store = await open({ dir: './data' });
-const mails = store.queue('mail', { retryAfterMs: 100, attempts: 5 });
+const mails = store.queue('mail', { attempts: 5, retryAfterMs: 100, retryAfterMaxMs: 60_000 });
 
 await mails.add({ to: 'ada@example.com' }, { id: 'order-7' });
 console.log((await mails.add({ to: 'ada@example.com' }, { id: 'order-7' })).added); // => false

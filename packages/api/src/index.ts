@@ -22,8 +22,10 @@ export type { Cache, CacheOptions } from './recipes/cache.js';
 export type { Schema } from './recipes/codecs.js';
 export type { Leader, LeaderOptions, LeaderWork, LeadOptions } from './recipes/election.js';
 export type { Lock, LockedWork, LockOptions } from './recipes/lock.js';
-export type { FailedJob, NewJobOptions, Queue, QueueOptions } from './recipes/queue.js';
-export type { Job, JobWork, WorkOptions } from './recipes/queue-worker.js';
+export type { JobState, QueueCounts, QueuedJob } from './recipes/queue/inspection.js';
+export type { FailedAttempt, Job, JobWork, NewJobOptions, QueueOptions, WorkOptions } from './recipes/queue/options.js';
+export type { QueueWorker } from './recipes/queue/presence.js';
+export type { FailedJob, Queue } from './recipes/queue/queue.js';
 export type { RateLimitOptions, RateLimitResult } from './recipes/rate-limit.js';
 export type { Run, ScheduleOptions } from './recipes/schedule.js';
 export type { SemaphoreOptions } from './recipes/semaphore.js';
@@ -44,7 +46,7 @@ export type {
   WatchEvent,
   WatchSettings,
 } from './store/backend.js';
-export type { BasicStore } from './store/basic-store.js';
+export type { BasicStore, CloseOptions } from './store/basic-store.js';
 export { Kv } from './store/kv.js';
 export type {
   DeleteOptions,

@@ -15,13 +15,15 @@ import {
   leader,
 } from './recipes/election.js';
 import { during, type Lock, type LockedWork, type LockOptions, lock } from './recipes/lock.js';
-import { Queue, type QueueOptions } from './recipes/queue.js';
+import type { QueueOptions } from './recipes/queue/options.js';
+import { Queue } from './recipes/queue/queue.js';
+import { type QueuesOptions, queues } from './recipes/queue/registry.js';
 import { type RateLimitOptions, type RateLimitResult, rateLimit } from './recipes/rate-limit.js';
 import { type Run, type ScheduleOptions, schedule } from './recipes/schedule.js';
 import { standardSchema } from './recipes/schemas.js';
 import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
-import { BasicStore } from './store/basic-store.js';
+import { BasicStore, type CloseOptions } from './store/basic-store.js';
 
 /** Registers a lock with the store, so that close() releases the lock if the application has not done so. */
 function kept(store: BasicStore, held: Lock): Lock {
@@ -47,8 +49,8 @@ function checkOrder(owner: string, given: readonly unknown[]): void {
 
 /** A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a StoreError. */
 export abstract class Store extends BasicStore implements AsyncDisposable {
-  /** Ends all calls, watches and renewals of this process. Safe to call twice. */
-  abstract close(): Promise<void>;
+  /** Lets running jobs finish, then ends all calls, watches and renewals of this process. Safe to call twice. */
+  abstract close(options?: CloseOptions): Promise<void>;
 
   /** Closes the store at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
@@ -136,6 +138,11 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /** Returns a job queue. Each job is handled by one process, and is requeued if that process dies. */
   queue<Type = unknown>(name: string, options?: QueueOptions<Type>): Queue<Type> {
     return new Queue<Type>(this, name, options);
+  }
+
+  /** Returns the names of the queues that have had a job or a worker, in order. */
+  async queues(options?: QueuesOptions): Promise<readonly string[]> {
+    return await queues(this, options);
   }
 
   /** Allows `count` calls in any `perMs` milliseconds, counted over all processes. */

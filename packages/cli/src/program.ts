@@ -13,6 +13,7 @@ import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-optio
 import { neighbours } from './connection/endpoints.js';
 import { chooseLoginFirst } from './connection/login.js';
 import { addStoreCommands } from './keys/store-program.js';
+import { addQueues } from './queue/queue-program.js';
 import type { ServeModules } from './serve/serve.js';
 import { addUsers } from './users/users-program.js';
 
@@ -88,6 +89,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addCertificates(program, io);
   addUsers(program, io);
   addStoreCommands(program, io, exit);
+  addQueues(program, io);
   addSimulate(program, io, exit);
   addHelp(program);
   pointToHelp(program, program.name());

@@ -1,5 +1,5 @@
 /** Implements connect(), which returns a Store for a remote cluster. */
-import { STORE_CLOSED, Store } from '@quorate/api';
+import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import type { ClientOptions } from './arguments/client-options.js';
 import { Client } from './client.js';
 import { WireBackend } from './common/wire-backend.js';
@@ -19,8 +19,8 @@ export class ClientStore extends Store {
     this.#backend = backend;
   }
 
-  override async close(): Promise<void> {
-    await this.leave(STORE_CLOSED);
+  override async close(options?: CloseOptions): Promise<void> {
+    await this.leave(STORE_CLOSED, options?.timeoutMs);
     this.#backend.end();
     await this.client.close();
   }

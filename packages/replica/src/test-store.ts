@@ -3,7 +3,7 @@
  *
  * Commands behave as in a real store, but the test controls the clock, so it never has to wait for leases, delays or schedules.
  */
-import { STORE_CLOSED, Store } from '@quorate/api';
+import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import { type MovableClock, type TestNetwork, TestProcess } from './embedded/test-process.js';
 import { type TestStoreOptions, type TestWorld, testWorld } from './embedded/test-world.js';
 
@@ -47,8 +47,8 @@ export class TestStore extends Store {
   }
 
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
-  override async close(): Promise<void> {
-    await this.leave(STORE_CLOSED, LEAVING_MS);
+  override async close(options?: CloseOptions): Promise<void> {
+    await this.leave(STORE_CLOSED, options?.timeoutMs ?? LEAVING_MS);
     this.#process.end();
   }
 }

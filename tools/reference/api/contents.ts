@@ -37,7 +37,7 @@ export const PAGES: readonly Page[] = [
       'Typed values': ['AnyStore.value'],
       Locks: ['AnyStore.lock', 'AnyStore.semaphore', 'AnyStore.barrier'],
       Elections: ['AnyStore.lead', 'AnyStore.leader'],
-      Queues: ['AnyStore.queue'],
+      Queues: ['AnyStore.queue', 'AnyStore.queues'],
       Schedules: ['AnyStore.schedule'],
       'Rate limits': ['AnyStore.rateLimit'],
       Caches: ['AnyStore.cache'],

@@ -1,4 +1,5 @@
 /** The primitives that recipes are built on: keys and values, leases, watches and transactions. */
+import { checks } from '../arguments/kinds.js';
 import type { Selecting } from '../arguments/selection.js';
 import { type Clock, pause } from '../common/clock.js';
 import { linked, onAbort } from '../common/signals.js';
@@ -10,8 +11,19 @@ import { Txn } from './txn.js';
 import { StoreWatch, type StoreWatchOptions } from './watches.js';
 import { Writes } from './writes.js';
 
-/** Longest time that close() waits for work in the background, in milliseconds. */
+/** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */
+const DRAINING_MS = 30_000;
+/** The same for the other work in the background, such as releasing locks. That wait comes second. */
 const LEAVING_MS = 2_000;
+/** Share of a given timeout after which locks are released although jobs still run. */
+const DRAINING_SHARE = 0.9;
+
+export interface CloseOptions {
+  /** Longest wait for running jobs and for the release of locks, in milliseconds. Default: 30,000 for jobs, then 2,000 for the rest. */
+  readonly timeoutMs?: number;
+}
+
+const timeout = checks.optional(checks.milliseconds(0));
 
 export class BasicStore {
   /** Reads and writes keys. */
@@ -24,7 +36,12 @@ export class BasicStore {
   readonly processName: string;
   readonly #backend: Backend;
   readonly #writes: Writes;
+  readonly #draining = new AbortController();
   readonly #closing = new AbortController();
+  #runningJobs = 0;
+  /** Aborted when the last running job ends after close() was called. */
+  readonly #drained = new AbortController();
+  #left: Promise<void> | undefined;
   /** Background tasks. They stop on their own once `closing` is aborted. */
   readonly #tasks = new Set<Promise<unknown>>();
   /** Callbacks that release the locks acquired without a `work` callback. close() runs these callbacks. */
@@ -39,7 +56,9 @@ export class BasicStore {
     this.kv = kvOf(backend, this.#writes);
     this.clock = backend.clock;
     this.processName = backend.name;
-    onAbort(backend.closed, () => this.#closing.abort(backend.closed.reason));
+    onAbort(backend.closed, () => {
+      for (const stage of [this.#draining, this.#drained, this.#closing]) stage.abort(backend.closed.reason);
+    });
   }
 
   /** Gives recipes the store's guarded writes, which are no part of a store's own interface. @internal */
@@ -47,7 +66,28 @@ export class BasicStore {
     return store.#writes;
   }
 
-  /** Aborted when close() is called or the store stops on its own. Background tasks must then end. @internal */
+  /** Gives recipes the requests that a store's own interface lacks. @internal */
+  static backendOf(store: BasicStore): Backend {
+    return store.#backend;
+  }
+
+  /** Aborted when close() is called or the store stops on its own. No job may start then. @internal */
+  get draining(): AbortSignal {
+    return this.#draining.signal;
+  }
+
+  /** Registers a running job, and returns its result. close() keeps the whole store usable until the job ends. @internal */
+  async running<Result>(job: Promise<Result>): Promise<Result> {
+    this.#runningJobs += 1;
+    try {
+      return await job;
+    } finally {
+      this.#runningJobs -= 1;
+      if (this.#runningJobs === 0 && this.#draining.signal.aborted) this.#drained.abort();
+    }
+  }
+
+  /** Aborted after `draining`, once no job runs. Background tasks must then end. @internal */
   get closing(): AbortSignal {
     return this.#closing.signal;
   }
@@ -79,15 +119,27 @@ export class BasicStore {
   }
 
   /**
-   * Stops background tasks and releases locks, so that other processes need not wait for the leases to expire. `waitMs` limits how long
-   * this may take.
+   * Lets running jobs finish, then stops background tasks and releases locks, so that other processes need not wait for the leases to
+   * expire. A second call waits for the first.
    */
-  protected async leave(reason: unknown, waitMs: number = LEAVING_MS): Promise<void> {
-    if (this.#closing.signal.aborted) return;
+  protected async leave(reason: unknown, timeoutMs?: number): Promise<void> {
+    const checked = timeout('timeoutMs', timeoutMs);
+    if (!this.#draining.signal.aborted) this.#left = this.#leave(reason, checked);
+    await this.#left;
+  }
+
+  async #leave(reason: unknown, timeoutMs: number | undefined): Promise<void> {
+    const begunMs = this.clock.nowMs();
+    this.#draining.abort(reason);
+    if (this.#runningJobs > 0) {
+      await pause(this.clock, timeoutMs === undefined ? DRAINING_MS : DRAINING_SHARE * timeoutMs, this.#drained.signal);
+    }
     this.#closing.abort(reason);
-    const done = linked();
+    const done = linked(this.#backend.closed);
     const all = Promise.allSettled([...this.#tasks, ...Array.from(this.#held, (release) => release())]);
+    const waitMs = timeoutMs === undefined ? LEAVING_MS : Math.max(0, begunMs + timeoutMs - this.clock.nowMs());
     await Promise.race([all.finally(() => done.abort()), pause(this.clock, waitMs, done.signal)]);
+    done.end();
   }
 
   /** Returns a random number in [0, 1), like Math.random(). Seeded in a `testStore`. */

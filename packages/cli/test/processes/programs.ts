@@ -7,8 +7,9 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { gunzipSync } from 'node:zlib';
+import type { connect } from '@quorate/client';
 import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE } from '@quorate/testkit';
 
 /** Root of the package. Tests run from dist, but fixtures are not copied there. */
@@ -61,6 +62,13 @@ export class Programs {
     const link = path.join(this.#folder, name);
     rmSync(link, { force: true });
     symlinkSync(this.#releases[release], link);
+  }
+
+  /** Returns connect() of release 0.3.0. Its stores lack the methods that came later. */
+  async previousConnect(): Promise<typeof connect> {
+    // The bundler has named the client's file, and the export.
+    const file = path.join(this.#releases.previous, 'dist', 'programs', 'src-Ckf-dWn0.js');
+    return ((await import(pathToFileURL(file).href)) as { readonly t: typeof connect }).t;
   }
 
   remove(): void {

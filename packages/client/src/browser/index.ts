@@ -3,7 +3,7 @@
  * options are unavailable. Cross-origin pages must be allowed by the server's `cors` option.
  */
 
-import { STORE_CLOSED, Store } from '@quorate/api';
+import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
 import { WireBackend } from '../common/wire-backend.js';
@@ -39,8 +39,8 @@ export class BrowserStore extends Store {
     this.#leases = leases;
   }
 
-  override async close(): Promise<void> {
-    await this.leave(STORE_CLOSED);
+  override async close(options?: CloseOptions): Promise<void> {
+    await this.leave(STORE_CLOSED, options?.timeoutMs);
     this.#leases.close();
     this.#calls.close();
     this.#backend.end();

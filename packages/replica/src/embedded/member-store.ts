@@ -13,9 +13,6 @@ import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
 
-/** Maximum milliseconds that close() waits for background work. */
-const LEAVING_MS = 2_000;
-
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
   declare readonly kv: MemberKv;
@@ -52,11 +49,14 @@ export class MemberStore extends Store implements Member {
     await this.#member.ready();
   }
 
-  /** Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice. */
+  /**
+   * Lets running jobs finish within `timeoutMs` (default 30,000). Then hands over leadership, finishes the requests in progress within
+   * `timeoutMs` (default 5,000), and stops. Safe to call twice.
+   */
   override async close(options?: { readonly timeoutMs?: number }): Promise<void> {
     // Validate the options first, so that an invalid call leaves the store running.
     const checked = closeOptions(options);
-    await this.leave(STORE_CLOSED, Math.min(checked.timeoutMs ?? Infinity, LEAVING_MS));
+    await this.leave(STORE_CLOSED, checked.timeoutMs);
     await this.#member.close(checked);
     this.#backend.end();
   }

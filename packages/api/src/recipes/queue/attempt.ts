@@ -1,0 +1,129 @@
+/** One attempt at a claimed job: calls the handler, and records a failure. */
+import { octets } from '../../common/octets.js';
+import { type Linked, linked } from '../../common/signals.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { warn } from '../retry.js';
+import { type Claim, type Claims, withCrashes } from './claims.js';
+import { CRASHED, jobIn, type StoredJob } from './keys.js';
+import type { JobWork, WorkedQueue, WorkOptions } from './options.js';
+
+/** Error messages stored with a job are truncated to this length. */
+const ERROR_CHARS_MAX = 500;
+
+/** What the attempts of one worker have in common. */
+export interface Workplace<Type> {
+  readonly store: BasicStore;
+  readonly queue: WorkedQueue<Type>;
+  readonly claims: Claims;
+  readonly handler: JobWork<Type>;
+  readonly onFailure: WorkOptions<Type>['onFailure'];
+  /** Aborted when the handlers must end, because the worker stops. */
+  readonly interrupted: AbortSignal;
+}
+
+export class Attempt<Type> {
+  readonly claim: Claim;
+  readonly #place: Workplace<Type>;
+  readonly #leased: AbortSignal;
+  /** The handler's signal. It is made when the handler asks for it, because that takes longer than many jobs do. */
+  #ends: Linked | undefined;
+  #isLost = false;
+
+  constructor(place: Workplace<Type>, claim: Claim) {
+    this.#place = place;
+    this.claim = claim;
+    this.#leased = claim.lease.signal;
+  }
+
+  /** Tells the handler that its claim has been deleted. */
+  lose(): void {
+    this.#isLost = true;
+    this.#ends?.abort();
+  }
+
+  /** Returns true if the job is done, which the caller must record. Every other result is recorded here. */
+  async run(job: StoredJob): Promise<boolean> {
+    const { store, queue, claims } = this.#place;
+    const { alone, shared, wasAlone } = this.claim.crashes;
+    const attempts = job.attempts ?? queue.attempts;
+    const earlier = job.failures + (job.excused ?? 0) + alone + shared;
+    if (job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
+      await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
+      return false;
+    }
+    try {
+      await store.running(this.#call(job, earlier + 1));
+      return true;
+    } catch (error) {
+      // An error after an abort is no failure of the job: handlers often throw when their signal fires.
+      if (this.#isAborted) await claims.giveBack(this.claim);
+      else await this.#fail(error, earlier + 1, 1);
+      return false;
+    }
+  }
+
+  get #isAborted(): boolean {
+    return this.#isLost || this.#leased.aborted || this.#place.interrupted.aborted;
+  }
+
+  async #call(job: StoredJob, attempt: number): Promise<void> {
+    const { queue, handler, interrupted } = this.#place;
+    const { entry, revision } = this.claim;
+    const { id } = entry;
+    const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
+    // An aborted signal fires no further event, so a handler that started now could wait for ever.
+    if (this.#isAborted) throw new Error('the worker has lost the job, or stops');
+    let hasEnded = false;
+    const signalOf = (): AbortSignal => {
+      this.#ends ??= linked(this.#leased, interrupted);
+      if (this.#isLost) this.#ends.abort();
+      if (hasEnded) this.#ends.end();
+      return this.#ends.signal;
+    };
+    const context = {
+      get signal() {
+        return signalOf();
+      },
+    };
+    try {
+      await handler({ id, value, attempt, key: queue.keys.of('claims', id), revision }, context);
+    } finally {
+      hasEnded = true;
+      this.#ends?.end();
+      this.#ends = undefined;
+    }
+  }
+
+  /** Records a failed attempt. `added` is 0 if the attempt was an earlier one, and the job has none left. */
+  async #fail(error: unknown, attempt: number, added: 0 | 1): Promise<void> {
+    const { store, queue, claims, onFailure } = this.#place;
+    const { claim } = this;
+    // The job is parsed again, because the handler may have changed its value.
+    const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
+    const failures = before.failures + added;
+    const isLast = added === 0 || failures >= (before.attempts ?? queue.attempts);
+    const job = { ...before, failures, error: messageOf(error), failedAt: store.clock.dateMs() };
+    const retryAfterMs = isLast ? undefined : pauseOf(queue, failures);
+    const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
+    if (!(await claims.record(claim, job, outcome))) return;
+    try {
+      await onFailure?.(error, { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs });
+    } catch (thrown) {
+      warn(`onFailure of the queue ${queue.keys.name}`, thrown);
+    }
+  }
+}
+
+/** Returns the pause in milliseconds after a job's latest failure. */
+function pauseOf<Type>({ retryAfterMs, retryAfterMaxMs }: WorkedQueue<Type>, failures: number): number {
+  // The exponent is limited, because 0 times Infinity is not a number.
+  return Math.min(retryAfterMs * 2 ** Math.min(failures - 1, 64), retryAfterMaxMs);
+}
+
+function messageOf(error: unknown): string {
+  try {
+    return String(error instanceof Error ? error.message : error).slice(0, ERROR_CHARS_MAX);
+  } catch {
+    return 'the handler threw a value that has no text';
+  }
+}

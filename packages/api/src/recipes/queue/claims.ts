@@ -1,0 +1,234 @@
+/** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
+import { StoreError } from '../../common/errors.js';
+import type { Condition, KeyValue, Operation, OperationResult, TxnResult } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import type { Lease } from '../../store/leases.js';
+import type { Memory } from '../../store/memory.js';
+import { op, when } from '../../store/operations.js';
+import { isPassingSomeDay, persist, warn } from '../retry.js';
+import type { Entry } from './backlog.js';
+import { type Company, jobIn, type QueueKeys, type StoredJob } from './keys.js';
+import { commit } from './reserve.js';
+
+/** The attempts at a job that have ended without a result. */
+export interface Crashes {
+  readonly alone: number;
+  readonly shared: number;
+  /** Whether the job had its process to itself at the last crash. */
+  readonly wasAlone: boolean;
+}
+
+/** A job that a worker has chosen, as the worker saw it then. */
+export interface Choice {
+  readonly entry: Entry;
+  readonly lease: Lease;
+  readonly company: Company;
+  readonly crashes: Crashes;
+  readonly modRevision: number;
+  readonly changedRevision: number;
+  /** Revision of a claim that the worker holds already, because the response to its request was lost; else 0. */
+  readonly heldRevision: number;
+}
+
+/** A job that a worker has claimed. */
+export interface Claim extends Choice {
+  /** Revision at which the worker claimed the job. */
+  readonly revision: number;
+  /** The value of the job's key. */
+  readonly stored: Uint8Array;
+}
+
+/** Where a job goes after a failed attempt. */
+export type Outcome = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
+
+/** Shortest time in milliseconds between two warnings of a worker that the store is full. */
+const WARNING_MS = 60_000;
+
+export class Claims {
+  readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
+  readonly #memory: Memory;
+  readonly #isRunning: Condition;
+  #nextWarningMs = Number.NEGATIVE_INFINITY;
+
+  constructor(store: BasicStore, keys: QueueKeys, memory: Memory) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#memory = memory;
+    this.#isRunning = when.absent(keys.paused);
+  }
+
+  /** Claims a job. Returns undefined if the job has changed since it was chosen, or if the signal is aborted. */
+  async take(choice: Choice, signal: AbortSignal): Promise<Claim | undefined> {
+    const taken = await this.persist(signal, () => commit(this.#store, [], [this.#taking(choice)]));
+    return taken && claimIn(choice, taken.revision, taken.results[0]);
+  }
+
+  /**
+   * Deletes a job that is done, and claims the next one in the same transaction. Returns 'apart' if the store has not confirmed the
+   * deletion: the caller must then call finish() and take(), which find out the reason.
+   */
+  async finishAndTake(done: Claim, job: StoredJob, next: Choice): Promise<Claim | undefined | 'apart'> {
+    const write = (lease: bigint): Promise<TxnResult> =>
+      commit(this.#store, [this.#isMine(done)], [this.#taking(next), ...this.#finishing(done, job, lease)]);
+    const result = await this.#memory.use(() => ({}), write).catch(() => undefined);
+    return result?.succeeded === true ? claimIn(next, result.revision, result.results[0]) : 'apart';
+  }
+
+  /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
+  async finish(done: Claim, job: StoredJob): Promise<void> {
+    const keys = this.#keys;
+    const { entry, company, crashes, modRevision, revision } = done;
+    const other = company === 'alone' ? 'shared' : 'alone';
+    const isUntouched = [
+      when.absent(keys.of('claims', entry.id)),
+      when.modRevision(keys.of('jobs', entry.id), '=', modRevision),
+      when.modRevision(keys.mark(company, entry.id), '=', revision),
+      when.version(keys.mark(other, entry.id), '=', crashes[other]),
+    ];
+    const write = (lease: bigint): Promise<TxnResult> => {
+      const finishing = this.#finishing(done, job, lease);
+      return commit(this.#store, [this.#isMine(done)], finishing, [op.txn(isUntouched, finishing)]);
+    };
+    await this.persist(this.#store.closed, () => this.#memory.use(() => ({}), write));
+  }
+
+  /** Ends a claim without counting its attempt. */
+  async giveBack(claim: Claim): Promise<void> {
+    const { alone, shared } = claim.crashes;
+    const job = alone + shared === 0 ? undefined : jobIn(claim.stored);
+    if (job === undefined) await this.#ifMine(claim, this.#releasing(claim));
+    else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: 0 });
+  }
+
+  /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */
+  async record(claim: Claim, job: StoredJob, outcome: Outcome): Promise<boolean> {
+    const keys = this.#keys;
+    const { id } = claim.entry;
+    const isRetried = 'retryAfterMs' in outcome;
+    const moving = (text: string): readonly Operation[] => {
+      if (isRetried) return [op.put(keys.of('jobs', id), text)];
+      const { keepMs: ttlMs } = outcome;
+      return [
+        op.delete(keys.of('jobs', id)),
+        op.put(keys.of('failed', id), text, ttlMs === undefined ? {} : { ttlMs }),
+      ];
+    };
+    const delayOrRank = isRetried
+      ? delaying(this.#store, keys, id, outcome.retryAfterMs)
+      : unranking(keys, id, job.priority);
+    const ending = [...this.#releasing(claim), ...delayOrRank];
+    try {
+      return await this.#ifMine(claim, [...moving(JSON.stringify(job)), ...ending]);
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
+      // The job is close to the size limit. Without its error and times, and with few other keys, it needs less room than add() did.
+      const bare = { ...job, error: undefined, addedAt: undefined, failedAt: undefined, excused: undefined };
+      return (await this.#ifMine(claim, moving(JSON.stringify(bare)))) && (await this.#ifMine(claim, ending));
+    }
+  }
+
+  /** Ends a claim whose result could not be recorded. The attempt counts as a crash, and the job waits for `delayMs`. */
+  async drop(claim: Claim, delayMs: number): Promise<void> {
+    const { id } = claim.entry;
+    const delay = delaying(this.#store, this.#keys, id, delayMs);
+    await this.#ifMine(claim, [op.delete(this.#keys.of('claims', id)), ...delay]);
+  }
+
+  /** Deletes marks that have outlived their jobs. */
+  async sweep(marks: readonly KeyValue[], signal: AbortSignal): Promise<void> {
+    const deletions = marks.map(({ key, modRevision }) =>
+      op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),
+    );
+    await this.persist(signal, () => commit(this.#store, [], deletions));
+  }
+
+  /** Repeats a write while the store is unreachable or full. Returns undefined once the signal is aborted. */
+  persist<Result>(signal: AbortSignal, write: () => Promise<Result>): Promise<Result | undefined> {
+    return persist(this.#store, signal, write, (error) => {
+      const nowMs = this.#store.clock.nowMs();
+      if (error instanceof StoreError && error.kind === 'no-space' && nowMs >= this.#nextWarningMs) {
+        this.#nextWarningMs = nowMs + WARNING_MS;
+        warn(`a worker of ${this.#keys.name} waits for space in the store`, error.message);
+      }
+      return isPassingSomeDay(error);
+    });
+  }
+
+  /** Only the winner of a claim reads the job, so its value travels once. */
+  #taking({ entry: { id }, lease, company, crashes, modRevision, heldRevision }: Choice): Operation {
+    const keys = this.#keys;
+    const [at, claim] = [keys.of('jobs', id), keys.of('claims', id)];
+    const isAsSeen = [when.modRevision(at, '=', modRevision), when.createRevision(claim, '=', heldRevision)];
+    if (heldRevision > 0) return op.txn(isAsSeen, [op.get(at)]);
+    return op.txn(
+      [
+        ...isAsSeen,
+        this.#isRunning,
+        when.absent(keys.of('delays', id)),
+        when.version(keys.mark('alone', id), '=', crashes.alone),
+        when.version(keys.mark('shared', id), '=', crashes.shared),
+      ],
+      [op.get(at), op.put(claim, this.#store.processName, { lease: lease.id }), op.put(keys.mark(company, id), '')],
+    );
+  }
+
+  #finishing(claim: Claim, { priority }: StoredJob, lease: bigint): readonly Operation[] {
+    const keys = this.#keys;
+    const { id } = claim.entry;
+    return [
+      op.delete(keys.of('jobs', id)),
+      op.put(keys.of('done', id), '', { lease }),
+      ...this.#releasing(claim),
+      ...unranking(keys, id, priority),
+    ];
+  }
+
+  #releasing({ entry: { id }, company, crashes }: Claim): readonly Operation[] {
+    const keys = this.#keys;
+    const other = company === 'alone' ? 'shared' : 'alone';
+    const releasing = [op.delete(keys.of('claims', id)), op.delete(keys.mark(company, id))];
+    if (crashes[other] > 0) releasing.push(op.delete(keys.mark(other, id)));
+    return releasing;
+  }
+
+  /** Writes if the worker still holds the claim. The write goes on after the worker has stopped, so that its last results are recorded. */
+  async #ifMine(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+    let isUnknown = false;
+    const written = await this.persist(this.#store.closed, () =>
+      commit(this.#store, [this.#isMine(claim)], operations).catch((error: unknown) => {
+        isUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
+        throw error;
+      }),
+    );
+    // After a lost response, the claim has most likely ended by this very write.
+    return written !== undefined && (written.succeeded || isUnknown);
+  }
+
+  #isMine({ entry, revision }: Claim): Condition {
+    return when.createRevision(this.#keys.of('claims', entry.id), '=', revision);
+  }
+}
+
+/** Moves the crashes from a job's marks into the job. */
+export function withCrashes(job: StoredJob, { alone, shared }: Crashes): StoredJob {
+  const excused = (job.excused ?? 0) + shared;
+  return { ...job, failures: job.failures + alone, excused: excused === 0 ? undefined : excused };
+}
+
+/** Returns the operation that delays a job, if the delay is not 0. */
+export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs: number): readonly Operation[] {
+  if (delayMs === 0) return [];
+  return [op.put(keys.of('delays', id), String(Math.ceil(store.clock.dateMs() + delayMs)), { ttlMs: delayMs })];
+}
+
+/** Returns the operation that deletes the mark of a job's priority, if the job has one. */
+export function unranking(keys: QueueKeys, id: string, priority = 0): readonly Operation[] {
+  return priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
+}
+
+function claimIn(choice: Choice, revision: number, taken: OperationResult | undefined): Claim | undefined {
+  const read = taken?.kind === 'txn' ? taken.results[0] : undefined;
+  const stored = read?.kind === 'range' ? read.keyValues[0]?.value : undefined;
+  return stored && { ...choice, revision: choice.heldRevision || revision, stored };
+}

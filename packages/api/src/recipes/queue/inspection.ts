@@ -1,0 +1,155 @@
+/** The reads that show a queue to people: counts, jobs and workers. */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { textOf } from '../../arguments/values.js';
+import type { KeyValue, OperationResult } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op } from '../../store/operations.js';
+import { Backlog } from './backlog.js';
+import { jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, type StoredJob } from './keys.js';
+import type { QueueWorker } from './presence.js';
+import { byRank } from './ready-jobs.js';
+
+/** A job that is done is deleted, and so has no state. */
+export type JobState = 'running' | 'waiting' | 'delayed' | 'failed';
+
+export const JOB_STATES: readonly JobState[] = ['running', 'waiting', 'delayed', 'failed'];
+
+/** The number of jobs in each state, all at one revision. */
+export interface QueueCounts {
+  readonly running: number;
+  readonly waiting: number;
+  readonly delayed: number;
+  readonly failed: number;
+  /** Number of running calls of work(). */
+  readonly workers: number;
+  readonly paused: boolean;
+}
+
+/** A job as it is stored. Times are milliseconds since 1970, by the clock of the process that wrote them. */
+export interface QueuedJob<Type> {
+  readonly id: string;
+  readonly state: JobState;
+  /** The job's value. A schema has not checked it. */
+  readonly value: Type;
+  readonly priority: number;
+  /** Number of failed attempts that count towards the limit. */
+  readonly failures: number;
+  /** The job's own limit of attempts, if it was added with one. */
+  readonly attempts?: number;
+  /** Message of the last error. */
+  readonly error?: string;
+  readonly addedAt?: number;
+  /** Time of the last failure. */
+  readonly failedAt?: number;
+  /** Time at which a delayed job may start. */
+  readonly dueAt?: number;
+  /** Host name and process id of the worker that runs the job. */
+  readonly process?: string;
+}
+
+/** Number of jobs that a listing reads at a time. */
+const READ_AHEAD = 16;
+
+export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
+  const kinds = ['jobs', 'claims', 'delays', 'failed'] as const;
+  const prefixes = [...kinds.map((kind) => keys.of(kind, '')), keys.workers];
+  const { results } = await store
+    .txn()
+    .do(...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused))
+    .commit(call);
+  const [jobs = 0, running = 0, delayed = 0, failed = 0, workers = 0, paused = 0] = results.map((result) =>
+    result.kind === 'range' ? result.count : 0,
+  );
+  return { running, waiting: Math.max(0, jobs - running - delayed), delayed, failed, workers, paused: paused > 0 };
+}
+
+export async function jobOf<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  call: CallOptions,
+): Promise<QueuedJob<Type> | undefined> {
+  const kinds = ['jobs', 'failed', 'claims', 'delays'] as const;
+  const { results } = await store
+    .txn()
+    .do(...kinds.map((kind) => op.get(keys.of(kind, id))), op.get(keys.mark('alone', id)))
+    .commit(call);
+  const [queued, failed, claim, delay, alone] = results.map(firstOf);
+  const found = queued ?? failed;
+  const job = found && jobIn(found.value);
+  if (job === undefined) return undefined;
+  const state = queued === undefined ? 'failed' : claim ? 'running' : delay ? 'delayed' : 'waiting';
+  const crashes = alone === undefined ? 0 : alone.version - (alone.modRevision === claim?.createRevision ? 1 : 0);
+  const { attempts, addedAt, failedAt } = job;
+  const optional = {
+    attempts,
+    error: errorOf(job),
+    addedAt,
+    failedAt,
+    dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,
+    process: state === 'running' ? textOf((claim as KeyValue).value) : undefined,
+  };
+  return {
+    id,
+    state,
+    value: job.value as Type,
+    priority: job.priority ?? 0,
+    failures: job.failures + crashes,
+    ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)),
+  };
+}
+
+export function errorOf({ error, failures }: StoredJob): string | undefined {
+  return error ?? (failures > 0 ? NO_ROOM_FOR_ERROR : undefined);
+}
+
+/** Yields the jobs that are in a state when the listing begins, and still are when their turn comes. */
+export async function* jobsOf<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  states: readonly JobState[],
+  call: CallOptions,
+): AsyncGenerator<QueuedJob<Type>, void, undefined> {
+  for (const state of states) {
+    const ids = await idsOf(store, keys, state, call);
+    for (let from = 0; from < ids.length; from += READ_AHEAD) {
+      const page = ids.slice(from, from + READ_AHEAD).map((id) => jobOf<Type>(store, keys, id, call));
+      for (const job of await Promise.all(page)) if (job?.state === state) yield job;
+    }
+  }
+}
+
+async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
+  if (state === 'waiting') {
+    const { entries } = await new Backlog(keys).read(store, call);
+    const waiting = [...entries].filter((entry) => entry.isWaiting);
+    return waiting.toSorted(byRank).map(({ id }) => id);
+  }
+  const prefix = keys.of(state === 'running' ? 'claims' : state === 'delayed' ? 'delays' : 'failed', '');
+  const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
+  // The value of a delay is the time at which it ends. The other keys are read without values.
+  const ranked = keyValues.map((found) => ({ found, rank: Number(textOf(found.value)) || found.createRevision }));
+  return ranked
+    .toSorted((one, other) => one.rank - other.rank)
+    .map(({ found }) => textOf(found.key).slice(prefix.length));
+}
+
+export async function workersOf(
+  store: BasicStore,
+  keys: QueueKeys,
+  call: CallOptions,
+): Promise<readonly QueueWorker[]> {
+  const { keyValues } = await store.kv.range({ prefix: keys.workers, sort: { by: 'create' }, ...call });
+  return keyValues.flatMap(({ value }) => {
+    try {
+      const worker = JSON.parse(textOf(value)) as QueueWorker;
+      return typeof worker.process === 'string' ? [worker] : [];
+    } catch {
+      return [];
+    }
+  });
+}
+
+export function firstOf(result: OperationResult | undefined): KeyValue | undefined {
+  return result?.kind === 'range' ? result.keyValues[0] : undefined;
+}

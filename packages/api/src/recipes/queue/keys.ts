@@ -1,0 +1,104 @@
+/**
+ * The keys of a queue. A job is ready to run when it has neither a claim nor a delay.
+ *
+ *     <queue>/jobs/<id>      the job (StoredJob)
+ *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
+ *     <queue>/delays/<id>    the time at which the job is due; expires then
+ *     <queue>/failed/<id>    the job, after its last attempt has failed
+ *     <queue>/done/<id>      empty; kept for `rememberMs` to detect duplicate ids
+ *
+ * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that they do not know.
+ *
+ *     <queue>/.queue/priority/<number>/<id>   the job's priority, unless it is 0
+ *     <queue>/.queue/alone/<id>               put with each claim for which the job has its process to itself
+ *     <queue>/.queue/shared/<id>              put with each other claim
+ *     <queue>/.queue/paused                   workers start no job
+ *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
+ *
+ * The first three are a job's *marks*. Workers read no values until they claim a job, so a mark says everything in its name and version.
+ * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
+ */
+import { textOf } from '../../arguments/values.js';
+
+/** A job as it is stored. */
+export interface StoredJob {
+  readonly value: unknown;
+  /** Number of failed attempts that count towards the limit. */
+  readonly failures: number;
+  /** Number of crashes that do not count, because another job may have caused them. */
+  readonly excused?: number | undefined;
+  /** Message of the last error. */
+  readonly error?: string | undefined;
+  readonly priority?: number | undefined;
+  /** The job's own limit of attempts. */
+  readonly attempts?: number | undefined;
+  /** Milliseconds since 1970, by the producer's clock. */
+  readonly addedAt?: number | undefined;
+  /** Milliseconds since 1970, by the worker's clock. */
+  readonly failedAt?: number | undefined;
+}
+
+export const CRASHED = 'the process ended before the job did';
+/** Stands in for the error of a job that is stored without one. */
+export const NO_ROOM_FOR_ERROR = 'the job is too large to be stored with its error';
+
+/** Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a queue's name. */
+export function jobIn(bytes: Uint8Array): StoredJob | undefined {
+  try {
+    const job = JSON.parse(textOf(bytes)) as StoredJob;
+    return job.value !== undefined && Number.isInteger(job.failures) ? job : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** The two marks that count a job's crashes. */
+export type Company = 'alone' | 'shared';
+
+export type KeyKind = 'jobs' | 'claims' | 'delays' | 'priority' | Company;
+
+/** What the name of a key says. */
+export interface KeyName {
+  readonly kind: KeyKind;
+  readonly id: string;
+  readonly priority: number;
+}
+
+const JOB_KEY = /^(?:(jobs|claims|delays)|\.queue\/(?:(alone|shared)|priority\/(-?\d{1,7})))\/([^]+)$/;
+
+export class QueueKeys {
+  readonly name: string;
+  readonly prefix: string;
+  /** Prefix of the marks, the pause and the workers. */
+  readonly own: string;
+  readonly paused: string;
+  readonly workers: string;
+
+  constructor(name: string) {
+    this.name = name;
+    this.prefix = `${name}/`;
+    this.own = `${name}/.queue/`;
+    this.paused = `${this.own}paused`;
+    this.workers = `${this.own}workers/`;
+  }
+
+  of(kind: 'jobs' | 'claims' | 'delays' | 'failed' | 'done', id: string): string {
+    return `${this.prefix}${kind}/${id}`;
+  }
+
+  mark(company: Company, id: string): string {
+    return `${this.own}${company}/${id}`;
+  }
+
+  priority(priority: number, id: string): string {
+    return `${this.own}priority/${priority}/${id}`;
+  }
+
+  /** Reads the name of a key below the prefix. Returns undefined unless the key decides when a job runs. */
+  parse(key: string): KeyName | undefined {
+    const match = JOB_KEY.exec(key.slice(this.prefix.length));
+    if (match === null) return undefined;
+    const kind = (match[1] ?? match[2] ?? 'priority') as KeyKind;
+    return { kind, id: match[4] as string, priority: Number(match[3] ?? 0) };
+  }
+}

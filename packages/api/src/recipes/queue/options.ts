@@ -1,0 +1,119 @@
+/** The types and checks of what applications pass to a queue, and of what its handlers receive. */
+import { CALL, type CallOptions } from '../../arguments/call-options.js';
+import type { Table } from '../../arguments/checks.js';
+import { checks } from '../../arguments/kinds.js';
+import type { Memory } from '../../store/memory.js';
+import type { Codec, Schema } from '../codecs.js';
+import { standardSchema } from '../schemas.js';
+import type { QueueKeys } from './keys.js';
+
+export interface QueueOptions<Type> {
+  /** Schema that validates each job's value, both when the job is added and before it runs. Default: any JSON. */
+  readonly schema?: Schema<Type>;
+  /** Pause before a job that has failed is tried again, in milliseconds. Default: 10,000. */
+  readonly retryAfterMs?: number;
+  /** Exponential backoff: the pause doubles with each further failure, up to this many milliseconds. Default: `retryAfterMs`. */
+  readonly retryAfterMaxMs?: number;
+  /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
+  readonly attempts?: number;
+  /** How long the ids of completed jobs are kept for deduplication, in milliseconds. Default: one hour. */
+  readonly rememberMs?: number;
+  /** How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed. */
+  readonly keepFailedMs?: number;
+}
+
+export const QUEUE: Table<QueueOptions<unknown>> = {
+  schema: standardSchema,
+  retryAfterMs: checks.storedTime(0),
+  retryAfterMaxMs: checks.storedTime(0),
+  attempts: checks.integer(1),
+  rememberMs: checks.storedTime(1_000),
+  keepFailedMs: checks.storedTime(1),
+};
+
+export interface NewJobOptions extends CallOptions {
+  /**
+   * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is remembered for at least
+   * `rememberMs` and at most twice as long. Default: a random UUID.
+   */
+  readonly id?: string;
+  /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */
+  readonly delayMs?: number;
+  /** An integer from -1,000,000 to 1,000,000. Jobs with a higher priority start first. Default: 0. */
+  readonly priority?: number;
+  /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
+  readonly attempts?: number;
+}
+
+export const ADD: Table<NewJobOptions> = {
+  ...CALL,
+  id: checks.name,
+  delayMs: checks.storedTime(0),
+  priority: checks.integer(-1_000_000, 1_000_000),
+  attempts: QUEUE.attempts,
+};
+
+/** One attempt at a job. Pass this object as a write's `fence` option, so that the write fails if this worker has lost the job. */
+export interface Job<Type> {
+  readonly id: string;
+  readonly value: Type;
+  /** Attempt number, starting at 1. */
+  readonly attempt: number;
+  /** Key of this worker's claim on the job. */
+  readonly key: string;
+  /** Revision at which the job was claimed. Increases with each attempt, so it can serve as a fencing token. */
+  readonly revision: number;
+}
+
+/** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping. */
+export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSignal }) => unknown;
+
+/** An attempt that has failed. */
+export interface FailedAttempt<Type> {
+  readonly id: string;
+  /** The job's value as it is stored. A schema has not checked it. */
+  readonly value: Type;
+  /** Attempt number, starting at 1. */
+  readonly attempt: number;
+  /** Pause before the next attempt in milliseconds, or undefined if this attempt was the last. */
+  readonly retryAfterMs: number | undefined;
+}
+
+export interface WorkOptions<Type = unknown> {
+  /** Number of jobs that this process works on at the same time. Default: 1. */
+  readonly parallel?: number;
+  /** If this process dies, other workers take over its jobs after this many milliseconds. Default: 10,000. */
+  readonly ttlMs?: number;
+  /**
+   * Timeout in milliseconds for the first contact with the store. During later outages, the worker waits indefinitely. Default: no
+   * timeout.
+   */
+  readonly deadlineMs?: number;
+  /** Abort this signal to stop the worker. If a handler throws after its own signal is aborted, the attempt does not count. */
+  readonly signal?: AbortSignal;
+  /** Time in milliseconds from the worker's stop until the signals of its running jobs are aborted. May be Infinity. Default: 0. */
+  readonly graceMs?: number;
+  /** Called after a failed attempt has been recorded, and when a job is given up because it crashed its processes. */
+  readonly onFailure?: (error: unknown, attempt: FailedAttempt<Type>) => unknown;
+}
+
+export const WORK: Table<WorkOptions> = {
+  parallel: checks.integer(1),
+  ttlMs: checks.storedTime(1),
+  ...CALL,
+  graceMs: checks.milliseconds(0),
+  onFailure: checks.callback(),
+};
+
+/** A queue's options with their defaults, as its workers need them. */
+export interface WorkedQueue<Type> {
+  readonly keys: QueueKeys;
+  /** Undefined without a schema. */
+  readonly codec: Codec<Type, Type> | undefined;
+  /** The leases of the `done` keys. */
+  readonly memory: Memory;
+  readonly attempts: number;
+  readonly retryAfterMs: number;
+  readonly retryAfterMaxMs: number;
+  readonly keepFailedMs: number | undefined;
+}

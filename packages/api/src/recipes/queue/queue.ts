@@ -1,0 +1,212 @@
+/**
+ * Queues: each job is handled by one process, and is requeued if that process dies. keys.ts describes what is stored.
+ *
+ * If a worker is paused for too long, a second worker may run the same job at the same time. To be safe, a handler should stop when its
+ * `signal` is aborted, and pass `fence: job` to its writes.
+ */
+import { CALL, type CallOptions } from '../../arguments/call-options.js';
+import type { Table } from '../../arguments/checks.js';
+import { checks } from '../../arguments/kinds.js';
+import { textOf } from '../../arguments/values.js';
+import { budget } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import { jsonOf } from '../../common/json.js';
+import type { Operation } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
+import { Memory } from '../../store/memory.js';
+import { op, when } from '../../store/operations.js';
+import { type Codec, checkedBy } from '../codecs.js';
+import { certain } from '../retry.js';
+import { delaying, unranking } from './claims.js';
+import {
+  countsOf,
+  errorOf,
+  firstOf,
+  JOB_STATES,
+  type JobState,
+  jobOf,
+  jobsOf,
+  type QueueCounts,
+  type QueuedJob,
+  workersOf,
+} from './inspection.js';
+import { jobIn, QueueKeys } from './keys.js';
+import {
+  ADD,
+  type JobWork,
+  type NewJobOptions,
+  QUEUE,
+  type QueueOptions,
+  type WorkedQueue,
+  type WorkOptions,
+} from './options.js';
+import type { QueueWorker } from './presence.js';
+import { register, unregistering } from './registry.js';
+import { commit } from './reserve.js';
+import { work } from './worker.js';
+
+/** A job that failed on every attempt. */
+export interface FailedJob<Type> {
+  readonly id: string;
+  readonly value: Type;
+  /** Message of the last error. */
+  readonly error: string;
+}
+
+export interface JobsOptions extends CallOptions {
+  /** Default: all states, in the order running, waiting, delayed, failed. */
+  readonly state?: JobState;
+}
+
+const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf(...JOB_STATES) };
+
+const HOUR_MS = 3_600_000;
+
+export class Queue<Type> {
+  readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
+  readonly #queue: WorkedQueue<Type>;
+
+  /** Created by Store.queue(). */
+  constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
+    const taken = checks.optionsOf('queue', options, QUEUE);
+    const { schema, attempts = 5, retryAfterMs = 10_000, retryAfterMaxMs = retryAfterMs, keepFailedMs } = taken;
+    if (retryAfterMaxMs < retryAfterMs) {
+      throw checks.wrong('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
+    }
+    const keys = new QueueKeys(checks.name('name', name));
+    const codec = schema && (checkedBy(schema) as Codec<Type, Type>);
+    const memory = new Memory(store.leases, store.clock, taken.rememberMs ?? HOUR_MS);
+    this.#store = store;
+    this.#keys = keys;
+    this.#queue = { keys, codec, memory, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs };
+  }
+
+  /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
+  async add(value: Type, options?: NewJobOptions): Promise<{ readonly id: string; readonly added: boolean }> {
+    const { id: given, delayMs = 0, priority = 0, attempts, ...call } = checks.optionsOf('add', options, ADD);
+    const [store, keys, { codec }] = [this.#store, this.#keys, this.#queue];
+    const id = given ?? crypto.randomUUID();
+    const json = codec === undefined ? jsonOf('the value', value) : String(await codec.encode(value));
+    const rest = { failures: 0, addedAt: store.clock.dateMs(), priority: priority || undefined, attempts };
+    const left = budget(store.clock, call);
+    const compare = [keys.of('jobs', id), keys.of('done', id), keys.of('failed', id)].map((key) => when.absent(key));
+    const success = [
+      ...this.#queueing(id, `{"value":${json},${JSON.stringify(rest).slice(1)}`, priority),
+      ...delaying(store, keys, id, delayMs),
+    ];
+    // The id makes the transaction safe to repeat after a lost response. Unlike commit(), this write leaves the store's reserve to workers.
+    const writes = BasicStore.writesOf(store);
+    const { result, isRepeated } = await certain(() => writes.run({ compare, success, failure: [] }, left()));
+    await register(store, keys.name, left());
+    return { id, added: result.succeeded || (isRepeated && given === undefined) };
+  }
+
+  /**
+   * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and is retried later if
+   * `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
+   */
+  async work(handler: JobWork<Type>, options?: WorkOptions<Type>): Promise<void> {
+    await this.#store.task(work(this.#store, this.#queue, handler, options));
+  }
+
+  /** Counts the jobs in each state, and the workers. */
+  async counts(options?: CallOptions): Promise<QueueCounts> {
+    return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL));
+  }
+
+  /** Reads one job. Returns undefined if the job is done, or was never added. */
+  async get(id: string, options?: CallOptions): Promise<QueuedJob<Type> | undefined> {
+    return await jobOf(this.#store, this.#keys, checks.name('id', id), checks.optionsOf('get', options, CALL));
+  }
+
+  /**
+   * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order in which they will
+   * start, and the others oldest first. `deadlineMs` applies to each request.
+   */
+  jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Type>, void, undefined> {
+    const { state, ...call } = checks.optionsOf('jobs', options, JOBS);
+    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], call);
+  }
+
+  /** Returns the jobs that failed on every attempt. */
+  async failed(options?: CallOptions): Promise<readonly FailedJob<Type>[]> {
+    const call = checks.optionsOf('failed', options, CALL);
+    const prefix = this.#keys.of('failed', '');
+    const { keyValues } = await this.#store.kv.range({ prefix, ...call });
+    return keyValues.flatMap(({ key, value }) => {
+      const job = jobIn(value);
+      return job ? [{ id: textOf(key).slice(prefix.length), value: job.value as Type, error: errorOf(job) ?? '' }] : [];
+    });
+  }
+
+  /** Returns the running workers of all processes, with their settings. */
+  async workers(options?: CallOptions): Promise<readonly QueueWorker[]> {
+    return await workersOf(this.#store, this.#keys, checks.optionsOf('workers', options, CALL));
+  }
+
+  /** Requeues a failed job and resets its attempt count. Returns false if no failed job has this id. */
+  async retry(id: string, options?: CallOptions): Promise<boolean> {
+    const left = budget(this.#store.clock, checks.optionsOf('retry', options, CALL));
+    const at = this.#keys.of('failed', checks.name('id', id));
+    const found = await this.#store.kv.get(at, left());
+    const job = found && jobIn(found.value);
+    if (found === undefined || job === undefined) return false;
+    const fresh = JSON.stringify({ ...job, failures: 0, excused: undefined, error: undefined, failedAt: undefined });
+    const operations = [op.delete(at), ...this.#queueing(id, fresh, job.priority ?? 0)];
+    const isSame = when.modRevision(at, '=', found.modRevision);
+    return (await commit(this.#store, [isSame], operations, [], left())).succeeded;
+  }
+
+  /** Ends the delay of a job, so that it can start now. Returns false if no delayed job has this id. */
+  async promote(id: string, options?: CallOptions): Promise<boolean> {
+    const call = checks.optionsOf('promote', options, CALL);
+    return (await this.#store.kv.delete(this.#keys.of('delays', checks.name('id', id)), call)).deleted > 0;
+  }
+
+  /** Deletes a job in any state. A running job loses its claim, and its signal is aborted. Returns false if no job has this id. */
+  async remove(id: string, options?: CallOptions): Promise<boolean> {
+    const left = budget(this.#store.clock, checks.optionsOf('remove', options, CALL));
+    const keys = this.#keys;
+    const homes = [keys.of('jobs', checks.name('id', id)), keys.of('failed', id)];
+    const others = [keys.of('claims', id), keys.of('delays', id), keys.mark('alone', id), keys.mark('shared', id)];
+    const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
+    const queued = firstOf(read.results[0]);
+    const deletions = [...homes, ...others].map((key) => op.delete(key));
+    deletions.push(...unranking(keys, id, queued && jobIn(queued.value)?.priority));
+    const { results } = await commit(this.#store, [], deletions, [], left());
+    return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
+  }
+
+  /** Keeps all workers from starting jobs until resume(). Running jobs go on, and jobs can still be added. */
+  async pause(options?: CallOptions): Promise<void> {
+    const left = budget(this.#store.clock, checks.optionsOf('pause', options, CALL));
+    await certain(() => commit(this.#store, [], [op.put(this.#keys.paused, '')], [], left()));
+    await register(this.#store, this.#keys.name, left());
+  }
+
+  /** Lets the workers of a paused queue start jobs again. */
+  async resume(options?: CallOptions): Promise<void> {
+    const left = budget(this.#store.clock, checks.optionsOf('resume', options, CALL));
+    await certain(() => this.#store.kv.delete(this.#keys.paused, left()));
+  }
+
+  /** Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers keep running. */
+  async destroy(options?: CallOptions): Promise<void> {
+    const left = budget(this.#store.clock, checks.optionsOf('destroy', options, CALL));
+    const keys = this.#keys;
+    const kinds = ['jobs', 'claims', 'delays', 'failed', 'done'] as const;
+    const deletions = kinds.map((kind) => op.delete({ prefix: keys.of(kind, '') }));
+    // The keys of the workers come last among the queue's own.
+    await commit(this.#store, [], [...deletions, op.delete({ from: keys.own, to: keys.workers })], [], left());
+    await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
+      if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
+    });
+  }
+
+  /** Returns the operations that put a job into the queue. */
+  #queueing(id: string, job: string, priority: number): readonly Operation[] {
+    const put = op.put(this.#keys.of('jobs', id), job);
+    return priority === 0 ? [put] : [put, op.put(this.#keys.priority(priority, id), '')];
+  }
+}

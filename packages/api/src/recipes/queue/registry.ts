@@ -1,0 +1,65 @@
+/**
+ * The list of the queues that exist: an empty key `quorate/queues/<name>/` for each. Producers and workers write the key. It only informs
+ * people, so a queue also works for a user who may not write it.
+ */
+import { CALL, type CallOptions } from '../../arguments/call-options.js';
+import type { Table } from '../../arguments/checks.js';
+import { checks } from '../../arguments/kinds.js';
+import { textOf } from '../../arguments/values.js';
+import { StoreError } from '../../common/errors.js';
+import type { Operation } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { commit } from './reserve.js';
+
+const PREFIX = 'quorate/queues/';
+/** Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue. */
+const AGAIN_MS = 60_000;
+/** The same after the store has denied a write. Each denial adds a line to the audit log. */
+const AGAIN_DENIED_MS = 3_600_000;
+
+export interface QueuesOptions extends CallOptions {
+  /** Beginning of the names. A user needs the permission to read all keys with this prefix. Default: every queue. */
+  readonly prefix?: string;
+}
+
+const QUEUES: Table<QueuesOptions> = { ...CALL, prefix: checks.text };
+
+/** The names that each store has written lately. */
+const written = new WeakMap<BasicStore, { readonly names: Set<string>; untilMs: number }>();
+
+/** Adds a queue to the list, unless this process has just done so. Never rejects. */
+export async function register(store: BasicStore, name: string, call: CallOptions): Promise<void> {
+  const nowMs = store.clock.nowMs();
+  let lately = written.get(store);
+  if (lately === undefined || nowMs >= lately.untilMs) {
+    lately = { names: new Set(), untilMs: nowMs + AGAIN_MS };
+    written.set(store, lately);
+  }
+  if (lately.names.has(name)) return;
+  lately.names.add(name);
+  try {
+    await commit(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call);
+  } catch (error) {
+    if (error instanceof StoreError && error.kind === 'denied') lately.untilMs = nowMs + AGAIN_DENIED_MS;
+    else lately.names.delete(name);
+  }
+}
+
+/** Returns the operation that takes a queue off the list. */
+export function unregistering(store: BasicStore, name: string): Operation {
+  written.get(store)?.names.delete(name);
+  return op.delete(keyOf(name));
+}
+
+export async function queues(store: BasicStore, options?: QueuesOptions): Promise<readonly string[]> {
+  const { prefix = '', ...call } = checks.optionsOf('queues', options, QUEUES);
+  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  const names = keyValues.map(({ key }) => textOf(key).slice(PREFIX.length, -1));
+  return names.filter((name) => name !== '').toSorted();
+}
+
+/** The key ends with a slash, so that it has the permissions of the queue's own keys. */
+function keyOf(name: string): string {
+  return `${PREFIX}${name}/`;
+}

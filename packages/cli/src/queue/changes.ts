@@ -1,0 +1,100 @@
+/** The commands of `quorate queue` that change jobs or a whole queue. */
+import type { JobState, Queue } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
+import { withStore } from '../connection/client.js';
+import type { ClientOptions } from '../connection/client-command.js';
+import { requireQueue } from './reports.js';
+
+export interface AddOptions extends ClientOptions {
+  readonly id?: string;
+  readonly delay?: number;
+  readonly priority?: number;
+  readonly attempts?: number;
+}
+
+export interface ChosenJobs extends ClientOptions {
+  /** The state of the jobs to change, or true for the only state to which the change applies. */
+  readonly all?: JobState | true;
+}
+
+const CHANGES = {
+  retry: { state: 'failed', done: 'retried' },
+  promote: { state: 'delayed', done: 'promoted' },
+  remove: { state: undefined, done: 'removed' },
+} as const;
+
+const QUEUE_CHANGES = { pause: 'paused', resume: 'resumed', destroy: 'destroyed' } as const;
+
+/** Number of jobs that are changed at a time. */
+const CHANGED_MAX = 16;
+
+export async function add(io: CliIo, name: string, json: string, options: AddOptions): Promise<void> {
+  const { id, delay, priority = 0, attempts } = options;
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch {
+    throw new CliFailure(EXIT.usage, `the value is not JSON; write a text in double quotes, such as '"hello"'`);
+  }
+  const settings = { priority, delayMs: delay ?? 0, ...(id !== undefined && { id }), ...(attempts && { attempts }) };
+  const result = await withStore(io, options, (store) => store.queue(name).add(value, settings));
+  if (!result.added) io.err('not added: a job with this id exists, or was done a short while ago\n');
+  print(io, options, result, `${printable(result.id)}\n`);
+}
+
+export async function changeJobs(
+  io: CliIo,
+  change: keyof typeof CHANGES,
+  name: string,
+  given: readonly string[],
+  options: ChosenJobs,
+): Promise<void> {
+  const { all } = options;
+  const { state, done } = CHANGES[change];
+  if (given.length > 0 === (all !== undefined))
+    throw new CliFailure(EXIT.usage, 'give either the ids of jobs, or --all');
+  await withStore(io, options, async (store) => {
+    await requireQueue(store, name);
+    const queue = store.queue(name);
+    const chosen = all === true ? state : all;
+    const missing: string[] = [];
+    let count = 0;
+    for await (const ids of groupsOf(queue, chosen, [...new Set(given)])) {
+      const results = await Promise.all(ids.map((id) => queue[change](id)));
+      count += results.filter(Boolean).length;
+      missing.push(...ids.filter((_, index) => results[index] === false));
+    }
+    print(io, options, { [done]: count }, `${done} ${count} ${count === 1 ? 'job' : 'jobs'}\n`);
+    if (all !== undefined || missing.length === 0) return;
+    const what = state === undefined ? 'job' : `${state} job`;
+    throw new CliFailure(EXIT.notFound, printable(`${name} has no ${what} ${missing.join(', ')}`));
+  });
+}
+
+/** Yields the given ids, or else those of the jobs in `state`. The listing skips a job that leaves the state before its turn. */
+async function* groupsOf(
+  queue: Queue<unknown>,
+  state: JobState | undefined,
+  given: readonly string[],
+): AsyncGenerator<readonly string[]> {
+  const group: string[] = [];
+  for await (const { id } of state === undefined ? given.map((one) => ({ id: one })) : queue.jobs({ state })) {
+    if (group.push(id) === CHANGED_MAX) yield group.splice(0);
+  }
+  yield group;
+}
+
+export async function changeQueue(
+  io: CliIo,
+  change: keyof typeof QUEUE_CHANGES,
+  name: string,
+  options: ClientOptions,
+): Promise<void> {
+  await withStore(io, options, async (store) => {
+    await requireQueue(store, name);
+    await store.queue(name)[change]();
+  });
+  const done = QUEUE_CHANGES[change];
+  print(io, options, { [done]: name }, `${done} ${printable(name)}\n`);
+}

@@ -1,0 +1,90 @@
+/** Defines the options and help text for `quorate queue`. The implementation is loaded on demand. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { CliIo } from '../common/io.js';
+import { type ClientOptions, clientCommand, examples, parseDuration } from '../connection/client-command.js';
+import type { AddOptions, ChosenJobs } from './changes.js';
+import type { JobsOptions } from './reports.js';
+
+const STATES = ['running', 'waiting', 'delayed', 'failed'] as const;
+
+export function addQueues(program: Command, io: CliIo): void {
+  const queue = program.command('queue').description('Show and change job queues.');
+  addReports(queue, io);
+  addJobChanges(queue, io);
+  addQueueChanges(queue, io);
+}
+
+function integerFrom(least: number): (value: string) => number {
+  return (value) => {
+    if (/^-?\d{1,15}$/.test(value) && Number(value) >= least) return Number(value);
+    throw new InvalidArgumentError(`A whole number, at least ${least}.`);
+  };
+}
+
+function addReports(queue: Command, io: CliIo): void {
+  const list = clientCommand(queue, 'list', 'List the queues, with their numbers of jobs and workers.')
+    .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
+    .action(async (prefix: string, options: ClientOptions) => (await import('./reports.js')).list(io, prefix, options));
+  examples(list, 'quorate queue list', 'quorate queue list app/ --json');
+  clientCommand(queue, 'show', 'Show the numbers of jobs in a queue, and its workers with their settings.')
+    .argument('<queue>')
+    .action(async (name: string, options: ClientOptions) => (await import('./reports.js')).show(io, name, options));
+  const jobs = clientCommand(queue, 'jobs', 'List the jobs of a queue. With --json: one line for each job.')
+    .argument('<queue>')
+    .addOption(new Option('--state <state>', 'only the jobs in this state').choices(STATES))
+    .option('--limit <number>', 'most jobs to print; 0 for all', integerFrom(0), 100)
+    .action(async (name: string, options: JobsOptions) => (await import('./reports.js')).jobs(io, name, options));
+  examples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
+  clientCommand(queue, 'get', 'Show one job in full.')
+    .argument('<queue>')
+    .argument('<id>')
+    .action(async (name: string, id: string, options: ClientOptions) =>
+      (await import('./reports.js')).get(io, name, id, options),
+    );
+}
+
+function addJobChanges(queue: Command, io: CliIo): void {
+  const add = clientCommand(queue, 'add', 'Add a job, and print its id.')
+    .argument('<queue>')
+    .argument('<value>', 'JSON')
+    .option('--id <id>', 'a job with a known id is not added again (default: random)')
+    .option('--delay <duration>', 'time before the job may start', (value) => parseDuration(value))
+    .option('--priority <number>', 'jobs with a higher priority start first (default: 0)', integerFrom(-1_000_000))
+    .option('--attempts <number>', "most attempts (default: the worker's setting)", integerFrom(1))
+    .action(async (name: string, value: string, options: AddOptions) =>
+      (await import('./changes.js')).add(io, name, value, options),
+    );
+  examples(add, `quorate queue add mail '{"to":"ada@example.com"}' --delay 5m`);
+  const choosing = (name: 'retry' | 'promote' | 'remove', description: string, all: Option): Command =>
+    clientCommand(queue, name, description)
+      .argument('<queue>')
+      .argument('[id...]')
+      .addOption(all)
+      .action(async (queueName: string, ids: readonly string[], options: ChosenJobs) =>
+        (await import('./changes.js')).changeJobs(io, name, queueName, ids, options),
+      );
+  const retry = choosing('retry', 'Queue failed jobs again.', new Option('--all', 'every failed job'));
+  examples(retry, 'quorate queue retry mail order-7', 'quorate queue retry mail --all');
+  choosing('promote', 'Let delayed jobs start now.', new Option('--all', 'every delayed job'));
+  const remove = choosing(
+    'remove',
+    'Delete jobs.',
+    new Option('--all <state>', 'every job in this state').choices(STATES),
+  );
+  examples(remove, 'quorate queue remove mail order-7 order-8', 'quorate queue remove mail --all failed');
+}
+
+function addQueueChanges(queue: Command, io: CliIo): void {
+  const descriptions = [
+    ['pause', 'Keep all workers from starting jobs. Running jobs go on.'],
+    ['resume', 'Let the workers of a paused queue start jobs again.'],
+    ['destroy', 'Delete all jobs of a queue, and take it off the list.'],
+  ] as const;
+  for (const [change, description] of descriptions) {
+    clientCommand(queue, change, description)
+      .argument('<queue>')
+      .action(async (name: string, options: ClientOptions) =>
+        (await import('./changes.js')).changeQueue(io, change, name, options),
+      );
+  }
+}

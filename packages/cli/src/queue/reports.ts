@@ -1,0 +1,146 @@
+/** `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control characters. */
+import {
+  type ClientStore,
+  type JobState,
+  type QueueCounts,
+  type QueuedJob,
+  type QueueWorker,
+  StoreError,
+} from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { withStore } from '../connection/client.js';
+import type { ClientOptions } from '../connection/client-command.js';
+
+export interface JobsOptions extends ClientOptions {
+  readonly state?: JobState;
+  readonly limit: number;
+}
+
+/** Number of characters of a value or an error that a row of a table shows. */
+const CELL_CHARS = 60;
+/** Number of queues that are counted at a time. */
+const COUNTED_MAX = 32;
+const COUNTS_HEAD = ['QUEUE', 'STATE', 'RUNNING', 'WAITING', 'DELAYED', 'FAILED', 'WORKERS'];
+
+type Summary = QueueCounts & { readonly name: string };
+
+export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+  await withStore(io, options, async (store) => {
+    const names = await store.queues({ prefix });
+    const summaries: Summary[] = [];
+    for (let from = 0; from < names.length; from += COUNTED_MAX) {
+      const page = names.slice(from, from + COUNTED_MAX);
+      summaries.push(
+        ...(await Promise.all(page.map(async (name) => ({ name, ...(await store.queue(name).counts()) })))),
+      );
+    }
+    print(
+      io,
+      options,
+      summaries,
+      names.length === 0 ? 'no queues\n' : table([COUNTS_HEAD, ...summaries.map(countsRow)]),
+    );
+  });
+}
+
+export async function show(io: CliIo, name: string, options: ClientOptions): Promise<void> {
+  await withStore(io, options, async (store) => {
+    const summary = { name, ...(await requireQueue(store, name)) };
+    const workers = await store.queue(name).workers();
+    const head = ['WORKER', 'SINCE', 'PARALLEL', 'ATTEMPTS', 'RETRY AFTER', 'KEEPS FAILED', 'TTL'];
+    const more = workers.length === 0 ? '' : `\n${table([head, ...workers.map(workerRow)])}`;
+    print(io, options, { ...summary, workers }, table([COUNTS_HEAD, countsRow(summary)]) + more);
+  });
+}
+
+export async function jobs(io: CliIo, name: string, options: JobsOptions): Promise<void> {
+  const { state, limit, json } = options;
+  await withStore(io, options, async (store) => {
+    await requireQueue(store, name);
+    const rows = [['ID', 'STATE', 'ADDED', 'PRIORITY', 'FAILURES', 'VALUE', 'ERROR']];
+    let count = 0;
+    for await (const job of store.queue(name).jobs(state === undefined ? {} : { state })) {
+      if (count === limit && limit > 0) {
+        io.err(`these are the first ${limit} jobs; --limit 0 prints all\n`);
+        break;
+      }
+      count += 1;
+      if (json === true) io.out(`${JSON.stringify(job)}\n`);
+      else rows.push(jobRow(job));
+    }
+    if (json !== true) io.out(count === 0 ? 'no jobs\n' : table(rows));
+  });
+}
+
+export async function get(io: CliIo, name: string, id: string, options: ClientOptions): Promise<void> {
+  const job = await withStore(io, options, (store) => store.queue(name).get(id));
+  if (job === undefined) throw new CliFailure(EXIT.notFound, `${printable(name)} has no job ${printable(id)}`);
+  const fields = {
+    id: job.id,
+    state: job.state,
+    priority: job.priority,
+    failures: job.attempts === undefined ? job.failures : `${job.failures} of ${job.attempts}`,
+    added: job.addedAt && timeOf(job.addedAt),
+    due: job.dueAt && timeOf(job.dueAt),
+    worker: job.process,
+    failed: job.failedAt && timeOf(job.failedAt),
+    error: job.error,
+    value: JSON.stringify(job.value),
+  };
+  const rows = Object.entries(fields).flatMap(([field, value]) =>
+    value === undefined ? [] : [[field, String(value)]],
+  );
+  print(io, options, job, table(rows));
+}
+
+/** Returns a queue's counts, and fails for a name that nothing uses, which is most likely misspelt. */
+export async function requireQueue(store: ClientStore, name: string): Promise<QueueCounts> {
+  const counts = await store.queue(name).counts();
+  if (Object.values(counts).some(Boolean) || (await mayBeListed(store, name))) return counts;
+  throw new CliFailure(EXIT.notFound, `there is no queue ${printable(name)}`);
+}
+
+async function mayBeListed(store: ClientStore, name: string): Promise<boolean> {
+  try {
+    return (await store.queues({ prefix: name })).includes(name);
+  } catch (error) {
+    if (error instanceof StoreError && error.kind === 'denied') return true;
+    throw error;
+  }
+}
+
+function countsRow({ name, paused, running, waiting, delayed, failed, workers }: Summary): readonly string[] {
+  const state = paused ? 'paused' : workers === 0 && running === 0 ? 'no workers' : 'active';
+  return [name, state, ...[running, waiting, delayed, failed, workers].map(String)];
+}
+
+function workerRow(worker: QueueWorker): readonly string[] {
+  const { process, startedAt, parallel, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, ttlMs } = worker;
+  const pauses = [...new Set([retryAfterMs, retryAfterMaxMs])].map(durationOf).join(' to ');
+  const kept = keepFailedMs === undefined ? 'for ever' : durationOf(keepFailedMs);
+  return [process, timeOf(startedAt), String(parallel), String(attempts), pauses, kept, durationOf(ttlMs)];
+}
+
+function jobRow({ id, state, addedAt, priority, failures, value, error = '' }: QueuedJob<unknown>): string[] {
+  const texts = [JSON.stringify(value), error].map((text) =>
+    text.length > CELL_CHARS ? `${text.slice(0, CELL_CHARS - 3)}...` : text,
+  );
+  return [id, state, timeOf(addedAt), String(priority), String(failures), ...texts];
+}
+
+function timeOf(dateMs: number | undefined): string {
+  const date = new Date(dateMs ?? Number.NaN);
+  return Number.isNaN(date.getTime()) ? '-' : date.toISOString().replace(/\.\d+/, '');
+}
+
+const UNITS = [
+  ['h', 3_600_000],
+  ['m', 60_000],
+  ['s', 1_000],
+] as const;
+
+function durationOf(durationMs: number): string {
+  const [unit, unitMs] = UNITS.find(([, ms]) => durationMs > 0 && durationMs % ms === 0) ?? ['ms', 1];
+  return `${durationMs / unitMs}${unit}`;
+}

@@ -1,0 +1,79 @@
+/** Tests `quorate queue`. */
+import assert from 'node:assert/strict';
+import { connect } from '@quorate/client';
+import { waitUntil } from '@quorate/testkit';
+import type { Ran } from '@quorate/testkit/servers/command-line';
+import { testModes } from '@quorate/testkit/servers/modes';
+
+testModes('the queue commands show and change jobs', async (t, mode) => {
+  const { address } = await mode.runEtcd(t);
+  const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate(['queue', ...argv, '-e', address]);
+  const out = async (...argv: readonly string[]): Promise<string> => (await run(...argv)).out;
+  const store = await connect(mode.clientOptions([address]));
+  try {
+    assert.equal(await out('list'), 'no queues\n');
+    assert.equal(await out('add', 'mail', '{"to":"ada"}', '--id', 'a', '--attempts', '1', '--priority', '-2'), 'a\n');
+    assert.equal(await out('add', 'mail', '2', '--id', 'b', '--delay', '1h', '--json'), '{"id":"b","added":true}\n');
+    assert.match((await run('add', 'mail', '2', '--id', 'b')).err, /^not added/);
+    assert.match(await out('list'), /\nmail +no workers +0 +1 +1 +0 +0\n$/);
+    const queue = store.queue('mail', { retryAfterMs: 1_000, retryAfterMaxMs: 120_000 });
+    void queue.work(() => assert.fail('no\nroute'), { parallel: 3 });
+    await waitUntil(async () => (await queue.counts()).failed === 1, 'the job fails');
+    assert.equal(await out('pause', 'mail'), 'paused mail\n');
+    assert.match(
+      await out('show', 'mail'),
+      /mail +paused +0 +0 +1 +1 +1\n\nWORKER.*\n\S+ +20\S+Z +3 +5 +1s to 2m +for ever +10s\n$/,
+    );
+    const counts = { running: 0, waiting: 0, delayed: 1, failed: 1, workers: 1, paused: true };
+    assert.deepEqual(JSON.parse(await out('list', 'ma', '--json')), [{ name: 'mail', ...counts }]);
+    assert.match(
+      await out('jobs', 'mail', '--state', 'failed'),
+      /\na +failed +20\S+Z +-2 +1 +\{"to":"ada"\} +no\\nroute\n$/,
+    );
+    assert.match(await out('get', 'mail', 'a'), /\nfailures +1 of 1\n/);
+    const first = await run('jobs', 'mail', '--json', '--limit', '1');
+    assert.deepEqual(
+      [JSON.parse(first.out), first.err],
+      [await queue.get('b'), 'these are the first 1 jobs; --limit 0 prints all\n'],
+    );
+    assert.equal(await out('retry', 'mail', '--all'), 'retried 1 job\n');
+    assert.deepEqual(await run('promote', 'mail', 'a', 'b'), {
+      code: 3,
+      out: 'promoted 1 job\n',
+      err: 'quorate: mail has no delayed job a\n',
+    });
+    assert.equal(await out('remove', 'mail', '--all', 'waiting', '--json'), '{"removed":2}\n');
+    assert.deepEqual([await out('resume', 'mail'), await out('jobs', 'mail')], ['resumed mail\n', 'no jobs\n']);
+    assert.deepEqual([await out('destroy', 'mail'), await out('list')], ['destroyed mail\n', 'no queues\n']);
+  } finally {
+    await store.close();
+  }
+});
+
+testModes('the queue commands refuse mistakes, and print stored text as text', async (t, mode) => {
+  const { address } = await mode.runEtcd(t);
+  const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate(['queue', ...argv, '-e', address]);
+  assert.deepEqual(await run('pause', 'mial'), { code: 3, out: '', err: 'quorate: there is no queue mial\n' });
+  assert.equal((await run('get', 'mail', 'a')).code, 3);
+  for (const argv of [
+    ['add', 'q', 'hello'],
+    ['remove', 'q'],
+    ['retry', 'q', 'a', '--all'],
+    ['jobs', 'q', '--state', 'x'],
+  ]) {
+    assert.equal((await run(...argv)).code, 2, argv.join(' '));
+  }
+  const odd = 'a\x1b[2J\x9b\u202e';
+  const calls = [
+    ['add', odd, JSON.stringify(odd), '--id', odd],
+    ['list'],
+    ['show', odd],
+    ['jobs', odd],
+    ['get', odd, odd],
+  ];
+  for (const argv of [...calls, ['retry', odd, odd], ['pause', odd]]) {
+    const { out, err } = await run(...argv);
+    assert.match(out + err, /a\\x1b\[2J\\x9b\\u202e/);
+    assert.doesNotMatch((out + err).replaceAll('\n', ''), /[^ -~]/);
+  }
+});
