@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 clients check reference format build build-in-turn package image simulate calls bench bench-etcd mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 clients check reference format build build-in-turn package image simulate calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -81,6 +81,10 @@ bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd'
 
 bench-etcd: build ## measure Quorate beside etcd, in at most 13 minutes; WRITE=1 updates the README and the benchmarks page
 	@node bench/dist/etcd/main.js $(if $(WRITE),--write)
+
+bench-jobs: build ## measure the client and the recipes beside Redis, in 6 minutes; WRITE=1 updates the README and the benchmarks page
+	@sh tools/install-test-tools.sh redis
+	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 
 mutants: build ## plant bugs in copies of the code, see which of them the simulator finds, and write the table (half an hour)
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/internals/mutants.md

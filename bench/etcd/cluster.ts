@@ -138,6 +138,10 @@ export function machine(): string {
   return `${os.cpus().length} x ${cpu?.model.trim()}, ${memory} GiB, ${os.type()} ${os.release()}`;
 }
 
+export function today(): string {
+  return new Date().toLocaleDateString('en-GB', { day: 'numeric', month: 'long', year: 'numeric' });
+}
+
 export function versionOf(program: string): string {
   return execFileSync(program, ['--version'], { encoding: 'utf8' }).split('\n')[0]?.trim() ?? '';
 }

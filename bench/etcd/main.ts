@@ -15,7 +15,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { machine, requireTools, versionOf } from './cluster.js';
+import { machine, requireTools, today, versionOf } from './cluster.js';
 import { ELECTION_TIMEOUTS_MS, measureFailover } from './failover.js';
 import { LIST, measureRound } from './heavy.js';
 import { measureLoneRequests } from './lone-requests.js';
@@ -56,10 +56,9 @@ function requireOptimizedEtcd(): void {
 
 function setup(): string {
   const etcd = versionOf(ETCD).replace(' Version:', '');
-  const day = new Date().toLocaleDateString('en-GB', { day: 'numeric', month: 'long', year: 'numeric' });
   const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { version: string };
   const versions = `Quorate ${version} on Node.js ${process.versions.node}, ${etcd}, ${versionOf('h2load')}`;
-  return `${machine()}. ${versions}, ${day}.${scale === 1 ? '' : ` Measured with \`--scale ${scale}\`.`}`;
+  return `${machine()}. ${versions}, ${today()}.${scale === 1 ? '' : ` Measured with \`--scale ${scale}\`.`}`;
 }
 
 requireTools();
@@ -111,6 +110,8 @@ async function inTurns<T>(round: number, measure: (name: SystemName) => Promise<
 
 async function throughputRound(round: number): Promise<void> {
   for (const row of rows) {
+    // The table states each row's number of rounds, so a later round that no longer fits is no failure.
+    if (round > 1 && deadlineMs - performance.now() < TIMEOUTS.throughput * 1000) return;
     await attempt(`${row.name}, round ${round}`, async () => {
       const pair = await inTurns(round, (name) => measureThroughput(name, row, scale, timeoutMs('throughput')));
       results.throughput[row.name] = [...(results.throughput[row.name] ?? []), pair];

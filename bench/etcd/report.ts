@@ -25,7 +25,7 @@ const MISSING = 'not measured';
 const STAGES = ['cold', 'warm'] as const;
 
 /** Formats a table. A row with too few cells is filled up with MISSING. */
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `| ${head.map((_, at) => cells[at] ?? MISSING).join(' | ')} |`;
   return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
 }
@@ -134,13 +134,12 @@ export function sections(results: Results, rows: readonly Row[]): Readonly<Recor
 
 const MARKED = /(<!-- measured: (\w+) -->)[^]*?(<!-- \/measured -->)/g;
 
-/** Replaces the text between each `<!-- measured: NAME -->` and `<!-- /measured -->` with the section of that name. */
+/** Replaces the text between each `<!-- measured: NAME -->` and `<!-- /measured -->` with the section of that name, if given. */
 export function withSections(page: string, texts: Readonly<Record<string, string>>): string {
-  if (page.search(MARKED) < 0)
-    throw new Error('the page has no markers <!-- measured: NAME --> and <!-- /measured -->');
-  return page.replace(MARKED, (_, begin: string, name: string, end: string) => {
-    const text = texts[name];
-    if (text === undefined) throw new Error(`there is no section '${name}', only ${Object.keys(texts).join(', ')}`);
-    return `${begin}\n\n${text}\n\n${end}`;
-  });
+  const names = Object.keys(texts);
+  if (!names.some((name) => page.includes(`<!-- measured: ${name} -->`)))
+    throw new Error(`the page has no markers <!-- measured: NAME --> for ${names.join(', ')}`);
+  return page.replace(MARKED, (old, begin: string, name: string, end: string) =>
+    name in texts ? `${begin}\n\n${texts[name]}\n\n${end}` : old,
+  );
 }

@@ -45,7 +45,7 @@ test('a measurement that failed is shown as missing', () => {
 
 test('only the text between the markers is replaced', () => {
   assert.equal(withSections(pageWith('old').repeat(2), { setup: '$1 new' }), pageWith('$1 new').repeat(2));
-  assert.throws(() => withSections(pageWith('old'), { list: '' }), /no section 'setup', only list/);
+  assert.throws(() => withSections(pageWith('old'), { list: '' }), /no markers .* for list/);
   assert.throws(() => withSections('a', TEXTS), /no markers/);
 });
 

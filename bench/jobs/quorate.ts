@@ -1,0 +1,47 @@
+/** The rows' calls on Quorate, with the bundles of a built checkout, which are what users install. */
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Store } from '@quorate/api';
+import { type Jobs, PAYLOAD, TTL_MS, WINDOW_MS } from './rows.js';
+
+export function programOf(checkout: string, name: string): string {
+  return path.resolve(checkout, 'packages', 'server', 'dist', 'programs', `${name}.js`);
+}
+
+export async function embedded(checkout: string, dir: string): Promise<Jobs> {
+  const library = (await import(pathToFileURL(programOf(checkout, 'index')).href)) as {
+    open(options: { dir: string }): Promise<Store>;
+  };
+  return jobsOn(await library.open({ dir }));
+}
+
+export async function connected(checkout: string, endpoints: string): Promise<Jobs> {
+  const library = (await import(pathToFileURL(programOf(checkout, 'client')).href)) as {
+    connect(endpoints: string): Promise<Store>;
+  };
+  return jobsOn(await library.connect(endpoints));
+}
+
+function jobsOn(store: Store): Jobs {
+  return {
+    read: (key) => store.kv.get(key),
+    write: (key) => store.kv.put(key, JSON.stringify(PAYLOAD), { ttlMs: TTL_MS }),
+    lockAndRelease: (name) => store.lock(name, () => {}),
+    limit: (name, count) => store.rateLimit(name, { count, perMs: WINDOW_MS }),
+    queue(name) {
+      const queue = store.queue(name);
+      return Promise.resolve({
+        add: () => queue.add(PAYLOAD),
+        async work(count, parallel) {
+          const done = new AbortController();
+          let left = count;
+          const handle = (): void => {
+            if (--left === 0) setImmediate(() => done.abort());
+          };
+          await queue.work(handle, { parallel, signal: done.signal });
+        },
+        close: () => Promise.resolve(),
+      });
+    },
+  };
+}

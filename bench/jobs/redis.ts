@@ -1,0 +1,106 @@
+/** The rows' calls on Redis, with its usual libraries. `tools/install-test-tools.sh redis` puts the server and the libraries in place. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import { TOOLS } from '@quorate/testkit/common/tools';
+import { type JobQueue, type Jobs, PAYLOAD, TTL_MS, WINDOW_MS } from './rows.js';
+
+export const REDIS_SERVER: string = path.join(TOOLS, 'redis', 'bin', 'redis-server');
+
+type Closable = { close(): Promise<void> };
+
+/** The little that this file uses of each library. */
+interface Libraries {
+  ioredis: new (options: object) => Record<'get' | 'set', (...given: unknown[]) => Promise<unknown>>;
+  redlock: new (
+    clients: object[],
+    options: object,
+  ) => { lock(name: string, ms: number): Promise<{ unlock(): Promise<void> }> };
+  'rate-limiter-flexible': { RateLimiterRedis: new (options: object) => Limiter };
+  bullmq: {
+    Queue: new (
+      name: string,
+      options: object,
+    ) => Closable & Record<'add' | 'waitUntilReady', (...given: unknown[]) => Promise<unknown>>;
+    Worker: new (name: string, handle: () => Promise<void>, options: object) => Closable & NodeJS.EventEmitter;
+  };
+}
+
+interface Limiter {
+  consume(name: string): Promise<unknown>;
+}
+
+const require = createRequire(path.join(TOOLS, 'redis-libraries', 'index.js'));
+
+function library<Name extends keyof Libraries>(name: Name): Libraries[Name] {
+  return require(name) as Libraries[Name];
+}
+
+export function libraryVersions(): string {
+  return ['ioredis', 'redlock', 'rate-limiter-flexible', 'bullmq']
+    .map((name) => `${name} ${(require(`./node_modules/${name}/package.json`) as { version: string }).version}`)
+    .join(', ');
+}
+
+/** Starts a server that syncs every write, as a member does. Resolves with a function that stops it. */
+export async function startRedis(dir: string, port: number): Promise<() => Promise<void>> {
+  const settings = { bind: '127.0.0.1', port, dir, save: '', appendonly: 'yes', appendfsync: 'always' };
+  const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
+  const server = spawn(REDIS_SERVER, flags, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const exited = once(server, 'exit');
+  let log = '';
+  await new Promise<void>((resolve, reject) => {
+    exited.then(() => reject(new Error(`redis-server has ended:\n${log}`)), reject);
+    server.stdout.on('data', (chunk: Buffer) => {
+      log += chunk.toString();
+      if (log.includes('Ready to accept')) resolve();
+    });
+  });
+  return async () => {
+    server.kill('SIGKILL');
+    await exited;
+  };
+}
+
+export function redis(port: number): Jobs {
+  const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
+  const client = new (library('ioredis'))(connection);
+  // Redlock polls. Its default pause of 200 ms would measure only that pause.
+  const locks = new (library('redlock'))([client], { retryCount: -1, retryDelay: 1, retryJitter: 1 });
+  const { RateLimiterRedis } = library('rate-limiter-flexible');
+  const limiters: Record<number, Limiter> = {};
+  return {
+    read: (key) => client.get(key),
+    write: (key) => client.set(key, JSON.stringify(PAYLOAD), 'PX', TTL_MS),
+    lockAndRelease: async (name) => await (await locks.lock(name, 10_000)).unlock(),
+    limit(name, points) {
+      limiters[points] ??= new RateLimiterRedis({ storeClient: client, points, duration: WINDOW_MS / 1000 });
+      // A refusal is a rejection too, but with no Error.
+      return limiters[points].consume(name).catch((reason: unknown) => {
+        if (reason instanceof Error) throw reason;
+      });
+    },
+    queue: (name) => bullQueue(name, connection),
+  };
+}
+
+async function bullQueue(name: string, connection: object): Promise<JobQueue> {
+  const { Queue, Worker } = library('bullmq');
+  const queue = new Queue(name, { connection });
+  await queue.waitUntilReady();
+  return {
+    add: () => queue.add('job', PAYLOAD, { removeOnComplete: true }),
+    async work(count, concurrency) {
+      const worker = new Worker(name, () => Promise.resolve(), { connection, concurrency });
+      let left = count;
+      await new Promise<void>((resolve, reject) => {
+        worker.on('error', reject).on('completed', () => {
+          if (--left === 0) resolve();
+        });
+      });
+      await worker.close();
+    },
+    close: () => queue.close(),
+  };
+}

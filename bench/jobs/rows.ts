@@ -1,0 +1,79 @@
+/** The rows of the table: what Node.js programs use Redis for. Each row measures calls per second on any system. */
+
+export interface JobQueue {
+  add(): Promise<unknown>;
+  /** Handles `count` jobs that do nothing, and resolves when the last is recorded as done. */
+  work(count: number, parallel: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** The calls of one system, through the libraries that its users would choose. */
+export interface Jobs {
+  read(key: string): Promise<unknown>;
+  write(key: string): Promise<unknown>;
+  lockAndRelease(name: string): Promise<unknown>;
+  /** Resolves whether the call is allowed or refused. */
+  limit(name: string, count: number): Promise<unknown>;
+  queue(name: string): Promise<JobQueue>;
+}
+
+/** What a write and a job carry: about 240 bytes as JSON. */
+export const PAYLOAD = { to: 'reader@example.com', text: 'x'.repeat(200) } as const;
+export const TTL_MS = 600_000;
+export const WINDOW_MS = 60_000;
+
+/** Measures for about `ms`. `name` is new in each run, and begins the names of all keys. */
+type Measure = (jobs: Jobs, name: string, ms: number) => Promise<number>;
+
+/** Runs `call` in `callers` loops. Its argument numbers the loop, and then the call. */
+async function rate(
+  callers: number,
+  ms: number,
+  call: (caller: number, n: number) => Promise<unknown>,
+): Promise<number> {
+  const start = performance.now();
+  let calls = 0;
+  const loop = async (_: unknown, caller: number): Promise<void> => {
+    while (performance.now() - start < ms) await call(caller, calls++);
+  };
+  await Promise.all(Array.from({ length: callers }, loop));
+  return (calls * 1000) / (performance.now() - start);
+}
+
+async function withQueue(jobs: Jobs, name: string, use: (queue: JobQueue) => Promise<number>): Promise<number> {
+  const queue = await jobs.queue(name);
+  try {
+    return await use(queue);
+  } finally {
+    await queue.close();
+  }
+}
+
+/** The backlog grows with the duration, by `perMs` jobs. */
+function working(parallel: number, perMs: number): Measure {
+  return (jobs, name, ms) =>
+    withQueue(jobs, name, async (queue) => {
+      const count = Math.ceil((ms * perMs) / 100) * 100;
+      for (let added = 0; added < count; added += 100)
+        await Promise.all(Array.from({ length: 100 }, () => queue.add()));
+      const start = performance.now();
+      await queue.work(count, parallel);
+      return (count * 1000) / (performance.now() - start);
+    });
+}
+
+export const ROWS: Readonly<Record<string, Measure>> = {
+  'read, 64 at once': async (jobs, name, ms) => {
+    await jobs.write(name);
+    return await rate(64, ms, () => jobs.read(name));
+  },
+  'write with a time to live, 64 at once': (jobs, name, ms) => rate(64, ms, (_, n) => jobs.write(`${name}/${n}`)),
+  'lock and release, alone': (jobs, name, ms) => rate(1, ms, () => jobs.lockAndRelease(name)),
+  'lock and release, 64 names': (jobs, name, ms) => rate(64, ms, (caller) => jobs.lockAndRelease(`${name}-${caller}`)),
+  'one lock, 64 waiters': (jobs, name, ms) => rate(64, ms, () => jobs.lockAndRelease(name)),
+  'rate limit, 1,000 names': (jobs, name, ms) => rate(64, ms, (_, n) => jobs.limit(`${name}-${n % 1000}`, 100)),
+  'rate limit, one busy name': (jobs, name, ms) => rate(64, ms, () => jobs.limit(name, 1000)),
+  'add jobs, 64 at once': (jobs, name, ms) => withQueue(jobs, name, (queue) => rate(64, ms, () => queue.add())),
+  'work jobs, one at a time': working(1, 1),
+  'work jobs, 64 at once': working(64, 5),
+};
