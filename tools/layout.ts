@@ -25,6 +25,7 @@ const ORDER: Readonly<Record<string, string>> = {
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/boot core
     adapters/system adapters/disk adapters/tcp adapters/tls
     member/interface member/arguments member/start member embedded virtual .`,
+  integrations: '.',
   client: 'common arguments transport calls . browser',
   server: `runtime common config listen tls auth http-api
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
@@ -109,10 +110,11 @@ function* orderProblems(name: string): Generator<string> {
 
 function* manifestProblems(name: string): Generator<string> {
   const manifest = `packages/${name}/package.json`;
-  const { dependencies = {} } = JSON.parse(read(manifest)) as { dependencies?: Record<string, string> };
+  const { dependencies, peerDependencies } = JSON.parse(read(manifest)) as Record<string, object | undefined>;
+  const named = { ...dependencies, ...peerDependencies };
   for (const { file, specifier, target } of sources(`packages/${name}/src`).flatMap(importsOf)) {
     const isOwn = specifier.startsWith('.') || specifier.startsWith('node:');
-    if (!isOwn && !(target in dependencies)) yield `${file}: ${manifest} does not name ${target}`;
+    if (!isOwn && !(target in named)) yield `${file}: ${manifest} does not name ${target}`;
   }
 }
 

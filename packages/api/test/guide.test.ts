@@ -41,6 +41,12 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     const retryAfter = Number(third.headers.get('retry-after'));
     assert.ok(retryAfter > 30 && retryAfter <= 60, `retry-after is ${retryAfter}`);
   },
+  'examples/adapters/express.mjs': async (url) => {
+    const first = await fetch(url);
+    const headers = { cookie: first.headers.getSetCookie()[0]?.split(';')[0] ?? '' };
+    const [second, third] = [await fetch(url, { headers }), await fetch(url, { headers })];
+    assert.deepEqual([await first.text(), await second.text(), third.status], ['visit 1', 'visit 2', 429]);
+  },
   'examples/basics/sessions.mjs': async (url) => {
     assert.equal((await fetch(`${url}/me`)).status, 401);
     const login = await fetch(`${url}/login`, { method: 'POST' });
@@ -74,7 +80,7 @@ after(() => {
 
 /** Writes the program into a directory of its own, and returns the directory. */
 function installed(program: string): string {
-  const folder = userFolder(['express', 'zod']);
+  const folder = userFolder(['express', 'express-rate-limit', 'express-session', 'keyv', 'unstorage', 'zod']);
   folders.push(folder);
   writeFileSync(path.join(folder, 'program.mjs'), program);
   return folder;

@@ -1,5 +1,5 @@
 /** Creates directories in which `quorate` is installed from the built bundles, as it would be for a user. */
-import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,13 +18,12 @@ export function userFolder(packages: readonly string[] = []): string {
   const modules = path.join(folder, 'node_modules');
   const quorate = path.join(modules, 'quorate');
   mkdirSync(quorate, { recursive: true });
-  const exports = { '.': './index.js', './client': './client.js', './testing': './testing.js' };
+  const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { exports: object };
+  const entries = Object.keys(manifest.exports).filter((entry) => entry !== './package.json');
+  const exports = Object.fromEntries(entries.map((entry) => [entry, entry === '.' ? './index.js' : `${entry}.js`]));
   writeFileSync(path.join(quorate, 'package.json'), JSON.stringify({ name: 'quorate', type: 'module', exports }));
-  for (const name of ['index', 'client', 'testing']) {
-    writeFileSync(
-      path.join(quorate, `${name}.js`),
-      `export * from ${JSON.stringify(path.join(PROGRAMS, `${name}.js`))};\n`,
-    );
+  for (const file of Object.values(exports)) {
+    writeFileSync(path.join(quorate, file), `export * from ${JSON.stringify(path.join(PROGRAMS, file))};\n`);
   }
   for (const name of packages) symlinkSync(path.join(ROOT, 'node_modules', name), path.join(modules, name));
   return folder;

@@ -114,6 +114,17 @@ export const PAGES: readonly Page[] = [
     rest: 'Other exports',
   },
   {
+    name: 'adapters',
+    entry: 'express-session',
+    sections: {
+      'express-session': ['SessionStore'],
+      '@fastify/session': ['fastify-session:SessionStore'],
+      'express-rate-limit': ['express-rate-limit:RateLimitStore'],
+      Keyv: ['keyv:KeyvStore'],
+      unstorage: ['unstorage:storageDriver'],
+    },
+  },
+  {
     name: 'raft',
     entry: 'raft',
     sections: { 'The core': ['Raft', 'RaftConfig', 'InitialState', 'Ready', 'Entry', 'HardState', 'ProposeResult'] },

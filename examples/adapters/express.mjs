@@ -1,0 +1,18 @@
+import express from 'express';
+import { rateLimit } from 'express-rate-limit';
+import session from 'express-session';
+import { open } from 'quorate';
+import { RateLimitStore } from 'quorate/express-rate-limit';
+import { SessionStore } from 'quorate/express-session';
+
+const store = await open({ dir: './data' });
+const secret = process.env.SESSION_SECRET ?? 'for development only';
+const app = express();
+
+app.use(rateLimit({ store: new RateLimitStore(store), limit: 2, windowMs: 60_000 }));
+app.use(session({ store: new SessionStore(store), secret, resave: false, saveUninitialized: false }));
+app.get('/', (request, response) => {
+  request.session.visits = (request.session.visits ?? 0) + 1;
+  response.send(`visit ${request.session.visits}`);
+});
+app.listen(3000);

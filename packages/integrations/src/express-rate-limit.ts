@@ -1,0 +1,89 @@
+/**
+ * The entry point `quorate/express-rate-limit`.
+ *
+ * A client's window begins with its first request. That request writes two keys, which expire with the window: `hits/<client>` counts the
+ * requests, and `ends/<client>` holds the time for the `RateLimit` and `Retry-After` headers. Only those headers depend on a process's clock.
+ */
+import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
+import { checks } from '@quorate/api/arguments/kinds';
+import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
+
+export interface RateLimitStoreOptions extends AdapterOptions {
+  /** The beginning of the limiter's keys. Each limiter needs its own. Default: `rate-limit/`. */
+  readonly prefix?: string | undefined;
+}
+
+/** A client's current window. */
+export interface ClientHits {
+  readonly totalHits: number;
+  readonly resetTime: Date;
+}
+
+const windowOf = checks.storedTime(1);
+
+/** Counts the requests of express-rate-limit across processes: `rateLimit({ store: new RateLimitStore(store), ... })`. */
+export class RateLimitStore {
+  readonly prefix: string;
+  readonly #keys: Prefixed;
+  #windowMs = 60_000;
+
+  constructor(store: Store | PromiseLike<Store>, options?: RateLimitStoreOptions) {
+    this.prefix = checks.optionsOf('RateLimitStore', options, ADAPTER).prefix ?? 'rate-limit/';
+    this.#keys = new Prefixed(store, this.prefix);
+  }
+
+  init({ windowMs }: { readonly windowMs: number }): void {
+    this.#windowMs = Math.ceil(windowOf('windowMs', windowMs));
+  }
+
+  async get(client: string): Promise<ClientHits | undefined> {
+    const [hits, ends] = this.#keysOf(client);
+    const [count, end] = await this.#run(op.get(hits), op.get(ends));
+    return count === undefined ? undefined : hitsOf(count, end);
+  }
+
+  async increment(client: string): Promise<ClientHits> {
+    const [hits, ends] = this.#keysOf(client);
+    const ttlMs = this.#windowMs;
+    const begin = op.txn([when.absent(hits)], [op.put(ends, String(Date.now() + ttlMs), { ttlMs })]);
+    const [, count, end] = await this.#run(begin, op.increment(hits, 1, { ttlMs }), op.get(ends));
+    return hitsOf(count, end);
+  }
+
+  async decrement(client: string): Promise<void> {
+    const [hits] = this.#keysOf(client);
+    await this.#run(op.txn([when.exists(hits), when.value(hits, '!=', '0')], [op.increment(hits, -1)]));
+  }
+
+  async resetKey(client: string): Promise<void> {
+    await this.#run(...this.#keysOf(client).map((key) => op.delete(key)));
+  }
+
+  async resetAll(): Promise<void> {
+    await this.#run(...this.#keysOf('').map((prefix) => op.delete({ prefix })));
+  }
+
+  #keysOf(client: string): readonly [string, string] {
+    return [`${this.prefix}hits/${client}`, `${this.prefix}ends/${client}`];
+  }
+
+  /** Runs a transaction, and resolves with the value that each operation has read or computed. */
+  async #run(...operations: readonly Operation[]): Promise<readonly (string | undefined)[]> {
+    const store = await this.#keys.store;
+    const { results } = await store
+      .txn()
+      .do(...operations)
+      .commit();
+    return results.map(textIn);
+  }
+}
+
+function textIn(result: OperationResult): string | undefined {
+  if (result.kind === 'range') return result.keyValues[0]?.value.toString();
+  return result.kind === 'put' ? result.value?.toString() : undefined;
+}
+
+/** The two keys may expire a moment apart. A window without its end is about to end. */
+function hitsOf(count: string | undefined, end: string | undefined): ClientHits {
+  return { totalHits: Number(count), resetTime: new Date(Math.max(Date.now(), Number(end ?? 0))) };
+}

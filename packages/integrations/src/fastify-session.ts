@@ -1,0 +1,44 @@
+/** The entry point `quorate/fastify-session`. */
+import type { Store } from '@quorate/api';
+import { report, type SessionStoreOptions, Sessions, type StoredSession } from './sessions.js';
+
+export type { SessionStoreOptions } from './sessions.js';
+
+/** The property in which @fastify/session notes which login a stored session belongs to. */
+const METADATA = '__fastifySessionMetadata';
+
+type WithMetadata = { readonly [METADATA]?: { readonly generation?: string } };
+
+/** Keeps the sessions of @fastify/session: `app.register(session, { store: new SessionStore(store), ... })`. */
+export class SessionStore {
+  readonly #sessions: Sessions<StoredSession>;
+
+  constructor(store: Store | PromiseLike<Store>, options?: SessionStoreOptions) {
+    this.#sessions = new Sessions(store, options);
+  }
+
+  // oxlint-disable-next-line no-unnecessary-type-parameters -- each application declares its own type of session
+  get<Session>(id: string, callback: (error: unknown, session?: Session | null) => void): void {
+    report(this.#sessions.get(id) as Promise<Session | null>, callback);
+  }
+
+  set(id: string, session: StoredSession, callback: (error?: unknown) => void): void {
+    report(this.#sessions.set(id, session), callback);
+  }
+
+  /** Replaces a session. Fails with the code `ENOENT` if another request has destroyed or regenerated it. */
+  compareAndSet(id: string, generation: string, session: StoredSession, callback: (error?: unknown) => void): void {
+    report(this.#replace(id, generation, session), callback);
+  }
+
+  destroy(id: string, callback: (error?: unknown) => void): void {
+    report(this.#sessions.keys.delete(id), callback);
+  }
+
+  async #replace(id: string, generation: string, session: StoredSession): Promise<void> {
+    const isWritten = await this.#sessions.update(id, (stored) =>
+      ((stored as WithMetadata)[METADATA]?.generation ?? id) === generation ? session : undefined,
+    );
+    if (!isWritten) throw Object.assign(new Error('the session was destroyed or regenerated'), { code: 'ENOENT' });
+  }
+}

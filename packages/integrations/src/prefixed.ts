@@ -1,0 +1,65 @@
+/** What all adapters share: a store that may still be opening, and the prefix of their keys in it. */
+import type { Store } from '@quorate/api';
+import type { Table } from '@quorate/api/arguments/checks';
+import { checks } from '@quorate/api/arguments/kinds';
+
+export interface AdapterOptions {
+  /** The beginning of every key that the adapter writes. */
+  readonly prefix?: string | undefined;
+}
+
+/** An empty prefix is refused, because an adapter's `clear()` would then delete the whole store. */
+export const ADAPTER: Table<AdapterOptions> = { prefix: checks.name };
+
+const storeOf = checks.kind<Store>(
+  'what open() or connect() returns',
+  (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
+);
+
+export class Prefixed {
+  readonly store: Promise<Store>;
+  readonly prefix: string;
+
+  constructor(source: Store | PromiseLike<Store>, prefix: string) {
+    const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
+    this.store = isPending
+      ? Promise.resolve(source).then((store) => storeOf('store', store))
+      : Promise.resolve(storeOf('store', source));
+    this.prefix = prefix;
+  }
+
+  async get(key: string): Promise<Buffer | undefined> {
+    return (await (await this.store).kv.get(this.prefix + key))?.value;
+  }
+
+  async has(key: string): Promise<boolean> {
+    return (await (await this.store).kv.range({ key: this.prefix + key, countOnly: true })).count > 0;
+  }
+
+  /** A time to live that is over deletes the key. */
+  async set(key: string, value: string | Uint8Array, ttlMs: number = Infinity): Promise<void> {
+    if (ttlMs <= 0) await this.delete(key);
+    else await (await this.store).kv.put(this.prefix + key, value, expiry(ttlMs));
+  }
+
+  async delete(key: string): Promise<boolean> {
+    return (await (await this.store).kv.delete(this.prefix + key)).deleted > 0;
+  }
+
+  /** Deletes the keys that begin with `below`. */
+  async clear(below: string): Promise<void> {
+    await (await this.store).kv.deleteRange({ prefix: this.prefix + below });
+  }
+
+  /** Yields the keys that begin with `below`, and their values. */
+  async *scan(below: string, keysOnly: boolean = false): AsyncGenerator<[string, Buffer], void, undefined> {
+    for await (const { key, value } of (await this.store).kv.scan({ prefix: this.prefix + below, keysOnly })) {
+      yield [key.toString().slice(this.prefix.length), value];
+    }
+  }
+}
+
+/** Returns the options of a put whose key lives for `ttlMs`. */
+export function expiry(ttlMs: number): { readonly ttlMs?: number } {
+  return ttlMs === Infinity ? {} : { ttlMs: Math.ceil(ttlMs) };
+}

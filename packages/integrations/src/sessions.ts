@@ -1,0 +1,102 @@
+/** Web sessions as JSON, one key each. A key expires with its session's cookie. */
+import type { Store } from '@quorate/api';
+import type { Table } from '@quorate/api/arguments/checks';
+import { checks } from '@quorate/api/arguments/kinds';
+import { ADAPTER, type AdapterOptions, expiry, Prefixed } from './prefixed.js';
+
+export interface SessionStoreOptions extends AdapterOptions {
+  /** The beginning of every session's key. Default: `sessions/`. */
+  readonly prefix?: string | undefined;
+  /** Milliseconds for which a session is kept if its cookie has no expiry. Default: one day. */
+  readonly ttlMs?: number | undefined;
+}
+
+/** The part of a session that the adapters read. */
+export interface StoredSession {
+  readonly cookie: { readonly expires?: Date | string | null | undefined };
+}
+
+type Change<Session> = (stored: Session) => Session | undefined;
+
+const OPTIONS: Table<SessionStoreOptions> = { ...ADAPTER, ttlMs: checks.storedTime(1) };
+const DAY_MS = 86_400_000;
+
+export class Sessions<Session extends StoredSession> {
+  readonly keys: Prefixed;
+  readonly #ttlMs: number;
+
+  constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions | undefined) {
+    const { prefix = 'sessions/', ttlMs = DAY_MS } = checks.optionsOf('SessionStore', options, OPTIONS);
+    this.keys = new Prefixed(store, prefix);
+    this.#ttlMs = ttlMs;
+  }
+
+  async get(id: string): Promise<Session | null> {
+    const value = await this.keys.get(id);
+    return value === undefined ? null : this.#parse(value);
+  }
+
+  async set(id: string, session: Session): Promise<void> {
+    await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session));
+  }
+
+  /**
+   * Replaces a session with what `change` makes of it, unless that is undefined, and resolves with whether it did. A session that another
+   * request has destroyed meanwhile stays destroyed.
+   */
+  async update(id: string, change: Change<Session>): Promise<boolean> {
+    for (;;) {
+      const outcome = await this.#attempt(id, change);
+      if (outcome !== 'overtaken') return outcome === 'written';
+    }
+  }
+
+  /**
+   * Gives a session a later cookie. One attempt is enough: a request that has written the session meanwhile has also prolonged it, and a
+   * browser's parallel requests would otherwise retry against each other.
+   */
+  async touch(id: string, cookie: Session['cookie']): Promise<void> {
+    await this.#attempt(id, (stored) => ({ ...stored, cookie }));
+  }
+
+  async all(): Promise<Record<string, Session>> {
+    const all: [string, Session][] = [];
+    for await (const [id, value] of this.keys.scan('')) all.push([id, this.#parse(value)]);
+    return Object.fromEntries(all);
+  }
+
+  async count(): Promise<number> {
+    return (await (await this.keys.store).kv.range({ prefix: this.keys.prefix, countOnly: true })).count;
+  }
+
+  async #attempt(id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
+    const { kv } = await this.keys.store;
+    const key = this.keys.prefix + id;
+    const found = await kv.get(key);
+    const next = found && change(this.#parse(found.value));
+    if (found === undefined || next === undefined) return 'declined';
+    const options = expiry(Math.max(1, this.#ttlMsOf(next)));
+    const { succeeded } = await kv.compareAndSet(key, found.modRevision, JSON.stringify(next), options);
+    return succeeded ? 'written' : 'overtaken';
+  }
+
+  #parse(value: Buffer): Session {
+    return JSON.parse(value.toString()) as Session;
+  }
+
+  #ttlMsOf({ cookie }: Session): number {
+    return cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
+  }
+}
+
+/**
+ * Reports the end of `work` to a callback in the style of Node.js. The callback runs outside the promise, so that what it throws is an
+ * uncaught exception, as with any other session store. Without a callback, a failure is an unhandled rejection.
+ */
+export function report<Result>(work: Promise<Result>, callback?: (error: unknown, result?: Result) => void): void {
+  if (callback === undefined) return;
+  work.then(
+    (result) => queueMicrotask(() => callback(null, result)),
+    (error: unknown) => queueMicrotask(() => callback(error)),
+  );
+}

@@ -1,0 +1,106 @@
+/** The entry point `quorate/unstorage`. */
+import type { Store, StoreError, WatchBatch } from '@quorate/api';
+import type { Table } from '@quorate/api/arguments/checks';
+import { checks } from '@quorate/api/arguments/kinds';
+import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
+
+export interface DriverOptions extends AdapterOptions {
+  /** The beginning of every key. Default: `unstorage/`. */
+  readonly prefix?: string | undefined;
+  /** Time to live in milliseconds of items that are written without unstorage's `ttl`. Default: no limit. */
+  readonly ttlMs?: number | undefined;
+}
+
+/** unstorage's options of one write. */
+interface WriteOptions {
+  /** Time to live in seconds. */
+  readonly ttl?: number | undefined;
+}
+
+type OnChange = (event: 'update' | 'remove', key: string) => void;
+
+/** A driver for unstorage's `createStorage()` and `mount()`. */
+export interface StorageDriver {
+  readonly name: string;
+  readonly flags: { readonly ttl: boolean };
+  hasItem(key: string): Promise<boolean>;
+  getItem(key: string): Promise<string | null>;
+  getItemRaw(key: string): Promise<Buffer | null>;
+  setItem(key: string, value: string, options?: WriteOptions): Promise<void>;
+  setItemRaw(key: string, value: string | Uint8Array | ArrayBuffer, options?: WriteOptions): Promise<void>;
+  removeItem(key: string): Promise<void>;
+  getKeys(base?: string): Promise<string[]>;
+  clear(base?: string): Promise<void>;
+  watch(onChange: OnChange): Promise<() => void>;
+  /** Ends the driver's watches. The store stays open. */
+  dispose(): void;
+}
+
+const OPTIONS: Table<DriverOptions> = { ...ADAPTER, ttlMs: checks.storedTime(1) };
+
+/** Keeps the items of unstorage: `createStorage({ driver: storageDriver(store) })`. */
+export function storageDriver(store: Store | PromiseLike<Store>, options?: DriverOptions): StorageDriver {
+  const { prefix = 'unstorage/', ttlMs } = checks.optionsOf('storageDriver', options, OPTIONS);
+  const keys = new Prefixed(store, prefix);
+  const watches = new Set<() => void>();
+  const set: StorageDriver['setItemRaw'] = (key, value, given) =>
+    keys.set(key, value instanceof ArrayBuffer ? new Uint8Array(value) : value, given?.ttl ? given.ttl * 1000 : ttlMs);
+  return {
+    name: 'quorate',
+    flags: { ttl: true },
+    hasItem: (key) => keys.has(key),
+    getItem: async (key) => (await keys.get(key))?.toString() ?? null,
+    getItemRaw: async (key) => (await keys.get(key)) ?? null,
+    setItem: set,
+    setItemRaw: set,
+    removeItem: async (key) => void (await keys.delete(key)),
+    async getKeys(base = '') {
+      const found: string[] = [];
+      for await (const [key] of keys.scan(base, true)) found.push(key);
+      return found;
+    },
+    clear: (base = '') => keys.clear(base),
+    async watch(onChange) {
+      const ending = new AbortController();
+      const end = (): void => {
+        watches.delete(end);
+        ending.abort();
+      };
+      watches.add(end);
+      const watch = { prefix, signal: ending.signal };
+      const opened = await keys.store;
+      const batches = opened.watch(watch).batches();
+      // The first batch says that the watch has begun, so every write after this call is reported.
+      await batches.next();
+      void forward(batches, () => opened.watch(watch).batches(), prefix, onChange);
+      return end;
+    },
+    dispose() {
+      for (const end of watches) end();
+    },
+  };
+}
+
+type Batches = AsyncIterable<WatchBatch>;
+
+/** Reports changes until the watch ends. A watch that falls behind a compaction begins anew, because unstorage has no event for a gap. */
+async function forward(first: Batches, anew: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
+  for (let batches = first; ; batches = anew()) {
+    try {
+      for await (const { events } of batches) {
+        for (const { type, keyValue } of events) {
+          const key = keyValue.key.toString().slice(prefix.length);
+          // A listener runs outside this loop, so that what it throws cannot end the watch.
+          queueMicrotask(() => onChange(type === 'put' ? 'update' : 'remove', key));
+        }
+      }
+      return;
+    } catch (error) {
+      const { code, kind, message } = error as StoreError;
+      if (code === 'compacted') continue;
+      if (kind !== 'cancelled' && code !== 'stopped')
+        process.emitWarning(`the watch of ${prefix} has ended: ${message}`);
+      return;
+    }
+  }
+}

@@ -1,0 +1,62 @@
+/** Tests the adapters of Keyv and unstorage. Keyv's own suite runs with the installed package, in packages/cli. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { waitUntil } from '@quorate/testkit';
+import { Keyv } from 'keyv';
+import { createStorage } from 'unstorage';
+import { KeyvStore } from '../src/keyv.js';
+import { storageDriver } from '../src/unstorage.js';
+import { storeForUser, testAtBoth } from './stores.js';
+
+test("Keyv's entries expire in the store, and clear() keeps to its namespace, even without key prefixes", async (t) => {
+  const store = storeForUser(t, 'keyv/');
+  const keyvOf = (namespace: string) =>
+    new Keyv({ store: new KeyvStore(store), namespace, useKeyPrefix: false, throwOnErrors: true });
+  const [outer, inner] = [keyvOf('a'), keyvOf('a/b')];
+  await Promise.all([outer.set('k', 1), inner.set('k', 2), inner.set('brief', 3, 5_000.5)]);
+  await outer.clear();
+  assert.deepEqual([await outer.get('k'), await inner.get('k'), await inner.get('brief')], [undefined, 2, 3]);
+  await store.clock.advance(6_000);
+  assert.equal((await store.kv.range({ prefix: 'keyv/' })).count, 1);
+});
+
+testAtBoth('unstorage keeps values and bytes, lists them, and sees the changes of another process', async (store) => {
+  const [here, there] = [createStorage({ driver: storageDriver(store) }), createStorage()];
+  there.mount('shared', storageDriver(store));
+  const seen: string[] = [];
+  await there.watch((event, key) => void seen.push(`${event} ${key}`));
+
+  await here.setItem('users/ada', { admin: true });
+  await here.setItemRaw('files:ä', Uint8Array.of(0, 255));
+  assert.deepEqual(await there.getItem('shared:users:ada'), { admin: true });
+  assert.deepEqual(await there.getItemRaw('shared:files:ä'), Buffer.of(0, 255));
+  assert.deepEqual(
+    [await here.hasItem('users:ada'), await here.hasItem('users'), await here.getItem('none')],
+    [true, false, null],
+  );
+  assert.deepEqual(
+    [await here.getKeys(), await there.getKeys('shared:users')],
+    [['files:ä', 'users:ada'], ['shared:users:ada']],
+  );
+  await here.removeItem('users:ada');
+  await here.clear();
+
+  await waitUntil(() => seen.length === 4);
+  assert.deepEqual(seen, [
+    'update shared:users:ada',
+    'update shared:files:ä',
+    'remove shared:users:ada',
+    'remove shared:files:ä',
+  ]);
+  await there.dispose();
+});
+
+test("unstorage's ttl counts in seconds, and replaces the driver's ttlMs", async (t) => {
+  const store = storeForUser(t, 'unstorage/');
+  const storage = createStorage({ driver: storageDriver(store, { ttlMs: 20_000 }) });
+  await Promise.all([storage.setItem('brief', 1, { ttl: 5 }), storage.setItem('usual', 2)]);
+  await store.clock.advance(6_000);
+  assert.deepEqual(await storage.getKeys(), ['usual']);
+  await store.clock.advance(15_000);
+  assert.deepEqual(await storage.getKeys(), []);
+});

@@ -1,0 +1,104 @@
+/** Tests both session stores, with the real libraries' types, and @fastify/session itself. The guide's example runs express-session. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import fastifyCookie from '@fastify/cookie';
+import fastifySession from '@fastify/session';
+import type { SessionData } from 'express-session';
+import fastify from 'fastify';
+import { SessionStore } from '../src/express-session.js';
+import { SessionStore as FastifySessionStore } from '../src/fastify-session.js';
+import { storeForUser, testAtBoth } from './stores.js';
+
+const HOUR_MS = 3_600_000;
+
+function sessionOf(user: string, lastsMs?: number): SessionData {
+  const expires = lastsMs === undefined ? null : new Date(Date.now() + lastsMs);
+  return { cookie: { originalMaxAge: lastsMs ?? null, expires }, user } as SessionData;
+}
+
+function promised(store: SessionStore) {
+  const get = promisify(store.get.bind(store));
+  return {
+    user: async (id: string) => ((await get(id)) as { user?: string } | null)?.user,
+    set: promisify(store.set.bind(store)),
+    touch: promisify(store.touch.bind(store)),
+    destroy: promisify(store.destroy.bind(store)),
+    all: promisify(store.all.bind(store)),
+    length: promisify(store.length.bind(store)),
+    clear: promisify(store.clear.bind(store)),
+  };
+}
+
+test('a session ends with its cookie, or after ttlMs if the cookie has no expiry', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  const sessions = promised(new SessionStore(store, { ttlMs: 20_000 }));
+  await sessions.set('short', sessionOf('ada', 10_000));
+  await sessions.set('open', sessionOf('bob'));
+  await sessions.set('over', sessionOf('cy', -1));
+  assert.deepEqual(Object.keys((await sessions.all()) ?? {}), ['open', 'short']);
+  await store.clock.advance(12_000);
+  assert.deepEqual([await sessions.user('short'), await sessions.user('open')], [undefined, 'bob']);
+  await store.clock.advance(10_000);
+  assert.equal(await sessions.length(), 0);
+});
+
+test("touch() prolongs a session, keeps another request's change, and revives no destroyed session", async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  const sessions = promised(new SessionStore(store));
+  await sessions.set('a', sessionOf('changed', 10_000));
+  await sessions.touch('a', sessionOf('stale', HOUR_MS));
+  await store.clock.advance(20_000);
+  assert.equal(await sessions.user('a'), 'changed');
+  await Promise.all([sessions.touch('a', sessionOf('stale', HOUR_MS)), sessions.destroy('a')]);
+  assert.equal(await sessions.user('a'), undefined);
+});
+
+test("clear() deletes only the store's own prefix", async (t) => {
+  const store = storeForUser(t, 'app/');
+  const [one, two] = ['app/1/', 'app/2/'].map((prefix) =>
+    promised(new SessionStore(Promise.resolve(store), { prefix })),
+  );
+  assert.ok(one && two);
+  await Promise.all([one.set('a', sessionOf('ada')), two.set('a', sessionOf('bob'))]);
+  await one.clear();
+  assert.deepEqual([await one.user('a'), await two.user('a')], [undefined, 'bob']);
+});
+
+test('a wrong store or option is refused at once, and a failure reaches the callback', async (t) => {
+  const store = storeForUser(t, 'app/');
+  assert.throws(
+    () => new SessionStore({ client: store } as never),
+    /store is .*; allowed: what open\(\) or connect\(\) returns/,
+  );
+  assert.throws(() => new SessionStore(store, { prefix: '' }), /prefix is .*not empty/);
+  assert.throws(() => new SessionStore(store, { ttl: 5 } as never), /has no option "?'?ttl/);
+  await assert.rejects(promised(new SessionStore(store)).user('a'), { kind: 'denied' });
+});
+
+testAtBoth('@fastify/session keeps a session, and a slow request cannot undo a logout', async (store, t) => {
+  const app = fastify();
+  t.after(() => app.close());
+  await app.register(fastifyCookie);
+  await app.register(fastifySession, {
+    store: new FastifySessionStore(store),
+    secret: 's'.repeat(32),
+    cookie: { secure: false },
+  });
+  let meanwhile: (() => Promise<unknown>) | undefined;
+  // oxlint-disable-next-line no-async-endpoint-handlers -- the rule is for Express, and this is Fastify
+  app.get('/', async (request) => {
+    await meanwhile?.();
+    const session = request.session as { visits?: number };
+    session.visits = (session.visits ?? 0) + 1;
+    return session.visits;
+  });
+  app.get('/logout', (request) => request.session.destroy().then(() => 'bye'));
+
+  const cookies = Object.fromEntries((await app.inject('/')).cookies.map(({ name, value }) => [name, value]));
+  assert.equal((await app.inject({ url: '/', cookies })).body, '2');
+  assert.equal((await app.inject({ url: '/', cookies })).body, '3');
+  meanwhile = () => app.inject({ url: '/logout', cookies });
+  await app.inject({ url: '/', cookies });
+  assert.equal((await store.kv.range({ prefix: 'sessions/' })).count, 0);
+});
