@@ -82,23 +82,26 @@ export class LeaseMirror {
 
   /**
    * Copies the source's new leases to the target, including leases without keys. Also checks each known lease whose polling interval has
-   * passed, and repeats its renewals in the target.
+   * passed, or every one with `isFinal`, and repeats its renewals in the target.
    */
-  async look(): Promise<void> {
+  async look(isFinal: boolean = false): Promise<void> {
     const ids = await persistently(() => this.#source.leases.list());
-    const nowMs = performance.now();
+    const dueMs = isFinal ? Infinity : performance.now();
     await inTurns([
       ...ids.filter((id) => !this.#leases.has(id)).map((id) => () => this.#copy(id).then(() => undefined)),
-      ...[...this.#leases.values()].filter(({ lookMs }) => lookMs <= nowMs).map((one) => () => this.#follow(one)),
+      ...[...this.#leases.values()].filter(({ lookMs }) => lookMs <= dueMs).map((one) => () => this.#follow(one)),
     ]);
   }
 
-  /** Calls look() while `work` is pending, and once more afterwards. A step that outlasts a TTL would otherwise cost the lease's keys. */
+  /**
+   * Calls look() while `work` is pending, because a step that outlasts a TTL would otherwise cost the lease's keys. Afterwards it checks
+   * every lease, because no later poll would bring a renewal that the source has acknowledged since the last one.
+   */
   async during<T>(work: Promise<T>): Promise<T> {
     const ended = Promise.allSettled([work]).then(() => true);
     for (let hasEnded = false; !hasEnded; ) {
       hasEnded = await Promise.race([ended, delay(LOOK_MIN_MS, false, { ref: false })]);
-      await this.look();
+      await this.look(hasEnded);
     }
     return work;
   }

@@ -126,6 +126,19 @@ describe('a migration', () => {
     assert.equal((await target.kv.get('lock/1'))?.lease, lease.id);
   });
 
+  test('repeats a renewal that the source acknowledged just before the cut-over', async (t) => {
+    const { source, target, migrate } = await pair(t);
+    const { id } = await source.leases.grant(600, { keepAlive: false });
+    const secondsAt = async ({ leases }: Client): Promise<number> => (await leases.timeToLive(id)).remainingSeconds;
+    const onVerified = async (): Promise<void> => {
+      await until(async () => (await secondsAt(target)) < 598, 'the copy of the lease has aged');
+      await source.leases.keepAliveOnce(id);
+    };
+    await migrate({ onVerified });
+    const [here, there] = [await secondsAt(target), await secondsAt(source)];
+    assert.ok(here >= there, `${here} s are left at the target, ${there} s at the source`);
+  });
+
   test('copies a lock again if the target loses its lease after the comparison', async (t) => {
     const { source, target, migrate } = await pair(t);
     const lease = await source.leases.grant(2);
