@@ -25,8 +25,8 @@ export interface BackupSource {
   readonly client: Client;
   /** This member alone, for requests to the HTTP API. */
   readonly reach: Reach;
-  /** Undefined with `stale`. */
-  readonly proof: Proof | undefined;
+  /** The backup must satisfy each of these. Empty with `stale`. */
+  readonly proofs: readonly Proof[];
 }
 
 /** A current backup is of this cluster, and has at least this revision. */
@@ -61,9 +61,9 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
     chosen = await Promise.any(
       members.map(async (member, index) => {
         await delay(index * HEAD_START_MS, undefined, { signal: decided.signal });
-        if (!stale) return { ...member, proof: await proveCurrent(member) };
+        if (!stale) return { ...member, proofs: await proveCurrent(member) };
         await member.client.maintenance.status();
-        return { ...member, proof: undefined };
+        return { ...member, proofs: [] };
       }),
     );
     return chosen;
@@ -75,11 +75,11 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
   }
 }
 
-async function proveCurrent({ client, reach }: Pick<BackupSource, 'client' | 'reach'>): Promise<Proof | undefined> {
+async function proveCurrent({ client, reach }: Pick<BackupSource, 'client' | 'reach'>): Promise<readonly Proof[]> {
   try {
     // The list of alarms is the linearizable read that needs no permission on a key, and that no alarm forbids.
     const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
-    return header;
+    return header === undefined ? [] : [header];
   } catch (error) {
     if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
@@ -89,8 +89,15 @@ async function proveCurrent({ client, reach }: Pick<BackupSource, 'client' | 're
     key: Buffer.from('any'),
     serializable: true,
   });
-  await succeed(reach, { method: 'GET', path: '/cluster/members' });
-  return header;
+  // The HTTP request has a connection of its own, which a load balancer may lead to another member than the learner.
+  const listed = proofIn(await succeed(reach, { method: 'GET', path: '/cluster/members' }));
+  return [header, listed].filter((proof) => proof !== undefined);
+}
+
+/** Returns undefined for the member list of an earlier release, which names no revision. */
+function proofIn(memberList: string): Proof | undefined {
+  const { clusterId, revision } = JSON.parse(memberList) as { readonly clusterId?: number; readonly revision?: number };
+  return clusterId === undefined || revision === undefined ? undefined : { clusterId: BigInt(clusterId), revision };
 }
 
 /** A member waits for a leader before it refuses a login, so the deadline may pass first. */

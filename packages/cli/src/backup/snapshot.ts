@@ -28,9 +28,9 @@ export interface SaveOptions extends SourceOptions {
 
 export async function snapshotSave(io: CliIo, file: string, options: SaveOptions): Promise<void> {
   const { timeoutMs, overwrite, json, stale } = options;
-  const { address, client, reach, proof } = await chooseSource(options);
+  const { address, client, reach, proofs } = await chooseSource(options);
   const check = (summary: SnapshotSummary): void => {
-    const problem = proof && mismatch(summary, proof);
+    const [problem] = proofs.flatMap((proof) => mismatch(summary, proof) ?? []);
     if (problem === undefined) return;
     throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or name a member as the endpoint`);
   };

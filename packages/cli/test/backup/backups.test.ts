@@ -1,8 +1,11 @@
 /** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.test.ts has real members. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { pipeline } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
@@ -18,6 +21,19 @@ function backupFile(t: TestContext): string {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-backups-'));
   t.after(() => rmSync(dir, { recursive: true }));
   return path.join(dir, 'backup.db');
+}
+
+/** Starts a load balancer that passes each TCP connection to the next address. Resolves with its own address. */
+async function roundRobin(t: TestContext, addresses: readonly string[]): Promise<string> {
+  let connections = 0;
+  const server = createServer((socket) => {
+    const { hostname, port } = new URL(`http://${addresses[connections % addresses.length]}`);
+    connections += 1;
+    pipeline(socket, connect(Number(port), hostname.replace(/[[\]]/g, '')), socket, () => {});
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 const keysOf = (json: string): unknown => (JSON.parse(json) as { readonly keys: number }).keys;
@@ -63,6 +79,17 @@ testModes('a backup that is older than its proof, as a proxy may give it, is not
   await member.kv.put('new', 'x');
   const file = backupFile(t);
   const { code, err } = await mode.quorate(['snapshot', 'save', file, '-e', address]);
+  assert.deepEqual([code, existsSync(file)], [4, false]);
+  assert.match(err, /the backup has revision 1, but the cluster has 2/);
+});
+
+test('a learner that lags gives no backup if a load balancer sends the HTTP request to another member', async (t) => {
+  const learner = await runPlain(t, { door: (own) => doorWith(own, { isLearner: () => true }) });
+  const current = await runPlain(t);
+  await current.member.kv.put('new', 'x');
+  const file = backupFile(t);
+  const address = await roundRobin(t, [learner.address, current.address]);
+  const { code, err } = await plainQuorate(['snapshot', 'save', file, '-e', address]);
   assert.deepEqual([code, existsSync(file)], [4, false]);
   assert.match(err, /the backup has revision 1, but the cluster has 2/);
 });

@@ -75,7 +75,10 @@ export class ClusterCalls {
     const options = readOptions(query);
     if (options === undefined) return badRequest('consistency must be linearizable or serializable');
     try {
-      return answers.json(200, { members: await this.#cluster.members(options) });
+      const members = await this.#cluster.members(options);
+      // `quorate snapshot save` checks a learner's backup against these fields.
+      const { clusterId, revision } = this.#cluster.status();
+      return answers.json(200, { members, clusterId, revision });
     } catch (error) {
       return this.#answerTo(error);
     }

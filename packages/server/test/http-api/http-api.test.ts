@@ -318,7 +318,8 @@ test('members are listed, added, promoted and removed, by id or name', async () 
   assert.equal((await call(api, 'POST', '/cluster/members/node%202/promote', '{}')).status, 200);
   assert.equal(member.members[1]?.voter, true);
   const list = await call(api, 'GET', '/cluster/members?consistency=serializable');
-  assert.deepEqual(JSON.parse(list.body), { members: member.members });
+  const { clusterId, revision } = member.cluster.status();
+  assert.deepEqual(JSON.parse(list.body), { members: member.members, clusterId, revision });
   assert.equal((await call(api, 'DELETE', '/cluster/members/2')).status, 200);
   assert.equal(member.members.length, 1);
   const missing = await call(api, 'DELETE', '/cluster/members/node9');
