@@ -162,19 +162,22 @@ async function writeToDevice(pieces: AsyncIterable<Buffer>, file: string, check:
   }
 }
 
-/** Streams a backup to `write` while verifying it. Rejects if the backup is incomplete. `name` identifies the destination in errors. */
+/**
+ * Streams a backup to `write` while verifying it. Rejects if the backup is incomplete. `name` identifies the destination in errors. The last
+ * piece waits for the checks, so that a refused backup lacks its checksum and cannot be restored by mistake.
+ */
 export async function passOn(
   pieces: AsyncIterable<Buffer>,
   name: string,
   write: (piece: Buffer) => Promise<void>,
   check: Check,
 ): Promise<SnapshotSummary> {
+  let last: Buffer | undefined;
   async function* written(): AsyncGenerator<Buffer> {
-    let isFirst = true;
     for await (const piece of pieces) {
-      if (isFirst) refuseBolt(piece);
-      isFirst = false;
-      await write(piece);
+      if (last === undefined) refuseBolt(piece);
+      else await write(last);
+      last = piece;
       yield piece;
     }
   }
@@ -183,6 +186,7 @@ export async function passOn(
     throw new CliFailure(EXIT.failed, `${name}: the SHA-256 at the end is missing: the backup is incomplete`);
   }
   check(summary);
+  if (last !== undefined) await understood(name, write(last));
   return summary;
 }
 

@@ -1,16 +1,18 @@
 /** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.test.ts has real members. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { pipeline } from 'node:stream';
 import { type TestContext, test } from 'node:test';
+import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
+import { passOn } from '../../src/backup/snapshot-file.js';
 import { backupWarning, bestSurvivor } from '../../src/cluster/survivor.js';
 
 const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
@@ -109,6 +111,21 @@ for (const role of ['voter', 'learner']) {
     assert.match(err, /the backup is of cluster \w+, but cluster 2 confirmed/);
   });
 }
+
+test('a backup that fails its check stays incomplete in a pipe, so that it cannot be restored', async (t) => {
+  const { address } = await runPlain(t);
+  const client = new Client({ endpoints: [address] });
+  t.after(() => client.close());
+  const written: Buffer[] = [];
+  const write = (piece: Buffer): Promise<void> => Promise.resolve(void written.push(piece));
+  await assert.rejects(
+    passOn(client.maintenance.snapshot(), 'the pipe', write, () => assert.fail('too old')),
+    /too old/,
+  );
+  const file = backupFile(t);
+  writeFileSync(file, Buffer.concat(written));
+  assert.equal((await plainQuorate(['snapshot', 'status', file])).code, 1);
+});
 
 test('the survivor to keep has the highest last term, and then the longest log', () => {
   const deposed = { name: 'deposed', lastTerm: 2, lastIndex: 50, appliedIndex: 10 };
