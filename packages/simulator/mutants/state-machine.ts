@@ -7,7 +7,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'lease-ends-by-name',
     planted: 'store: a lease that is named as due ends, though it was renewed before that was decided',
     kind: 'safety',
-    edits: [inStore('write/control', 'if (info.deadlineMs <= this.timeMs)', 'if (true)')],
+    edits: [inStore('write/control', 'if (info.deadlineMs <= this.#timeOf(info))', 'if (true)')],
     test: storeTest('keyspace/lease'),
   },
   {

@@ -107,12 +107,12 @@ export class Store {
     this.keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
     this.#earlierCounts = new EarlierCounts(this.keyspace);
     this.#deletions = new PendingDeletions(this.keyspace);
-    const { revision, compactRevision, clusterVersion, timeMs, alarms } = loaded ?? EMPTY_STATE;
-    this.#revision = revision;
-    this.#compactRevision = compactRevision;
+    const state = loaded ?? EMPTY_STATE;
+    this.#revision = state.revision;
+    this.#compactRevision = state.compactRevision;
     const { leases, judgedLeases } = this.keyspace;
     const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, loaded?.rights);
-    this.#control = new Control(leases, clusterVersion, timeMs, alarms, judged);
+    this.#control = new Control(leases, state, judged);
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.readerLeft(from < this.#compactRevision);
       if (from < this.#compactRevision) this.#trimChanges();
@@ -199,6 +199,11 @@ export class Store {
     return this.#control.timeMs;
   }
 
+  /** The epoch of the latest DateMark, or 0 if the date is unknown. */
+  get epochMs(): number {
+    return this.#control.date.epochMs;
+  }
+
   /** The active alarms, sorted by member. */
   alarms(): readonly Alarm[] {
     return this.#control.alarms;
@@ -215,7 +220,8 @@ export class Store {
   }
 
   lease(lease: LeaseId): LeaseInfo | undefined {
-    return this.#control.leases.get(lease);
+    const info = this.#control.leases.get(lease);
+    return info && this.#control.shown(info);
   }
 
   get leaseCount(): number {
@@ -233,7 +239,7 @@ export class Store {
 
   /** Returns all leases, sorted by deadline and then by id [E30]. O(n log n). */
   leases(): LeaseInfo[] {
-    return [...this.#control.leases.freeze()].toSorted(compareByDeadline);
+    return Array.from(this.#control.leases.freeze(), (info) => this.#control.shown(info)).toSorted(compareByDeadline);
   }
 
   /** The keys of a lease, sorted; none if the lease does not exist. */
@@ -243,7 +249,12 @@ export class Store {
 
   /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */
   nextLeaseDeadline(): number | undefined {
-    return this.#control.leases.nextDeadlineMs;
+    return this.leaseCount === 0 ? undefined : Math.min(this.#control.leases.nextGrantedMs, this.nextKeyDeadlineMs);
+  }
+
+  /** Earliest deadline of a key with a TTL, in cluster time; Infinity without such keys. O(1). */
+  get nextKeyDeadlineMs(): number {
+    return this.#control.leases.nextOfKeyMs - this.#control.date.skippedMs;
   }
 
   /**
@@ -251,7 +262,12 @@ export class Store {
    * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
    */
   leasesDue(timeMs: number, max: number): LeaseId[] {
-    return this.#control.leases.due(timeMs, max);
+    return this.#control.due(timeMs, timeMs, max);
+  }
+
+  /** Like leasesDue(), for the leases of keys with a TTL only. */
+  keyLeasesDue(timeMs: number, max: number): LeaseId[] {
+    return this.#control.due(timeMs, Number.NEGATIVE_INFINITY, max);
   }
 
   /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */
@@ -363,7 +379,7 @@ export class Store {
       limits,
       { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax, walkNow },
       this.#markedKeysMin,
-      this.#control.timeMs,
+      this.#control.keyTimeMs,
     );
   }
 
@@ -387,6 +403,7 @@ export class Store {
       return { response: { kind: 'alarm', revision: this.#revision, alarms }, events: NO_EVENTS };
     }
     if (operation.kind === 'lease-renew') return this.#leaseResponse(control.renew(operation.lease));
+    if (operation.kind === 'lease-expire' && operation.date !== undefined) control.mark(operation.date);
     if (control.hasAlarm('corrupt')) return refused('corrupt');
     switch (operation.kind) {
       case 'lease-grant':

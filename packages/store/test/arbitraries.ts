@@ -203,6 +203,14 @@ export const anyControl: fc.Arbitrary<LeaseOperation | AlarmOperation> = fc.oneo
     })),
   },
   {
+    weight: 2,
+    arbitrary: record({
+      leases: fc.array(fc.constantFrom(5n, 6n, 1n), { maxLength: 2 }),
+      timeMs: anyTime,
+      date: record({ epochMs: fc.constantFrom(0, -5, 2 ** 41), skippedMs: fc.constantFrom(0, 1_000, 20_000) }),
+    }).map((fields) => ({ kind: 'lease-expire' as const, ...fields })),
+  },
+  {
     weight: 1,
     arbitrary: record<Omit<AlarmOperation, 'kind'>>({
       action: fc.constantFrom('activate', 'deactivate', 'deactivate', 'deactivate'),

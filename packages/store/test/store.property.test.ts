@@ -283,11 +283,15 @@ class Run {
 
 test('[K1] [K2] [K3] [K4] [K5] the store behaves as the model through random commands, reads, sweeps, frozen views and reloads', () => {
   fc.assert(
-    fc.property(fc.array(anyStep, { maxLength: 60, size: 'max' }), fc.constantFrom(1, 3), (steps, clusterVersion) => {
-      const run = new Run(clusterVersion);
-      for (const step of steps) run.step(step);
-      run.finish();
-    }),
+    fc.property(
+      fc.array(anyStep, { maxLength: 60, size: 'max' }),
+      fc.constantFrom(1, 3, 5),
+      (steps, clusterVersion) => {
+        const run = new Run(clusterVersion);
+        for (const step of steps) run.step(step);
+        run.finish();
+      },
+    ),
     { numRuns: Number(process.env['STORE_PROPERTY_RUNS'] ?? rounds(300)) },
   );
 });

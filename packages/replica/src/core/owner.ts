@@ -1,11 +1,12 @@
 /** A replica's external dependencies: the I/O interfaces (seams) and the owner that drives it. */
 import type { MemberId } from '@quorate/raft';
-import type { Clock, Disk, DiskError, Network, Platform, Random, Tracer } from '../seams/index.js';
+import type { Calendar, Clock, Disk, DiskError, Network, Platform, Random, Tracer } from '../seams/index.js';
 import type { Failure } from './common/failure.js';
 import type { WorkListener } from './state/work-meter.js';
 
 export interface ReplicaSeams {
   readonly clock: Clock;
+  readonly calendar: Calendar;
   readonly disk: Disk;
   readonly network: Network;
   readonly random: Random;

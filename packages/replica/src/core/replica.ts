@@ -91,6 +91,7 @@ export class Replica implements NetworkInput {
   readonly turns: TurnMeter;
   readonly #work: WorkMeter;
   readonly #applier: Applier;
+  readonly #isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
 
   constructor(options: ReplicaOptions, seams: ReplicaSeams, recovered: RecoveredState, owner: ReplicaOwner) {
     this.#options = options;
@@ -128,8 +129,7 @@ export class Replica implements NetworkInput {
       requestPostponed: () => owner.requestPostponed(),
     });
     this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
-    const isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
-    this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable });
+    this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable: this.#isUnreachable });
     this.#leaderless = new Leaderless(options);
     this.#idle = new IdleDetector(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
@@ -137,8 +137,7 @@ export class Replica implements NetworkInput {
       knowsAllVersions: () => this.#storeDuties.knowsAllVersions,
       release: (data, waiter) => this.#submitNow(data, waiter),
     });
-    const hasMet = (id: MemberId): boolean => this.#peers.met.has(id);
-    this.#firstElection = new FirstElection(options, hasMet, recovered.initial);
+    this.#firstElection = new FirstElection(options, (id) => this.#peers.met.has(id), recovered.initial);
     this.#snapshots = this.#makeSnapshots(recovered.snapshot);
     this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
     const resultsMax = resultsMaxOf(options);
@@ -392,8 +391,9 @@ export class Replica implements NetworkInput {
   }
 
   #turn(): void {
-    this.#reads.issue(this.#raft, this.#nowTick);
+    if (!this.#storeDuties.overdue.isHolding) this.#reads.issue(this.#raft, this.#nowTick);
     if (this.#raft.hasReady()) this.#carryOut(this.#raft.ready());
+    this.#storeDuties.deleteOverdue();
     this.turns.keysSwept = this.#storeDuties.maintenance.turn();
     this.turns.snapshotBytes += this.#snapshots.turn();
     // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
@@ -471,6 +471,7 @@ export class Replica implements NetworkInput {
       this.#outbox.leadershipLost();
     }
     this.#duties.leaderChanged(leader, this.#nowTick);
+    this.#storeDuties.roleChanged();
     if (leader !== this.#leader) {
       this.#leader = leader;
       this.#owner.leaderChanged?.(leader);
@@ -478,23 +479,15 @@ export class Replica implements NetworkInput {
     if (leader === NO_MEMBER) return;
     this.counters.leaderChanges += 1;
     this.#leaderless.ended();
-    const isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
-    this.#requests.leaderChanged(leader, this.#nowTick + this.#options.electionTicks, isUnreachable);
+    this.#requests.leaderChanged(leader, this.#nowTick + this.#options.electionTicks, this.#isUnreachable);
     this.#reads.reissue(this.#nowTick + 1);
     this.#router.submitWaiting();
   }
 
   #watchLeader(): void {
     this.#leaderless.tick(this.#raft.leader);
-    if (this.#raft.leader !== NO_MEMBER) {
-      this.#router.submitWaiting();
-      return;
-    }
-    if (this.#leaderless.isLong) {
-      this.#requests.failWaiting(noLeader);
-      this.#reads.failWaiting();
-    }
-    if (this.#leaderless.isVeryLong) this.#requests.failUndecided();
+    if (this.#raft.leader === NO_MEMBER) this.#leaderless.giveUp(this.#requests, this.#reads);
+    else this.#router.submitWaiting();
   }
 
   // ---- messages --------------------------------------------------------------------------------------------------
@@ -503,6 +496,7 @@ export class Replica implements NetworkInput {
     switch (message.kind) {
       case 'raft':
         refuseNonsense(message.message);
+        if (this.#storeDuties.overdue.holds(message.message)) break;
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
         if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
         break;
@@ -513,12 +507,14 @@ export class Replica implements NetworkInput {
         this.#router.receiveReply(from, message);
         break;
       case 'snapshot-begin':
-        refuseNoSnapshot(message);
-        this.#snapshots.receive(from, message);
-        break;
       case 'snapshot-chunk':
       case 'snapshot-ack':
+        if (message.kind === 'snapshot-begin') refuseNoSnapshot(message);
         this.#snapshots.receive(from, message);
+        break;
+      case 'date-request':
+      case 'date':
+        this.#storeDuties.dates.receive(from, message);
         break;
     }
   }
@@ -552,12 +548,13 @@ export class Replica implements NetworkInput {
   stop(closed: () => void): void {
     this.#halted = true;
     this.#snapshots.abort();
-    this.#requests.failAll(stopping);
-    this.#early.failAll(stopping);
-    this.#duties.failAll(stopping);
-    this.#reads.failAll(stopping);
+    this.#failAll();
     this.#persistence.end();
     this.#wal.close(() => closed());
+  }
+
+  #failAll(): void {
+    for (const work of [this.#requests, this.#early, this.#duties, this.#reads]) work.failAll(stopping);
   }
 
   #checkDrained(): void {
@@ -568,10 +565,7 @@ export class Replica implements NetworkInput {
   #halt(reason: Failure | DiskError): void {
     if (this.#halted) return;
     this.#halted = true;
-    this.#requests.failAll(stopping);
-    this.#early.failAll(stopping);
-    this.#duties.failAll(stopping);
-    this.#reads.failAll(stopping);
+    this.#failAll();
     this.#owner.halted(reason);
     this.#departure.end();
   }
@@ -606,7 +600,8 @@ export class Replica implements NetworkInput {
       send: (to, message) => this.#outbox.sendPeer(to, message),
       sendCommitNotice: (to) => this.#outbox.notices.sendTo(to),
       perform: (request) => this.#duties.perform(request),
-      stampMs: () => (this.#state.appliedTerm === this.#raft.term ? this.time.nowMs : undefined),
+      stampMs: (data) => this.#storeDuties.stampMs(data),
+      isHolding: () => this.#storeDuties.overdue.isHolding,
       checkQuota: (data) => this.#storeDuties.checkQuota(data),
       requestTurn: () => this.#owner.requestTurn(),
       faulted: (error) => this.#owner.faulted(error),
@@ -622,6 +617,8 @@ export class Replica implements NetworkInput {
       work: this.#work,
       store: () => this.#state.store,
       appliedTerm: () => this.#state.appliedTerm,
+      send: (to, message) => this.#outbox.sendPeer(to, message),
+      submitWaiting: () => this.#router.submitWaiting(),
       neededRevisions: () => this.watches.neededRevisions,
       administer: (operation, done) => this.administer(operation, done),
       versionOf: (member) => this.#peers.versionOf(member),

@@ -3,7 +3,7 @@
 import { type Command, type Response, type Store, StoreCodecError } from '@quorate/store';
 import { nodeLoop } from '../adapters/system/event-loop.js';
 import { nodePlatform } from '../adapters/system/platform.js';
-import { systemClock, systemRandom } from '../adapters/system/system.js';
+import { systemCalendar, systemClock, systemRandom } from '../adapters/system/system.js';
 import { sleep, within } from '../adapters/system/timeouts.js';
 import { TcpNetwork } from '../adapters/tcp/network.js';
 import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
@@ -90,6 +90,7 @@ export class RunningMember implements Member, StoreOwner {
     });
     const seams = {
       clock: systemClock,
+      calendar: systemCalendar,
       disk: folder.disk,
       ownership: folder.ownership,
       loop: nodeLoop,

@@ -25,6 +25,8 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
   'snapshot-begin': 34,
   'snapshot-chunk': 35,
   'snapshot-ack': 36,
+  'date-request': 37,
+  date: 38,
 };
 
 export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refused', 'unknown'];

@@ -93,6 +93,10 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         offset: reader.varint(),
         status: readStatus(reader, ACK_STATUSES),
       };
+    case PEER_CODES['date-request']:
+      return { kind: 'date-request', requestId: reader.varint() };
+    case PEER_CODES.date:
+      return { kind: 'date', requestId: reader.varint(), dateMs: reader.varint() };
     default:
       throw new WireError(`no message has the code ${code}`);
   }

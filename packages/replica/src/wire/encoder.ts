@@ -77,6 +77,12 @@ export class PeerEncoder {
         writer.varint(message.offset);
         writer.u8(codeOf(ACK_STATUSES, message.status));
         return [writer.take()];
+      case 'date-request':
+      case 'date':
+        writer.u8(PEER_CODES[message.kind]);
+        writer.varint(message.requestId);
+        if (message.kind === 'date') writer.varint(message.dateMs);
+        return [writer.take()];
       default:
         throw unknownMessage(message);
     }

@@ -69,6 +69,18 @@ export interface SnapshotAck {
   readonly status: 'receiving' | 'installed' | 'rejected';
 }
 
-export type PeerMessage = RaftPeerMessage | Forward | ForwardReply | SnapshotBegin | SnapshotChunk | SnapshotAck;
+/** Asks a member for its date, in milliseconds since 1970, or reports that date. Requires version 5. */
+export type DateMessage =
+  | { readonly kind: 'date-request'; readonly requestId: number }
+  | { readonly kind: 'date'; readonly requestId: number; readonly dateMs: number };
+
+export type PeerMessage =
+  | RaftPeerMessage
+  | Forward
+  | ForwardReply
+  | SnapshotBegin
+  | SnapshotChunk
+  | SnapshotAck
+  | DateMessage;
 
 export type PeerMessageKind = PeerMessage['kind'];

@@ -24,6 +24,7 @@ import { VERSIONS } from '../../src/wire/versions.js';
 export const TICK_MS = 20;
 export const HEARTBEAT_MS = 100;
 export const ELECTION_MS = 500;
+const START_DATE_MS = Date.UTC(2030, 0, 1);
 const CLUSTER_ID = 99;
 const SEGMENT_BYTES = 1024 * 1024;
 
@@ -134,6 +135,10 @@ export class VirtualMember {
   isInitialised = false;
   /** Milliseconds between requesting a turn (one iteration of the member's main loop) and running that turn. */
   turnDelayMs = 0;
+  /** Milliseconds by which the member's date is ahead. */
+  dateErrorMs = 0;
+  /** Milliseconds that the machine's uptime has counted, and its monotonic clock has not. */
+  suspendedMs = 0;
   /** Number of main loop iterations so far. */
   turns = 0;
   halted: (reason: HaltReason) => void = (reason) => assert.fail(`member ${this.id} halts: ${reason.message}`);
@@ -288,6 +293,10 @@ export class VirtualMember {
       this.#options(address),
       {
         clock: this.#clock,
+        calendar: {
+          dateMs: () => START_DATE_MS + cluster.nowMs + this.dateErrorMs,
+          uptimeMs: () => cluster.nowMs + this.suspendedMs,
+        },
         disk: this.#disk,
         loop: this.#loop(life),
         network: endpoint,

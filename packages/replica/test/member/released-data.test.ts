@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
+import { waitUntil } from '@quorate/testkit';
 import { FileDisk } from '../../src/adapters/disk/file-disk.js';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { directDoor, type Member, open } from '../../src/index.js';
@@ -104,7 +105,7 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
       // The first snapshot that ends from now on may have begun before the grant.
       for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
       await member.close();
-      assert.equal(formats().at(-1), 5);
+      assert.equal(formats().at(-1), 6);
       member = await open({ dir, name: 'm' });
       assert.deepEqual(leasesOf(member), ['1', '2', '4', '6anna']);
       assert.deepEqual([(await member.kv.get('leased'))?.lease, (await member.kv.get('kept'))?.lease], [1n, 2n]);
@@ -113,3 +114,27 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
     }
   }),
 );
+
+/**
+ * This fixture's snapshot has anna's lease 1 with the key `leased`, and the key `kept` with a TTL of an hour. Its log adds the key `brief`
+ * with a TTL of an hour. The release recorded no date, so the time since then cannot count.
+ */
+test('the keys of version 0.4.0 keep their TTL, which from then on runs while the store is closed', () =>
+  withFolder('leases-0.4.0.json.gz', async (dir) => {
+    let member = await open({ dir, name: 'm' });
+    try {
+      await waitUntil(() => member.cluster.status().clusterVersion === 5, 'the version rises');
+      await member.kv.put('session', 'x', { ttlMs: 200 });
+      await member.close();
+      await sleep(250);
+      member = await open({ dir, name: 'm' });
+      assert.equal(await member.kv.get('session'), undefined);
+      assert.ok(leasesOf(member).includes('1anna'));
+      for (const key of ['kept', 'brief']) {
+        const { remainingSeconds } = await member.leases.timeToLive((await member.kv.get(key))?.lease ?? 0n);
+        assert.ok(remainingSeconds > 3_500 && remainingSeconds < 3_600, `${key} has ${remainingSeconds} s`);
+      }
+    } finally {
+      await member.close();
+    }
+  }));

@@ -106,6 +106,8 @@ const PEER_MESSAGES = {
     last: fc.boolean(),
     bytes,
   }),
+  'date-request': fc.record({ kind: fc.constant('date-request' as const), requestId: fc.maxSafeNat() }),
+  date: fc.record({ kind: fc.constant('date' as const), requestId: fc.maxSafeNat(), dateMs: fc.maxSafeNat() }),
   'snapshot-ack': fc.record({
     kind: fc.constant('snapshot-ack' as const),
     transferId: integer,

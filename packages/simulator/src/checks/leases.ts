@@ -4,6 +4,7 @@
  *
  *   lease too early   a lease does not expire until one TTL after its last renewal was requested
  *   cluster time      the timestamps of commands A and B differ by at most the time from A's request to B's commit
+ *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added (date-marks.ts)
  *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-finale.ts checks that every lease
@@ -55,6 +56,10 @@ export class LeaseRules {
    * fast.
    */
   #leastLead = Number.POSITIVE_INFINITY;
+  /** Sum of the outages that leaders have reported, in milliseconds. */
+  #skippedMs = 0;
+  /** Like #leastLead, for the puts with a TTL and their key time. */
+  #leastKeyLead = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaseRulesOptions) {
     this.#options = options;
@@ -74,6 +79,20 @@ export class LeaseRules {
     }
     if ('timeMs' in operation) this.#checkStamp(applied, operation.timeMs);
     else if (timeMs !== undefined) this.#checkStamp(applied, timeMs);
+    // A member extrapolates dates with its monotonic clock, so the rule holds only if the clocks run at the right rate.
+    if (this.#options.clockSkew === 0) this.#checkKeyTime(applied);
+  }
+
+  #checkKeyTime({ command: { operation, timeMs }, question, nowMs }: AppliedCommand): void {
+    if (timeMs !== undefined && question !== undefined) {
+      this.#leastKeyLead = Math.min(this.#leastKeyLead, timeMs + this.#skippedMs - question.invokedMs);
+    }
+    if (operation.kind !== 'lease-expire' || operation.date === undefined) return;
+    this.#skippedMs += operation.date.skippedMs;
+    const excessMs = operation.timeMs + this.#skippedMs - nowMs - this.#leastKeyLead;
+    require(excessMs <= ROUNDING_MS, 'key time', () => {
+      return `an outage that is reported at ${nowMs.toFixed(3)} ends keys ${excessMs.toFixed(3)} ms early`;
+    });
   }
 
   #extend({ response, question }: AppliedCommand, lease: LeaseId): void {

@@ -34,6 +34,7 @@ import { gatedNetwork } from './devices/gated-network.js';
 import { SharedDirectory } from './devices/shared-directory.js';
 import { SkewedClock } from './devices/skewed-clock.js';
 import { Stall } from './devices/stall.js';
+import { wrongCalendar } from './devices/wrong-calendar.js';
 import { Inbox } from './inbox.js';
 import { Life } from './life.js';
 import { MemberLoop } from './member-loop.js';
@@ -438,6 +439,7 @@ export class Member implements Resident {
     const tickMs = this.#drawTickMs();
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
+      calendar: wrongCalendar(schedule, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
       disk: this.#gatedDisk(life),
       loop: this.#loop(life, tickMs / scenario.tickMs),
       random: this.#random.within(`life ${life.number}`),

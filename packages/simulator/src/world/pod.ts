@@ -256,7 +256,8 @@ export class Pod {
     const loop = new MemberLoop(schedule, { enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);
     const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: isListed };
     const options = { ...replicaOptions(scenario, identity, peering), instance: identity.instance };
-    const driver: Driver = new Driver(options, { ...seams, loop, network: endpoint }, recovered, {
+    const calendar = { dateMs: () => seams.clock.nowMs(), uptimeMs: () => 0 };
+    const driver: Driver = new Driver(options, { ...seams, calendar, loop, network: endpoint }, recovered, {
       halted: (reason) => schedule.after(0, () => enter(() => this.#halted(reason))),
       faulted: (error) => {
         throw error;

@@ -26,6 +26,7 @@ import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, wr
 import {
   COMMAND_FORMAT_VERSION,
   controlBytesMax,
+  FIFTH_VERSION,
   isControl,
   isControlKind,
   LIMITS,
@@ -55,6 +56,7 @@ const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 
 function versionOf({ operation, author }: Command): number {
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
+  if (operation.kind === 'lease-expire' && operation.date !== undefined) return FIFTH_VERSION;
   if (author !== undefined || extentOf(operation) !== 'plain') return THIRD_VERSION;
   return operation.kind === 'raise-revision' ? SECOND_VERSION : COMMAND_FORMAT_VERSION;
 }
@@ -175,7 +177,7 @@ function readOperation(reader: FieldReader): Command['operation'] {
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
-  if (version < COMMAND_FORMAT_VERSION || version > FOURTH_VERSION)
+  if (version < COMMAND_FORMAT_VERSION || version > FIFTH_VERSION)
     throw new StoreVersionError('a command of version', version);
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);

@@ -4,6 +4,7 @@
  *     lease-grant   kind u8 | time u64 | lease int64 | ttl signed
  *     lease-renew   kind u8 | time u64 | lease int64
  *     lease-expire  kind u8 | time u64 | count varint | leases int64
+ *       with a date kind u8 | time u64 | count varint | leases int64 | epoch signed | skipped time varint
  *     lease-revoke  kind u8 | lease int64
  *     alarm         kind u8 | 0 activate, 1 deactivate | 1 no-space, 2 corrupt | member varint
  *
@@ -13,7 +14,7 @@
 
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
 import { type ByteWriter, codeOf, type FieldReader, StoreCodecError, unreachable } from '../bytes/bytes.js';
-import type { Alarm, AlarmKind, AlarmOperation, Command, LeaseId, LeaseOperation } from '../model/types.js';
+import type { Alarm, AlarmKind, AlarmOperation, Command, DateMark, LeaseId, LeaseOperation } from '../model/types.js';
 
 export type ControlOperation = LeaseOperation | AlarmOperation;
 
@@ -24,12 +25,15 @@ const KIND_LEASE_RENEW = 7;
 const KIND_LEASE_EXPIRE = 8;
 const KIND_LEASE_REVOKE = 9;
 const KIND_ALARM = 10;
+const KIND_DATED_EXPIRE = 13;
 
 /** The format version that added authors, changes of users and roles, and puts with a computed value or a TTL (PutUpdate). */
 export const THIRD_VERSION = 3;
+/** The format version that added dates (DateMark) and puts that take a slot of a rate limit. */
+export const FIFTH_VERSION = 5;
 /** Flag in a command: write limits are present. */
 export const LIMITS = 1;
-/** Flag in a version 3 command: a cluster timestamp is present, because one of the command's puts has a TTL. */
+/** Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL. */
 export const TIMED = 8;
 /** Offset of the timestamp in a lease command: after the format version, the "no limits" byte and the kind. */
 const TIME_OFFSET = 3;
@@ -38,6 +42,8 @@ const FLAGGED_TIME_OFFSET = 2;
 
 /** Highest cluster time that a command may carry, in milliseconds. Adding the longest TTL to this time still gives a safe integer. */
 export const TIME_MS_MAX: number = 2 ** 52;
+/** Most milliseconds by which key time may be ahead of cluster time, so that deadlines stay safe integers. */
+export const SKIPPED_MS_MAX: number = 2 ** 51;
 
 const ALARM_ACTIONS: readonly AlarmOperation['action'][] = ['activate', 'deactivate'];
 /** Alarm kinds, ordered by their numbers in etcd's API, starting at 1. */
@@ -47,28 +53,29 @@ const ALARM_KINDS: readonly AlarmKind[] = ['no-space', 'corrupt'];
 export function stampTime(data: Uint8Array, timeMs: number): boolean {
   if (!isTime(timeMs)) throw new Error(`${timeMs} is not a time`);
   if (!carriesTime(data)) return false;
-  writeU64(data, isFlagged(data) ? FLAGGED_TIME_OFFSET : TIME_OFFSET, timeMs);
+  writeU64(data, putsWithTtl(data) ? FLAGGED_TIME_OFFSET : TIME_OFFSET, timeMs);
   return true;
 }
 
-function isFlagged(data: Uint8Array): boolean {
-  return data[0] === THIRD_VERSION && ((data[1] ?? 0) & TIMED) !== 0;
+/** Whether an encoded command contains a put with a TTL. */
+export function putsWithTtl(data: Uint8Array): boolean {
+  return (data[0] === THIRD_VERSION || data[0] === FIFTH_VERSION) && ((data[1] ?? 0) & TIMED) !== 0;
 }
 
 /** Whether stampTime() would write a time into the command. */
 export function carriesTime(data: Uint8Array): boolean {
-  if (isFlagged(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
+  if (putsWithTtl(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
-  const isTimed = kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE;
+  const isTimed = (kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE) || kind === KIND_DATED_EXPIRE;
   // Lease commands have their timestamp at the same offset in every format version. The author that version 3 adds comes last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
-  const isAuthored = data[0] === THIRD_VERSION && ((data[1] ?? 0) & LIMITS) === 0;
+  const isAuthored = (data[0] === THIRD_VERSION || data[0] === FIFTH_VERSION) && ((data[1] ?? 0) & LIMITS) === 0;
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;
 }
 
 /** Whether an encoded command renews a lease. */
 export function isRenewal(data: Uint8Array): boolean {
-  return data[TIME_OFFSET - 1] === KIND_LEASE_RENEW && !isFlagged(data) && carriesTime(data);
+  return data[TIME_OFFSET - 1] === KIND_LEASE_RENEW && !putsWithTtl(data) && carriesTime(data);
 }
 
 export function isTime(timeMs: number): boolean {
@@ -76,7 +83,7 @@ export function isTime(timeMs: number): boolean {
 }
 
 export function isControlKind(kind: number): boolean {
-  return kind >= KIND_LEASE_GRANT && kind <= KIND_ALARM;
+  return (kind >= KIND_LEASE_GRANT && kind <= KIND_ALARM) || kind === KIND_DATED_EXPIRE;
 }
 
 export function isControl(operation: Command['operation']): operation is ControlOperation {
@@ -116,8 +123,9 @@ export function writeControl(writer: ByteWriter, operation: ControlOperation): v
       writer.int64(operation.lease);
       break;
     case 'lease-expire':
-      writeTimed(writer, KIND_LEASE_EXPIRE, operation.timeMs);
+      writeTimed(writer, operation.date === undefined ? KIND_LEASE_EXPIRE : KIND_DATED_EXPIRE, operation.timeMs);
       writeLeases(writer, operation.leases);
+      if (operation.date !== undefined) writeDate(writer, operation.date);
       break;
     case 'lease-revoke':
       writer.byte(KIND_LEASE_REVOKE);
@@ -151,6 +159,8 @@ export function readControl(reader: FieldReader, kind: number): ControlOperation
       return { kind: 'lease-renew', timeMs: readTime(reader), lease: reader.int64() };
     case KIND_LEASE_EXPIRE:
       return { kind: 'lease-expire', timeMs: readTime(reader), leases: readLeases(reader) };
+    case KIND_DATED_EXPIRE:
+      return { kind: 'lease-expire', timeMs: readTime(reader), leases: readLeases(reader), date: readDate(reader) };
     case KIND_LEASE_REVOKE:
       return { kind: 'lease-revoke', lease: reader.int64() };
     case KIND_ALARM: {
@@ -167,6 +177,17 @@ export function readTime(reader: FieldReader): number {
   const timeMs = reader.uint53();
   if (timeMs > TIME_MS_MAX) throw new StoreCodecError(`${timeMs} is not a time`);
   return timeMs;
+}
+
+export const DATE_BYTES_MAX: number = 1 + 2 * VARINT_BYTES_MAX;
+
+export function writeDate(writer: ByteWriter, { epochMs, skippedMs }: DateMark): void {
+  writer.signed(epochMs);
+  writer.varint(skippedMs);
+}
+
+export function readDate(reader: FieldReader): DateMark {
+  return { epochMs: reader.signed(), skippedMs: reader.varint() };
 }
 
 export function writeLeases(writer: ByteWriter, leases: readonly LeaseId[]): void {

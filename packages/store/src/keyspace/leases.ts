@@ -1,9 +1,9 @@
 /**
  * Stores leases and their attached keys, indexed by lease id and by deadline.
  *
- * Deadlines are measured in cluster time (control.ts). The leases form a binary min-heap ordered by deadline, and each lease stores its
- * heap index. A renewal, the most frequent change, therefore takes O(log n). Expired leases are at the top of the heap, so finding them
- * needs no full scan. Results are sorted, because the heap's internal order may differ between members.
+ * A granted lease has its deadline in cluster time, and a key lease, which a put with a TTL creates, in key time (control.ts). Each kind
+ * has a heap ordered by deadline. A renewal, the most frequent change, therefore takes O(log n), and finding expired leases needs no full
+ * scan. Results are sorted, because a heap's internal order may differ between members.
  *
  * Snapshots omit each lease's set of keys. The loader rebuilds the sets from the keys, whose newest version names their lease. At run time,
  * keyspace.ts updates the sets with every change.
@@ -12,6 +12,7 @@ import { assert } from '@quorate/common/assert';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from '../model/types.js';
 import { NO_LEASE } from '../model/types.js';
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
+import { Heap } from './heap.js';
 import { PACKED_BYTES_MAX } from './key-table.js';
 import { SortedKeys } from './sorted-keys.js';
 
@@ -35,22 +36,25 @@ class Lease {
   readonly keys: SortedKeys = new SortedKeys();
   readonly grant: GrantPosition;
   /** The lease's index in the heap that orders leases by deadline. */
-  position: number;
+  position = 0;
   /** This lease's part of Leases.copiedBytes. */
   copiedBytes = 0;
 
-  constructor(info: LeaseInfo, grant: GrantPosition, position: number) {
+  constructor(info: LeaseInfo, grant: GrantPosition) {
     this.info = info;
     this.grant = grant;
-    this.position = position;
+  }
+
+  get priority(): number {
+    return this.info.deadlineMs;
   }
 }
 
 export class Leases {
   readonly #byId: Map<LeaseId, Lease> = new Map();
   readonly #order: GrantOrder = new GrantOrder();
-  /** Min-heap of leases, ordered by deadline. */
-  readonly #heap: Lease[] = [];
+  readonly #granted: Heap<Lease> = new Heap();
+  readonly #ofKeys: Heap<Lease> = new Heap();
   /** The leases that were created for a key's TTL and have no key. */
   readonly #abandoned: Set<LeaseId> = new Set();
   /** Each user who has leases, and their number. All leases of a user share the string in `user`. */
@@ -70,12 +74,12 @@ export class Leases {
   readonly left: LeaseId[] = [];
 
   get size(): number {
-    return this.#heap.length;
+    return this.#byId.size;
   }
 
   /** Estimated memory, in bytes. */
   get bytes(): number {
-    return this.#heap.length * LEASE_OVERHEAD_BYTES + this.#attachments * ATTACHMENT_OVERHEAD_BYTES;
+    return this.size * LEASE_OVERHEAD_BYTES + this.#attachments * ATTACHMENT_OVERHEAD_BYTES;
   }
 
   has(lease: LeaseId): boolean {
@@ -123,29 +127,34 @@ export class Leases {
     return this.#order.freeze();
   }
 
-  get nextDeadlineMs(): number | undefined {
-    return this.#heap[0]?.info.deadlineMs;
+  /** Earliest deadline of a granted lease, in cluster time. Infinity without such leases. */
+  get nextGrantedMs(): number {
+    return this.#granted.first?.priority ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Earliest deadline of a key lease, in key time. Infinity without such leases. */
+  get nextOfKeyMs(): number {
+    return this.#ofKeys.first?.priority ?? Number.POSITIVE_INFINITY;
   }
 
   /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline.
+   * Returns granted leases that have expired by `timeMs`, and key leases that have expired by `keyTimeMs`, in no particular order.
    *
    * `max` limits the size of the result: each lease counts as one, plus one for each of its keys. A limited result has at least one lease,
    * but not necessarily the leases that expired first.
    */
-  due(timeMs: number, max: number): LeaseId[] {
+  due(timeMs: number, keyTimeMs: number, max: number): LeaseInfo[] {
     const found: LeaseInfo[] = [];
-    const positions = [0];
     let left = max;
-    for (let position = positions.pop(); position !== undefined && left > 0; position = positions.pop()) {
-      const lease = this.#heap[position];
-      if (lease !== undefined && lease.info.deadlineMs <= timeMs) {
-        found.push(lease.info);
-        left -= 1 + lease.keys.size;
-        positions.push(2 * position + 2, 2 * position + 1);
-      }
-    }
-    return found.toSorted(compareByDeadline).map(({ lease }) => lease);
+    const take = ({ info, keys }: Lease): boolean => {
+      if (left <= 0) return false;
+      found.push(info);
+      left -= 1 + keys.size;
+      return true;
+    };
+    this.#granted.visitUpTo(timeMs, take);
+    this.#ofKeys.visitUpTo(keyTimeMs, take);
+    return found;
   }
 
   /** Returns up to `max` leases that were created for a key's TTL and have no key. A lazy deletion adds to them as it detaches its keys. */
@@ -177,10 +186,13 @@ export class Leases {
     if (this.#byId.has(given.lease)) throw new Error(`lease ${given.lease} is granted twice`);
     const info = given.user === undefined ? given : { ...given, user: this.#countFor(given.user, 1) };
     if (info.ttlMs !== undefined) this.#abandoned.add(info.lease);
-    const lease = new Lease(info, this.#order.push(info), this.#heap.length);
+    const lease = new Lease(info, this.#order.push(info));
     this.#byId.set(info.lease, lease);
-    this.#heap.push(lease);
-    this.#rise(lease);
+    this.#heapOf(info).add(lease);
+  }
+
+  #heapOf({ ttlMs }: LeaseInfo): Heap<Lease> {
+    return ttlMs === undefined ? this.#granted : this.#ofKeys;
   }
 
   /** Replaces the deadline of an existing lease. */
@@ -189,8 +201,7 @@ export class Leases {
     if (lease === undefined) throw new Error(`lease ${info.lease} is renewed and not there`);
     lease.info = info;
     this.#order.replace(lease.grant, info);
-    this.#rise(lease);
-    this.#sink(lease);
+    this.#heapOf(info).update(lease);
   }
 
   /** Removes a lease. The caller must delete the lease's keys first. */
@@ -203,13 +214,7 @@ export class Leases {
     this.#abandoned.delete(id);
     if (lease.info.user !== undefined) this.#countFor(lease.info.user, -1);
     this.#order.remove(lease.grant);
-    const last = this.#heap.pop();
-    if (last !== undefined && last !== lease) {
-      this.#heap[lease.position] = last;
-      last.position = lease.position;
-      this.#rise(last);
-      this.#sink(last);
-    }
+    this.#heapOf(lease.info).remove(lease);
   }
 
   /** Detaches all keys from a lease. The caller deletes the keys in the same command. */
@@ -251,54 +256,21 @@ export class Leases {
     else this.#abandoned.delete(lease.info.lease);
   }
 
-  #rise(lease: Lease): void {
-    const heap = this.#heap;
-    const { deadlineMs } = lease.info;
-    let position = lease.position;
-    while (position > 0) {
-      const above = (position - 1) >>> 1;
-      const parent = heap[above] as Lease;
-      if (parent.info.deadlineMs <= deadlineMs) break;
-      heap[position] = parent;
-      parent.position = position;
-      position = above;
-    }
-    heap[position] = lease;
-    lease.position = position;
-  }
-
-  #sink(lease: Lease): void {
-    const heap = this.#heap;
-    const { deadlineMs } = lease.info;
-    let position = lease.position;
-    for (;;) {
-      let below = 2 * position + 1;
-      if (below >= heap.length) break;
-      const right = heap[below + 1];
-      if (right !== undefined && right.info.deadlineMs < (heap[below] as Lease).info.deadlineMs) below++;
-      const child = heap[below] as Lease;
-      if (child.info.deadlineMs >= deadlineMs) break;
-      heap[position] = child;
-      child.position = position;
-      position = below;
-    }
-    heap[position] = lease;
-    lease.position = position;
-  }
-
-  /** Throws if the deadline heap or the grant order is inconsistent. Used by tests. */
+  /** Throws if a heap or the grant order is inconsistent. Used by tests. */
   check(): void {
-    this.#heap.forEach((lease, position) => {
-      const { lease: id, deadlineMs, ttlMs } = lease.info;
-      const parent = this.#heap[(position - 1) >>> 1] ?? lease;
-      assert(lease.position === position && this.#byId.get(id) === lease, 'a lease knows its position');
-      assert(parent.info.deadlineMs <= deadlineMs, 'no lease is below one that ends later');
-      assert(this.#abandoned.has(id) === (ttlMs !== undefined && lease.keys.size === 0), 'abandoned leases are listed');
-    });
+    for (const heap of [this.#granted, this.#ofKeys]) {
+      heap.check((lease) => this.#byId.get(lease.info.lease) === lease && this.#heapOf(lease.info) === heap);
+    }
+    for (const [id, { info, keys }] of this.#byId) {
+      assert(this.#abandoned.has(id) === (info.ttlMs !== undefined && keys.size === 0), 'abandoned leases are listed');
+    }
     for (const id of this.#abandoned) assert(this.#byId.has(id), 'an abandoned lease exists');
     const grants = this.#order.freeze();
     for (const info of grants) assert(this.get(info.lease) === info, 'the order of grants is up to date');
-    assert(grants.size === this.size && this.#byId.size === this.size, 'every index has all leases');
+    assert(
+      grants.size === this.size && this.#granted.size + this.#ofKeys.size === this.size,
+      'every index has all leases',
+    );
   }
 
   /** Maps each leased key to its lease. Used by tests. */
@@ -322,7 +294,7 @@ function copiedBytesOf({ length }: Key): number {
   return length > PACKED_BYTES_MAX ? 0 : length;
 }
 
-/** Builds the lease for a key whose TTL starts at cluster time `timeMs`. */
+/** Builds the lease for a key whose TTL starts at key time `timeMs`. */
 export function lastingMs(lease: LeaseId, ttlMs: number, timeMs: number): LeaseInfo {
   return { lease, ttlSeconds: Math.ceil(ttlMs / 1000), ttlMs, deadlineMs: timeMs + ttlMs };
 }

@@ -205,6 +205,16 @@ export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';
   readonly leases: readonly LeaseId[];
   readonly timeMs: number;
+  /** Takes effect before the leases expire. Only the leader sets this field, from cluster version 5 on. */
+  readonly date?: DateMark | undefined;
+}
+
+/** Relates cluster time to the date, so that the TTLs of keys also run while cluster time stands still. */
+export interface DateMark {
+  /** The date in milliseconds since 1970, less the cluster time at that date. 0 if the date is unknown. */
+  readonly epochMs: number;
+  /** Milliseconds that have passed unseen by cluster time. Every key with a TTL loses that much time. */
+  readonly skippedMs: number;
 }
 
 export type LeaseOperation = LeaseGrantOperation | LeaseRenewOperation | LeaseRevokeOperation | LeaseExpireOperation;

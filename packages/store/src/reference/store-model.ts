@@ -161,6 +161,11 @@ export class StoreModel {
     if ('timeMs' in operation) {
       this.timeMs = Math.max(this.timeMs, operation.timeMs);
     }
+    const skippedMs =
+      operation.kind === 'lease-expire' && this.clusterVersion >= 5 ? (operation.date?.skippedMs ?? 0) : 0;
+    for (const [lease, info] of skippedMs === 0 ? [] : this.leases) {
+      if (info.ttlMs !== undefined) this.leases.set(lease, { ...info, deadlineMs: info.deadlineMs - skippedMs });
+    }
     if (this.#has('corrupt') && operation.kind !== 'alarm' && operation.kind !== 'lease-renew') {
       throw new Refusal('corrupt');
     }

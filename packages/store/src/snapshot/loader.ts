@@ -9,6 +9,7 @@ import { TreeBuilder } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
+import { NO_DATE } from '../write/control.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
 import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
 import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
@@ -24,6 +25,7 @@ export interface LoadedState extends StateHeader {
 export const EMPTY_STATE: StateHeader = {
   clusterVersion: FIRST_CLUSTER_VERSION,
   timeMs: 0,
+  date: NO_DATE,
   alarms: [],
   revision: 1,
   compactRevision: 0,

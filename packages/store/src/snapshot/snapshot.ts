@@ -2,18 +2,19 @@
  * Frozen views of the store, and the stream of bytes that a snapshot consists of.
  *
  *     header    "QSTR" | format version u8 | cluster version varint, from format 3 on | revision varint | compacted revision varint
- *               | cluster time varint | alarms: count varint, each as in codec/control.ts | number of leases varint
+ *               | cluster time varint | from format 6 on: epoch signed, skipped time varint
+ *               | alarms: count varint, each as in codec/control.ts | number of leases varint
  *               | from format 4 on: users and roles, as length varint and the bytes of codec/auth.ts
  *                 | number of blocks varint, each a length varint and the bytes of auth/authors.ts
  *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
- *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint
- *               in format 5, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
+ *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint, and a deadline in key time
+ *               from format 5 on, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
  *     entries   in ascending order of keys: length of the key varint, not 0 | key | its visible versions, newest first,
  *               each: modRevision varint | record as in record.ts, with the flags TOMBSTONE and MORE set as they apply
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
- * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 uses format 4, and later
- * versions use format 5.
+ * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 format 4, version 4
+ * format 5, and later versions use format 6.
  *
  * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
  * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
@@ -25,7 +26,7 @@ import { view } from '@quorate/common/byte-reader';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
 import { ByteWriter } from '../bytes/bytes.js';
 import { encodeAuthState } from '../codec/auth.js';
-import { alarmsBytesMax, writeAlarms } from '../codec/control.js';
+import { alarmsBytesMax, DATE_BYTES_MAX, FIFTH_VERSION, writeAlarms, writeDate } from '../codec/control.js';
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import type { Reader } from '../keyspace/readers.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from '../keyspace/record.js';
@@ -33,7 +34,7 @@ import type { Node } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version, type Versions } from '../keyspace/versions.js';
 import { type AuthState, NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import type { Alarm, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
+import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
 import { readRange } from '../read/range.js';
 import { type ControlState, LEASE_USER_VERSION } from '../write/control.js';
 
@@ -44,13 +45,15 @@ export const FIRST_SNAPSHOT_FORMAT = 2;
 export const SECOND_SNAPSHOT_FORMAT = 3;
 /** Format of cluster version 3. It adds users, roles, and lease TTLs in milliseconds. */
 export const THIRD_SNAPSHOT_FORMAT = 4;
-/** Format for cluster version 4 and later. It adds the user of a lease. */
-export const SNAPSHOT_FORMAT = 5;
+/** Format of cluster version 4. It adds the user of a lease. */
+export const FOURTH_SNAPSHOT_FORMAT = 5;
+/** Format for cluster version 5 and later. It adds the date. */
+export const SNAPSHOT_FORMAT = 6;
 /** The initial cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 const THIRD_CLUSTER_VERSION = 3;
 export const CRC_BYTES = 4;
-const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX;
+const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX + DATE_BYTES_MAX;
 /** Maximum size of a lease, without the name of its user. */
 const LEASE_BYTES_MAX = INT64_BYTES + 2 + 3 * VARINT_BYTES_MAX;
 const TRAILER_BYTES_MAX = 1 + 2 * VARINT_BYTES_MAX;
@@ -188,6 +191,8 @@ class EntryStream {
 export interface StateHeader {
   readonly clusterVersion: number;
   readonly timeMs: number;
+  /** See ControlState.date. */
+  readonly date: DateMark;
   readonly alarms: readonly Alarm[];
   readonly revision: number;
   readonly compactRevision: number;
@@ -210,13 +215,15 @@ export function encodeStateHeader(
   if (auth === undefined && header.clusterVersion === FIRST_CLUSTER_VERSION) {
     writer.byte(FIRST_SNAPSHOT_FORMAT);
   } else {
-    if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(SNAPSHOT_FORMAT);
+    if (header.clusterVersion >= FIFTH_VERSION) writer.byte(SNAPSHOT_FORMAT);
+    else if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(FOURTH_SNAPSHOT_FORMAT);
     else writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : THIRD_SNAPSHOT_FORMAT);
     writer.varint(header.clusterVersion);
   }
   writer.varint(header.revision);
   writer.varint(header.compactRevision);
   writer.varint(header.timeMs);
+  if (header.clusterVersion >= FIFTH_VERSION) writeDate(writer, header.date);
   writeAlarms(writer, header.alarms);
   writer.varint(header.leases);
   if (auth !== undefined) {
@@ -332,8 +339,8 @@ export class SnapshotChunks {
 
   #header(): Uint8Array {
     const { revision, compactRevision, control } = this.#state;
-    const { clusterVersion, timeMs, alarms, leases } = control;
-    const header = { revision, compactRevision, clusterVersion, timeMs, alarms, leases: leases.size };
+    const { clusterVersion, timeMs, date, alarms, leases } = control;
+    const header = { revision, compactRevision, clusterVersion, timeMs, date, alarms, leases: leases.size };
     return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
   }
 

@@ -10,16 +10,17 @@ import { readU32, readVarint, varintBytes } from '@quorate/common/integers';
 import type { LoadedPermissions } from '../auth/permissions.js';
 import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
 import { readPermissions } from '../codec/auth.js';
-import { isTime, readAlarm } from '../codec/control.js';
+import { FIFTH_VERSION, isTime, readAlarm, readDate, SKIPPED_MS_MAX } from '../codec/control.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
 import type { Platform } from '../model/platform.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
-import { ALARMS_MAX, compareAlarms, LEASE_USER_VERSION, renewalSlackMs } from '../write/control.js';
+import { ALARMS_MAX, compareAlarms, LEASE_USER_VERSION, NO_DATE, renewalSlackMs } from '../write/control.js';
 import {
   CRC_BYTES,
   FIRST_CLUSTER_VERSION,
   FIRST_SNAPSHOT_FORMAT,
+  FOURTH_SNAPSHOT_FORMAT,
   SECOND_SNAPSHOT_FORMAT,
   SNAPSHOT_FORMAT,
   SNAPSHOT_MAGIC,
@@ -94,6 +95,7 @@ export class StateReader {
   #revision = 1;
   #compactRevision = 0;
   #timeMs = 0;
+  #skippedMs = 0;
   /** Number of leases that are still to be read from the snapshot. */
   #leases = 0;
   #expected: Expectation = 'header';
@@ -254,7 +256,8 @@ export class StateReader {
     const clusterVersion = format === FIRST_SNAPSHOT_FORMAT ? FIRST_CLUSTER_VERSION : reader.varint();
     const isTooEarly =
       (format === SECOND_SNAPSHOT_FORMAT && clusterVersion <= FIRST_CLUSTER_VERSION) ||
-      (format === SNAPSHOT_FORMAT && clusterVersion < LEASE_USER_VERSION);
+      (format === FOURTH_SNAPSHOT_FORMAT && clusterVersion < LEASE_USER_VERSION) ||
+      (format === SNAPSHOT_FORMAT && clusterVersion < FIFTH_VERSION);
     if (isTooEarly) {
       throw new StoreCodecError(`cluster version ${clusterVersion} in a snapshot of format ${format}`);
     }
@@ -264,6 +267,7 @@ export class StateReader {
       throw new StoreCodecError(`revision ${revision}, compacted at ${compactRevision}`);
     }
     const timeMs = reader.varint();
+    const date = format === SNAPSHOT_FORMAT ? readDate(reader) : NO_DATE;
     const alarmCount = reader.varint();
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
     const alarms = reader.items(alarmCount, readAlarm);
@@ -272,15 +276,16 @@ export class StateReader {
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );
-    if (!isTime(timeMs) || !isOrdered || leases > LEASES_MAX) {
+    if (!isTime(timeMs) || date.skippedMs > SKIPPED_MS_MAX || !isOrdered || leases > LEASES_MAX) {
       throw new StoreCodecError(`time ${timeMs}, alarms out of order, or ${leases} leases`);
     }
     this.#format = format;
     this.#revision = revision;
     this.#compactRevision = compactRevision;
     this.#timeMs = timeMs;
+    this.#skippedMs = date.skippedMs;
     this.#leases = leases;
-    const header = { clusterVersion, timeMs, alarms, revision, compactRevision, leases };
+    const header = { clusterVersion, timeMs, date, alarms, revision, compactRevision, leases };
     this.#sink.header(header, rights, reader.source, start, reader.position);
     this.#expected = leases > 0 ? 'lease' : 'key';
   }
@@ -290,12 +295,13 @@ export class StateReader {
     const lease = reader.int64();
     const wholeSeconds = reader.varint();
     const exactMs = wholeSeconds === 0 ? reader.varint() : 0;
-    const user = wholeSeconds === 0 && exactMs === 0 && this.#format === SNAPSHOT_FORMAT ? reader.latin1() : undefined;
+    const user =
+      wholeSeconds === 0 && exactMs === 0 && this.#format >= FOURTH_SNAPSHOT_FORMAT ? reader.latin1() : undefined;
     const ttlMs = exactMs + 1000 * (user === undefined ? wholeSeconds : reader.varint());
     const ttlSeconds = Math.ceil(ttlMs / 1000);
     const deadlineMs = reader.varint();
     const isLasting = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
-    const latestMs = this.#timeMs + ttlMs + renewalSlackMs(ttlSeconds);
+    const latestMs = this.#timeMs + (exactMs > 0 ? this.#skippedMs : 0) + ttlMs + renewalSlackMs(ttlSeconds);
     if (lease === NO_LEASE || !isLasting || deadlineMs < ttlMs || deadlineMs > latestMs) {
       throw new StoreCodecError(`lease ${lease} of ${ttlMs} ms that ends at ${deadlineMs}`);
     }

@@ -4,7 +4,10 @@
  * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
- * A lease's deadline is the cluster time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
+ * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts with a TTL create, so a
+ * key's TTL also runs while the cluster is down. Granted leases never depend on a date. Callers see all deadlines in cluster time.
+ *
+ * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
  * for it is applied after the deadline, or when it is abandoned. A slow or deposed leader therefore cannot expire a lease that has since
  * been renewed.
  *
@@ -15,15 +18,16 @@
 import type { Authors } from '../auth/authors.js';
 import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
-import type { ControlOperation } from '../codec/control.js';
+import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
 import type { FrozenGrants } from '../keyspace/grant-order.js';
-import { LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
+import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
 import { type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
 import {
   type Alarm,
   type AlarmKind,
   type AlarmOperation,
   type Command,
+  type DateMark,
   type LeaseGrantOperation,
   type LeaseId,
   type LeaseInfo,
@@ -44,6 +48,9 @@ export const LEASE_USER_VERSION = 4;
 /** First cluster version in which an expiry ends an abandoned lease before its deadline. */
 const ABANDONED_LEASE_VERSION = 4;
 
+/** The date of a store that has applied no DateMark. */
+export const NO_DATE: DateMark = { epochMs: 0, skippedMs: 0 };
+
 /** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
 export function renewalSlackMs(ttlSeconds: number): number {
   return Math.min(RENEWAL_SLACK_MS_MAX, Math.floor(100 * ttlSeconds));
@@ -54,6 +61,8 @@ export interface ControlState {
   /** Highest command version allowed in the log (see Store.clusterVersion). */
   readonly clusterVersion: number;
   readonly timeMs: number;
+  /** The latest epoch, and the sum of all skipped time. */
+  readonly date: DateMark;
   /** Sorted by member, then by kind. */
   readonly alarms: readonly Alarm[];
   /** Leases in the order in which they were granted. */
@@ -68,27 +77,61 @@ export class Control {
   clusterVersion: number;
   /** Cluster time, in milliseconds. */
   timeMs: number;
+  /** See ControlState.date. */
+  date: DateMark;
   /** The active alarms. The array is replaced rather than modified, because read-only views of the store share it. */
   alarms: readonly Alarm[];
   readonly rights: Rights;
 
-  constructor(leases: Leases, clusterVersion: number, timeMs: number, alarms: readonly Alarm[], rights: Rights) {
+  constructor(
+    leases: Leases,
+    { clusterVersion, timeMs, date, alarms }: Pick<ControlState, 'clusterVersion' | 'timeMs' | 'date' | 'alarms'>,
+    rights: Rights,
+  ) {
     this.leases = leases;
     this.clusterVersion = clusterVersion;
     this.timeMs = timeMs;
+    this.date = date;
     this.alarms = alarms;
     this.rights = rights;
   }
 
   get state(): ControlState {
-    const { clusterVersion, timeMs, alarms, rights } = this;
+    const { clusterVersion, timeMs, date, alarms, rights } = this;
     const { state: auth, authors } = rights;
-    return { clusterVersion, timeMs, alarms, auth, authors: authors.blocks(), leases: this.leases.freeze() };
+    return { clusterVersion, timeMs, date, alarms, auth, authors: authors.blocks(), leases: this.leases.freeze() };
   }
 
   /** Advances cluster time. Call this before applying any command or operation that may carry a timestamp. */
   advance(timed: ControlOperation | Command): void {
     if ('timeMs' in timed && timed.timeMs !== undefined) this.timeMs = Math.max(this.timeMs, timed.timeMs);
+  }
+
+  /** Ignores the mark below cluster version 5, whose snapshots have no room for it. */
+  mark({ epochMs, skippedMs }: DateMark): void {
+    if (this.clusterVersion < FIFTH_VERSION) return;
+    this.date = { epochMs, skippedMs: Math.min(SKIPPED_MS_MAX, this.date.skippedMs + skippedMs) };
+  }
+
+  get keyTimeMs(): number {
+    return this.timeMs + this.date.skippedMs;
+  }
+
+  /** The present time on the clock that measures this lease. */
+  #timeOf({ ttlMs }: LeaseInfo): number {
+    return ttlMs === undefined ? this.timeMs : this.keyTimeMs;
+  }
+
+  /** Returns the lease with its deadline in cluster time. */
+  shown(info: LeaseInfo): LeaseInfo {
+    const aheadMs = this.#timeOf(info) - this.timeMs;
+    return aheadMs === 0 ? info : { ...info, deadlineMs: info.deadlineMs - aheadMs };
+  }
+
+  /** Returns key leases that have expired by `timeMs`, and granted leases that have expired by `grantedMs`. Both are cluster times. */
+  due(timeMs: number, grantedMs: number, max: number): LeaseId[] {
+    const due = this.leases.due(grantedMs, timeMs + this.date.skippedMs, max).map((info) => this.shown(info));
+    return due.toSorted(compareByDeadline).map(({ lease }) => lease);
   }
 
   /** Grants a lease, validating in the same order as etcd. The TTL is at least one second; the API enforces a higher minimum [E27]. */
@@ -109,7 +152,7 @@ export class Control {
     const before = this.leases.get(lease);
     if (before === undefined) return 'lease-not-found';
     const slackMs = this.clusterVersion < RENEWAL_SLACK_VERSION ? 0 : renewalSlackMs(before.ttlSeconds);
-    const info = { ...before, deadlineMs: this.timeMs + (before.ttlMs ?? 1000 * before.ttlSeconds) + slackMs };
+    const info = { ...before, deadlineMs: this.#timeOf(before) + (before.ttlMs ?? 1000 * before.ttlSeconds) + slackMs };
     this.leases.renew(info);
     return info;
   }
@@ -123,7 +166,7 @@ export class Control {
   hasExpired(lease: LeaseId): boolean {
     const info = this.leases.get(lease);
     if (info === undefined) return false;
-    if (info.deadlineMs <= this.timeMs) return true;
+    if (info.deadlineMs <= this.#timeOf(info)) return true;
     // keysOf() resolves lazy deletions, so all members agree however far each has come with them.
     const mayBeAbandoned = info.ttlMs !== undefined && this.clusterVersion >= ABANDONED_LEASE_VERSION;
     return mayBeAbandoned && this.leases.keysOf(lease).size === 0;

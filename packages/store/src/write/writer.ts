@@ -113,6 +113,7 @@ export class Writer {
    * later.
    */
   readonly #markedKeysMin: number;
+  /** Key time (control.ts), from which the command's TTLs count. */
   readonly #timeMs: number;
   /** The deletions whose tombstones are written later. */
   deletions: readonly LazyDeletion[] = NO_DELETIONS;

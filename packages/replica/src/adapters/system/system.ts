@@ -1,11 +1,24 @@
-/** Implements Clock and Random for Node.js. */
+/** Implements Clock, Calendar and Random for Node.js. */
 import { randomInt } from 'node:crypto';
-import type { Clock, Random, RandomStream } from '../../seams/index.js';
+import { uptime } from 'node:os';
+import type { Calendar, Clock, Random, RandomStream } from '../../seams/index.js';
 
 /** Captured at module load, because test tools may later replace the global clock. */
 const now = performance.now.bind(performance);
 
 export const systemClock: Clock = { nowMs: () => now() };
+
+export const systemCalendar: Calendar = {
+  dateMs: Date.now.bind(Date),
+  uptimeMs: () => {
+    try {
+      return 1000 * uptime();
+    } catch {
+      // A sandbox may forbid the call.
+      return 0;
+    }
+  },
+};
 
 /** Largest upper bound that crypto.randomInt() accepts. */
 const RANDOM_INT_MAX = 2 ** 48 - 1;

@@ -2,12 +2,12 @@
  * Expires leases. The leader proposes the expiry, and the state machine compares the lease's deadline with the proposal's timestamp. A
  * lease therefore survives if its renewal is applied first.
  *
- * The leader expires no leases during a grace period of one election timeout. The grace period starts in two cases:
+ * The leader expires no granted leases during a grace period of one election timeout. The grace period starts in two cases:
  * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
  * - The leader is new. Clients need time to find it.
  *
- * The lease of a key with a TTL is abandoned when a range deletion removes the key. The leader expires abandoned leases together with those
- * that are due. The deletion itself thus need not visit each key.
+ * The lease of a key with a TTL has no grace period, because no client renews it. That lease is abandoned when a range deletion removes the
+ * key. The leader expires abandoned leases together with those that are due. The deletion itself thus need not visit each key.
  *
  * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
  *
@@ -50,7 +50,7 @@ export class Lessor {
   readonly #owner: LessorOwner;
   #term: number | undefined;
   #lastTickMs: number;
-  /** End of the grace period, during which no lease expires. */
+  /** End of the grace period, during which no granted lease expires. */
   #graceUntilMs = 0;
   #isUnderWay = false;
 
@@ -60,7 +60,7 @@ export class Lessor {
     this.#lastTickMs = owner.clock.nowMs();
   }
 
-  /** Expires the leases that are due, if this member is the leader. Every member must call this at each tick. */
+  /** Expires the leases that are due, if this member is the leader. Every member must call this at each tick, and may call it in between. */
   tick(): void {
     const { tickMs, electionTicks } = this.#options;
     const nowMs = this.#owner.clock.nowMs();
@@ -77,14 +77,15 @@ export class Lessor {
   }
 
   #endWhatIsDue(clockMs: number): void {
-    if (this.#term === undefined || this.#isUnderWay || clockMs < this.#graceUntilMs) return;
+    if (this.#term === undefined || this.#isUnderWay) return;
     const { time } = this.#owner;
     const store = this.#owner.store();
     if (store.nextLeaseDeadline() === undefined) return;
     const nowMs = time.nowMs;
-    const due = store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX);
+    const isGrace = clockMs < this.#graceUntilMs;
+    const due = isGrace ? store.keyLeasesDue(nowMs, EXPIRED_AT_ONCE_MAX) : store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX);
     due.push(...store.abandonedLeases(EXPIRED_AT_ONCE_MAX - due.length));
-    if (due.length === 0 && nowMs - store.timeMs < TIME_MARK_MS) return;
+    if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
     this.#isUnderWay = this.#owner.propose(due, () => this.#over(due));
   }
 
@@ -94,7 +95,7 @@ export class Lessor {
     const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
     // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
-    // batch to the next tick, which starts a grace period without expiries.
+    // batch to the next tick, which starts a grace period.
     if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
   }
 }

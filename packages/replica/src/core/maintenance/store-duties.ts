@@ -5,8 +5,17 @@
  * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its watchers need.
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
-import { authChangeIn, type Command, encodeCommand, type Response, type Store, SYSTEM } from '@quorate/store';
-import type { Clock, Platform, Tracer } from '../../seams/index.js';
+import {
+  authChangeIn,
+  type Command,
+  encodeCommand,
+  putsWithTtl,
+  type Response,
+  type Store,
+  SYSTEM,
+} from '@quorate/store';
+import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
+import type { PeerMessage } from '../../wire/index.js';
 import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
 import { COMMAND_BYTES_MAX } from '../common/limits.js';
 import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
@@ -17,9 +26,11 @@ import type { WorkMeter } from '../state/work-meter.js';
 import { AuthLimits } from './auth-limits.js';
 import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
+import { DateMarks } from './date-marks.js';
 import { HistoryKeeper } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { Maintenance } from './maintenance.js';
+import { OverdueKeys } from './overdue-keys.js';
 import { NO_SPACE, Quota } from './quota.js';
 import { Reservations } from './reservations.js';
 
@@ -31,6 +42,7 @@ export interface StoreDutiesOwner {
   readonly raft: Raft;
   readonly requests: Requests;
   readonly clock: Clock;
+  readonly calendar: Calendar;
   readonly time: ClusterTime;
   readonly platform: Platform;
   readonly trace: Tracer;
@@ -47,6 +59,9 @@ export interface StoreDutiesOwner {
   /** False for a member that was listed or added, but has never run. */
   hasStarted(member: MemberId): boolean;
   nameOf(member: MemberId): string;
+  send(to: MemberId, message: PeerMessage): void;
+  /** Submits the writes that wait to be proposed. */
+  submitWaiting(): void;
   requestTurn(): void;
 }
 
@@ -60,6 +75,8 @@ const REPORT_INTERVALS = 4;
 export class StoreDuties {
   /** The sweep, which every member runs. */
   readonly maintenance: Maintenance;
+  readonly dates: DateMarks;
+  readonly overdue: OverdueKeys;
   readonly #options: StoreDutiesOptions;
   readonly #owner: StoreDutiesOwner;
   readonly #history: HistoryKeeper;
@@ -97,6 +114,47 @@ export class StoreDuties {
         return this.#propose({ kind: 'lease-expire', leases, timeMs }, over);
       },
     });
+    this.dates = new DateMarks({
+      ...owner,
+      self: options.memberId,
+      voters: () => owner.raft.config.voters,
+      propose: (date) => this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, () => {}),
+    });
+    this.overdue = new OverdueKeys({
+      ...owner,
+      released: () => {
+        owner.submitWaiting();
+        owner.requestTurn();
+      },
+    });
+  }
+
+  /** Call this before the messages of the new role are sent. */
+  roleChanged(): void {
+    if (this.#owner.raft.role !== 'candidate') return;
+    this.dates.forget();
+    if (this.overdue.mayExist) this.dates.ask();
+  }
+
+  /** Lets a new leader delete overdue keys without waiting for its ticks. Call this at the end of each turn. */
+  deleteOverdue(): void {
+    if (!this.overdue.isHolding) return;
+    const term = this.#term();
+    if (term === undefined || !this.dates.mark(term)) return;
+    this.#lessor.tick();
+    this.overdue.review();
+  }
+
+  /** Returns the timestamp for a command, or undefined if the command must wait. */
+  stampMs(data: Uint8Array): number | undefined {
+    const term = this.#term();
+    if (term === undefined) return undefined;
+    const needsMark = putsWithTtl(data) || this.#hasKeysWithTtl;
+    return needsMark && !this.dates.mark(term) ? undefined : this.#owner.time.nowMs;
+  }
+
+  get #hasKeysWithTtl(): boolean {
+    return this.#owner.store().nextKeyDeadlineMs !== Number.POSITIVE_INFINITY;
   }
 
   /** Runs the periodic store maintenance. Every member must call this at each tick. */
@@ -108,7 +166,12 @@ export class StoreDuties {
     this.#leaderTerm = term;
     const store = this.#owner.store();
     this.#history.sample(store, this.#owner.clock.nowMs());
+    if (term !== undefined && this.#hasKeysWithTtl) {
+      this.dates.ask();
+      this.dates.mark(term);
+    }
     this.#lessor.tick();
+    this.deleteOverdue();
     if (term !== undefined && this.#version.raise(term)) this.#owner.requestTurn();
     if (term === undefined) {
       this.#report();

@@ -100,7 +100,9 @@ export interface RequestRouterOwner {
    * Returns the timestamp for a new command. Called only on the leader. Returns undefined until the leader has applied an entry of its own
    * term (see cluster-time.ts).
    */
-  stampMs(): number | undefined;
+  stampMs(data: Uint8Array): number | undefined;
+  /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
+  isHolding(): boolean;
   /** Leader only. Returns the refusal if a quota forbids the command, or `wait` if pending writes decide that. */
   checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined;
   requestTurn(): void;
@@ -389,6 +391,10 @@ export class RequestRouter {
       return;
     }
     // A renewal never waits, because the leader's own proposal to expire the lease would overtake it.
+    if (this.#owner.isHolding() && !isRenewal(request.data)) {
+      requests.wait(request);
+      return;
+    }
     const refusal = this.#heldBytes > 0 && !isRenewal(request.data) ? 'wait' : this.#owner.checkQuota(request.data);
     if (refusal === 'wait') {
       this.#hold(request);
@@ -399,7 +405,7 @@ export class RequestRouter {
       return;
     }
     if (carriesTime(request.data)) {
-      const timeMs = this.#owner.stampMs();
+      const timeMs = this.#owner.stampMs(request.data);
       if (timeMs === undefined) {
         requests.wait(request);
         return;

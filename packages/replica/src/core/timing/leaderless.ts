@@ -7,6 +7,9 @@
  * As in etcd, requests wait longer for the first leader after startup, because the other members may still be starting.
  */
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
+import { noLeader } from '../common/failure.js';
+import type { Reads } from '../requests/reads.js';
+import type { Requests } from '../requests/requests.js';
 
 /** After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same value. */
 const START_PATIENCE_MS = 5_000;
@@ -56,5 +59,14 @@ export class Leaderless {
    */
   get isVeryLong(): boolean {
     return this.#ticks >= this.#patienceTicks + this.#electionTicks;
+  }
+
+  /** Fails the requests and reads that have waited too long for a leader. */
+  giveUp(requests: Requests, reads: Reads): void {
+    if (this.isLong) {
+      requests.failWaiting(noLeader);
+      reads.failWaiting();
+    }
+    if (this.isVeryLong) requests.failUndecided();
   }
 }

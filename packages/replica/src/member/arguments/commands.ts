@@ -103,6 +103,9 @@ const OPERATIONS: Checks<AnyOperation> = {
     kind: kindIs('lease-expire'),
     leases: checks.listOf(leaseId, 'a list of leases'),
     timeMs: checks.integer(0),
+    date: checks.optional((name) => {
+      throw invalidArgument(`${name} is set only by the leader`);
+    }),
   },
   alarm: {
     kind: kindIs('alarm'),

@@ -17,7 +17,13 @@ class Leader {
   readonly #lessor: Lessor;
 
   constructor() {
-    const store = { nextLeaseDeadline: () => 0, timeMs: 0, leasesDue, abandonedLeases: () => [] };
+    const store = {
+      nextLeaseDeadline: () => 0,
+      timeMs: 0,
+      leasesDue,
+      keyLeasesDue: () => [],
+      abandonedLeases: () => [],
+    };
     this.#lessor = new Lessor(OPTIONS, {
       clock: { nowMs: () => this.nowMs },
       time: { nowMs: 0 } as ClusterTime,

@@ -1,0 +1,79 @@
+/**
+ * Holds a new leader's reads and writes until it has deleted the keys whose TTL ended while there was no leader. Without the hold, a
+ * program that opens a store for a moment would see such keys.
+ *
+ * A leader holds nothing unless its store or its log has a key with a TTL.
+ */
+import type { Message, Raft } from '@quorate/raft';
+import { putsWithTtl, type Store } from '@quorate/store';
+
+/** Maximum number of held read requests of followers. A follower repeats a request that was dropped. */
+const HELD_MAX = 1_024;
+
+export interface OverdueKeysOwner {
+  readonly raft: Raft;
+  store(): Store;
+  /** Submits the reads and writes that have waited. */
+  released(): void;
+}
+
+export class OverdueKeys {
+  readonly #owner: OverdueKeysOwner;
+  /** The latest term in which this member has led. */
+  #term = 0;
+  #isHolding = false;
+  /** Index of the entry that reports the outage, or a later one. Undefined until that entry is proposed. */
+  #markIndex: number | undefined;
+  /** Cluster time by which keys are overdue. It is fixed, so that keys which keep falling due cannot prolong the hold. */
+  #overdueMs: number | undefined;
+  #held: Message[] = [];
+
+  constructor(owner: OverdueKeysOwner) {
+    this.#owner = owner;
+  }
+
+  /** Whether the store has a key with a TTL, or may have one when the whole log is applied. */
+  get mayExist(): boolean {
+    if (this.#owner.store().nextKeyDeadlineMs !== Number.POSITIVE_INFINITY) return true;
+    const { log } = this.#owner.raft.core;
+    for (let index = log.applied + 1; index <= log.lastIndex; index++) {
+      const { type, data } = log.entry(index);
+      if (type === 'normal' && putsWithTtl(data)) return true;
+    }
+    return false;
+  }
+
+  get isHolding(): boolean {
+    const { role, term } = this.#owner.raft;
+    if (role !== 'leader') return false;
+    if (term !== this.#term) {
+      this.#term = term;
+      this.#isHolding = this.mayExist;
+      this.#markIndex = undefined;
+      this.#overdueMs = undefined;
+      this.#held = [];
+    }
+    return this.#isHolding;
+  }
+
+  /** Returns true if the message is a follower's request for a read index, and must wait. */
+  holds(message: Message): boolean {
+    if (message.type !== 'read-index' || !this.isHolding) return false;
+    if (this.#held.length < HELD_MAX) this.#held.push(message);
+    return true;
+  }
+
+  /** Ends the hold if no overdue key is left. Call this only after this term's DateMark has been proposed. */
+  review(): void {
+    const { raft } = this.#owner;
+    const store = this.#owner.store();
+    this.#markIndex ??= raft.lastIndex;
+    if (raft.core.log.applied < this.#markIndex) return;
+    this.#overdueMs ??= store.timeMs;
+    // The store deletes no keys during a corruption alarm, and the request that clears the alarm must pass.
+    if (store.nextKeyDeadlineMs <= this.#overdueMs && !store.alarms().some(({ alarm }) => alarm === 'corrupt')) return;
+    this.#isHolding = false;
+    for (const message of this.#held.splice(0)) raft.step(message);
+    this.#owner.released();
+  }
+}

@@ -1,0 +1,151 @@
+/** Tests that the TTL of a key runs while no member does, and that wrong clocks end nothing early. */
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { putOf } from '@quorate/store';
+import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
+let lastLease = 100n;
+
+function putFor(member: VirtualMember, key: string, ttlMs: number): void {
+  lastLease += 1n;
+  member.ask(putOf(key, Buffer.from('x'), { lease: lastLease, update: { computation: undefined, ttlMs } }));
+}
+
+/** Kills all members, and starts them after the outage. */
+function restart(cluster: VirtualCluster, outageMs: number, meanwhile = (): void => {}): void {
+  cluster.run(200);
+  for (const member of cluster.members) member.kill();
+  cluster.run(outageMs);
+  meanwhile();
+  for (const member of cluster.members) member.start();
+  cluster.until(() => cluster.members.every(({ replica }) => replica !== undefined));
+}
+
+/** Reads at all members at once, and returns the number of keys that each has when its first read is served. */
+function firstCounts(cluster: VirtualCluster): number[] {
+  const counts: number[] = [];
+  const read = (member: VirtualMember): void =>
+    member.replica?.read(({ ok }) => (ok ? counts.push(member.store.keyCount) : cluster.after(1, () => read(member))));
+  for (const member of cluster.members) read(member);
+  cluster.until(() => counts.length === cluster.members.length);
+  return counts;
+}
+
+function leftMs({ theLeader: { store, replica } }: VirtualCluster, key: string): number {
+  return (store.lease(store.get(key)?.lease ?? 0n)?.deadlineMs ?? Number.NaN) - (replica?.time.nowMs ?? 0);
+}
+
+for (const size of [1, 3]) {
+  it(`no member of ${size} shows a key whose time passed in an outage, and a granted lease loses nothing`, () => {
+    const cluster = new VirtualCluster(size);
+    // The leader needs several batches to delete this many keys.
+    for (let key = 0; key < 300; key++) putFor(cluster.theLeader, `brief/${key}`, MINUTE_MS);
+    const putMs = cluster.nowMs;
+    putFor(cluster.theLeader, 'lasting', 10 * MINUTE_MS);
+    cluster.theLeader.grant(1n, 10);
+    cluster.theLeader.put('lock', 'x', 1n);
+    restart(cluster, 2 * MINUTE_MS);
+    assert.deepEqual(new Set(firstCounts(cluster)), new Set([2]));
+    const lateMs = leftMs(cluster, 'lasting') - (putMs + 10 * MINUTE_MS - cluster.nowMs);
+    assert.ok(lateMs >= 0 && lateMs < 50, `${lateMs} ms late`);
+    assert.ok(leftMs(cluster, 'lock') > 9_000);
+  });
+
+  it(`the first write after an outage of ${size} does not meet an overdue key`, () => {
+    const cluster = new VirtualCluster(size);
+    putFor(cluster.theLeader, 'key', MINUTE_MS);
+    restart(cluster, 2 * MINUTE_MS);
+    const [member] = cluster.members as [VirtualMember];
+    const response = member.ask(putOf('key', Buffer.from('y'), { returnPrevious: true }));
+    assert.deepEqual(response, { kind: 'put', revision: member.store.revision, previous: undefined });
+  });
+}
+
+it('a member whose date is wrong ends no key early, whether it leads before an outage or after it', () => {
+  for (const errorMs of [DAY_MS, -DAY_MS]) {
+    for (let wrong = 0; wrong < 3; wrong++) {
+      for (const isWrongBefore of [true, false]) {
+        const cluster = new VirtualCluster(3);
+        const member = cluster.members[wrong] as VirtualMember;
+        if (isWrongBefore) member.dateErrorMs = errorMs;
+        const putMs = cluster.nowMs;
+        putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
+        restart(cluster, MINUTE_MS, () => {
+          member.dateErrorMs = isWrongBefore ? 0 : errorMs;
+        });
+        assert.deepEqual(firstCounts(cluster), [1, 1, 1]);
+        assert.ok(leftMs(cluster, 'key') >= putMs + 10 * MINUTE_MS - cluster.nowMs);
+      }
+    }
+  }
+});
+
+it('members whose dates all differ end no key early when the leader changes', () => {
+  const cluster = new VirtualCluster(3);
+  for (const member of cluster.members) member.dateErrorMs = member.id * DAY_MS;
+  putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
+  for (let round = 0; round < 6; round++) {
+    const leader = cluster.theLeader;
+    leader.kill();
+    cluster.until(() => cluster.leader !== undefined);
+    leader.start();
+    cluster.run(1_000);
+  }
+  assert.ok(leftMs(cluster, 'key') > 9 * MINUTE_MS);
+});
+
+it('a date that jumps while a member runs ends nothing, and a later outage still counts', () => {
+  for (const jumpMs of [DAY_MS, -DAY_MS]) {
+    const cluster = new VirtualCluster(1);
+    putFor(cluster.theLeader, 'key', 10 * MINUTE_MS);
+    cluster.theLeader.dateErrorMs = jumpMs;
+    restart(cluster, MINUTE_MS);
+    firstCounts(cluster);
+    assert.equal(Math.round(leftMs(cluster, 'key') / MINUTE_MS), 9);
+  }
+});
+
+it('a date that jumps during an outage of a sole member ends no granted lease', () => {
+  const cluster = new VirtualCluster(1);
+  const member = cluster.theLeader;
+  putFor(member, 'key', MINUTE_MS);
+  member.grant(1n, 10);
+  member.put('lock', 'x', 1n);
+  restart(cluster, 0, () => {
+    member.dateErrorMs = DAY_MS;
+  });
+  cluster.run(5_000);
+  assert.deepEqual([member.store.get('key'), member.store.get('lock')?.lease], [undefined, 1n]);
+});
+
+it('the time in which a machine was suspended counts for keys, but not for granted leases', () => {
+  const cluster = new VirtualCluster(1);
+  const member = cluster.theLeader;
+  putFor(member, 'key', 10 * MINUTE_MS);
+  member.grant(1n, 10);
+  member.dateErrorMs = MINUTE_MS;
+  member.suspendedMs = MINUTE_MS;
+  cluster.run(1_000);
+  assert.equal(Math.round(leftMs(cluster, 'key') / MINUTE_MS), 9);
+  assert.equal(member.store.lease(1n)?.ttlSeconds, 10);
+});
+
+it('below cluster version 5, an outage does not count', () => {
+  const cluster = new VirtualCluster(3, { versions: { lowest: 1, highest: 4 } });
+  putFor(cluster.theLeader, 'key', MINUTE_MS);
+  restart(cluster, 2 * MINUTE_MS);
+  assert.deepEqual(firstCounts(cluster), [1, 1, 1]);
+  assert.equal(cluster.theLeader.store.epochMs, 0);
+});
+
+it('a leader that cannot delete overdue keys because of a corruption alarm lets the alarm be cleared', () => {
+  const cluster = new VirtualCluster(1);
+  const member = cluster.theLeader;
+  putFor(member, 'key', MINUTE_MS);
+  member.ask({ kind: 'alarm', action: 'activate', alarm: 'corrupt', member: 1 });
+  restart(cluster, 2 * MINUTE_MS);
+  member.ask({ kind: 'alarm', action: 'deactivate', alarm: 'corrupt', member: 1 });
+  cluster.until(() => member.store.keyCount === 0, 1_000);
+});
