@@ -65,14 +65,16 @@ const PAUSE_MS_MAX = 150;
 export async function lockDirectory(root: string, options: LockOptions = {}): Promise<DirectoryLock> {
   const folder = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
-    const lock = await ClaimedDirectory.claim(folder, options);
+    let lock: ClaimedDirectory | undefined;
     try {
+      // Look before claiming, because a claim without a chance could still make another process give up.
+      await refuseLiving(folder, claimsIn(folder), ownClaim(folder, false));
+      lock = await ClaimedDirectory.claim(folder, options);
       await lock.refuseOthers(options.stillMs ?? STILL_MS);
       return lock;
     } catch (error) {
-      lock.release();
-      const isInUse = error instanceof DiskError && error.code === 'denied';
-      if (!isInUse || attempt === ATTEMPTS) throw error;
+      lock?.release();
+      if (!(error instanceof DirectoryInUse) || attempt === ATTEMPTS) throw error;
     }
     await pause(randomInt(PAUSE_MS_MAX));
   }
@@ -162,12 +164,7 @@ class ClaimedDirectory implements DirectoryLock {
    */
   async refuseOthers(stillMs: number): Promise<void> {
     const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
-    const unknown: string[] = [];
-    for (const name of others) {
-      const { state, claim } = await stateOf(this.#folder, name, this.#claim);
-      if (state === 'alive') throw this.#refusal(claim, claim.mayAttach === true);
-      if (state === 'unknown') unknown.push(name);
-    }
+    const unknown = await refuseLiving(this.#folder, others, this.#claim);
     const former = new FormerHolders(this.#folder, this.#name);
     if (unknown.length > 0) await this.#takeFrom(former, unknown, stillMs);
     await former.shutOut(() => this.#confirmed());
@@ -190,20 +187,31 @@ class ClaimedDirectory implements DirectoryLock {
     for (;;) {
       const seen = takeover.look(performance.now());
       if (seen === 'over') return;
-      if (seen !== undefined) throw this.#refusal(readClaim(this.#folder, seen.alive, this.#claim), false);
+      if (seen !== undefined)
+        throw refusal(this.#folder, readClaim(this.#folder, seen.alive, this.#claim), this.#claim, false);
       await pause(Math.min(LOOK_MS, stillMs));
     }
   }
+}
 
-  #refusal({ pid, startTime, host }: Claim, mayAttach: boolean): DirectoryInUse {
-    const own = this.#claim;
-    const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
-    const where = host === undefined || host === own.host ? '' : ` on ${host}`;
-    const detail = isThisProcess
-      ? `already open in this process (pid ${pid})`
-      : `in use by the process with pid ${pid}${where}`;
-    return new DirectoryInUse(this.#folder, detail, mayAttach);
+/** Throws if a live process has one of the lock files. Returns those whose owners may be alive on another machine. */
+async function refuseLiving(folder: string, names: readonly string[], own: Claim): Promise<readonly string[]> {
+  const unknown: string[] = [];
+  for (const name of names) {
+    const { state, claim } = await stateOf(folder, name, own);
+    if (state === 'alive') throw refusal(folder, claim, own, claim.mayAttach === true);
+    if (state === 'unknown') unknown.push(name);
   }
+  return unknown;
+}
+
+function refusal(folder: string, { pid, startTime, host }: Claim, own: Claim, mayAttach: boolean): DirectoryInUse {
+  const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
+  const where = host === undefined || host === own.host ? '' : ` on ${host}`;
+  const detail = isThisProcess
+    ? `already open in this process (pid ${pid})`
+    : `in use by the process with pid ${pid}${where}`;
+  return new DirectoryInUse(folder, detail, mayAttach);
 }
 
 /**
