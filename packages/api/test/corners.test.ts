@@ -121,9 +121,9 @@ for (const mode of MODES) {
       slow.resume();
       await store.clock.advance(0);
       assert.equal((await first).allowed, true);
-      await store.clock.advance(600);
+      // The call counts from the moment at which the store allowed it, however late the process learns of that.
       const { allowed, retryAfterMs } = await store.rateLimit('calls', limit);
-      assert.equal(allowed, false);
+      assert.deepEqual([allowed, retryAfterMs], [false, 500]);
       await store.clock.advance(retryAfterMs);
       assert.equal((await store.rateLimit('calls', limit)).allowed, true);
     });

@@ -26,7 +26,7 @@ export const UPDATE_REFUSALS: Readonly<Record<UpdateRefusal, string>> = {
 const NUMBER_CHARS_MAX = 17;
 
 /** Parses a value as a decimal integer. Returns NaN if the value is malformed. */
-function numberIn(value: Uint8Array): number {
+export function numberIn(value: Uint8Array): number {
   if (value.length > NUMBER_CHARS_MAX) return Number.NaN;
   const text = String.fromCharCode(...value);
   return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;

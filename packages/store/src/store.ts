@@ -379,7 +379,7 @@ export class Store {
       limits,
       { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax, walkNow },
       this.#markedKeysMin,
-      this.#control.keyTimeMs,
+      this.#control,
     );
   }
 

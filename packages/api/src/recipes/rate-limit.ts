@@ -4,15 +4,21 @@
  * There are `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after `perMs`. The key's value is
  * its TTL in milliseconds. Because the store does the timing, the clocks of the processes do not matter. Unlike a fixed-window limit, this
  * one allows no burst at a window boundary.
+ *
+ * Quorate finds and takes a free slot in one request, from cluster version 5 on (take-slot.ts in @quorate/store). Elsewhere the client
+ * reads the slots and takes one by compare-and-set. Both ways use the same keys, so their callers can share a limit.
  */
+import { numberIn } from '@quorate/proto/updates';
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { textOf } from '../arguments/values.js';
-import { budget } from '../common/bounds.js';
+import { type Bounds, budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
+import { octets } from '../common/octets.js';
 import type { KeyValue } from '../store/backend.js';
-import type { BasicStore } from '../store/basic-store.js';
+import { BasicStore } from '../store/basic-store.js';
+import { Extension } from '../store/extension.js';
 import { op, when } from '../store/operations.js';
 
 export interface RateLimitOptions extends CallOptions {
@@ -26,7 +32,7 @@ export interface RateLimitResult {
   readonly allowed: boolean;
   /** Number of calls that are still allowed now. */
   readonly remaining: number;
-  /** Milliseconds to wait before retrying, accurate to about a second, or 0 if the call was allowed. */
+  /** Milliseconds to wait before retrying, or 0 if the call was allowed. On etcd, accurate to about a second. */
   readonly retryAfterMs: number;
 }
 
@@ -45,12 +51,50 @@ const SPARSE = 0.75;
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1) };
 
+const EXTENSIONS = new WeakMap<BasicStore, Extension>();
+
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
-  const { count: given, perMs, ...limits } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
+  const { count: given, perMs, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
   const count = RATE_LIMIT.count('count', given);
   const ttlMs = Math.ceil(RATE_LIMIT.perMs('perMs', perMs));
-  const left = budget(store.clock, limits);
+  const left = budget(store.clock, call);
   const prefix = `${PREFIX}${checks.name('name', name)}/`;
+  let extension = EXTENSIONS.get(store);
+  if (extension === undefined) {
+    extension = new Extension(store.clock);
+    EXTENSIONS.set(store, extension);
+  }
+  // `lease` and `ignoreLease` exclude each other, so that etcd refuses the put instead of ignoring `change`.
+  const requestPut = {
+    key: octets(prefix),
+    value: octets(String(count)),
+    change: 'TAKE_SLOT',
+    ttlMs,
+    lease: 1n,
+    ignoreLease: true,
+  } as const;
+  try {
+    const transaction = { compare: [], success: [{ requestPut }], failure: [] };
+    const taken = (await extension.use(() => BasicStore.writesOf(store).run(transaction, call)))?.results[0];
+    if (taken?.kind === 'put' && taken.value !== undefined) {
+      const answer = numberIn(taken.value);
+      return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
+    }
+  } catch (error) {
+    // A full store rejects every put, but a read can still tell that the limit is reached.
+    if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
+  }
+  return await checkHere(store, prefix, count, ttlMs, left);
+}
+
+/** Checks a limit with etcd's own requests. The cost grows with the number of occupied slots and of callers. */
+async function checkHere(
+  store: BasicStore,
+  prefix: string,
+  count: number,
+  ttlMs: number,
+  left: () => Bounds,
+): Promise<RateLimitResult> {
   const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
   // Ignore two kinds of keys under the prefix:
   // - keys of a rate limit with a nested name, such as `a/1` inside `a`, whose slot number parses as NaN;

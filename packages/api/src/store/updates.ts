@@ -14,6 +14,7 @@ import { invalid, StoreError } from '../common/errors.js';
 import { octets } from '../common/octets.js';
 import { cancelled } from '../common/signals.js';
 import type { Backend, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
+import { Extension } from './extension.js';
 import type { Leases } from './leases.js';
 import { when } from './operations.js';
 
@@ -25,16 +26,6 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
   MERGE: 'merge',
 };
 
-/**
- * Matches the errors of servers that lack Quorate's extensions to `put`. These servers are etcd, etcd's gateway, and a Quorate cluster in
- * the middle of an upgrade.
- */
-const UNKNOWN_TO_SERVER = /lease is provided|unknown field|needs cluster version/;
-/**
- * After a server rejects Quorate's extensions to `put`, the client waits this many milliseconds before trying them again. The server may
- * have been upgraded by then.
- */
-const ASK_AGAIN_MS = 60_000;
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;
 
@@ -50,6 +41,8 @@ export interface Note {
 
 function isExtended({ requestPut, requestTxn }: Operation): boolean {
   if (requestTxn !== undefined) return hasExtensions(requestTxn);
+  // A rate limit has a fallback of its own (recipes/rate-limit.ts).
+  if (requestPut?.change === 'TAKE_SLOT') return false;
   return requestPut?.change !== undefined || requestPut?.ttlMs !== undefined;
 }
 
@@ -131,11 +124,12 @@ function completed(
 export class Updates {
   readonly #backend: Backend;
   readonly #leases: Leases;
-  #askAgainMs = Number.NEGATIVE_INFINITY;
+  readonly #extension: Extension;
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
     this.#leases = leases;
+    this.#extension = new Extension(backend.clock);
   }
 
   /**
@@ -146,20 +140,8 @@ export class Updates {
   async txn(request: MessageInit<TxnRequest>, call: CallOptions, note?: Note): Promise<TxnResult> {
     if (!hasExtensions(request)) return await this.#backend.txn(request, call);
     const left = budget(this.#backend.clock, call);
-    if (note === undefined && this.#backend.clock.nowMs() >= this.#askAgainMs) {
-      try {
-        return await this.#backend.txn(request, call);
-      } catch (error) {
-        const isUnknown =
-          error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
-        if (!isUnknown) throw error;
-        // The server lacks Quorate's extensions to `put`, so stop sending them for ASK_AGAIN_MS.
-        // The exception is an error that says the cluster version is too low. A new cluster raises its version quickly, so try the
-        // extensions again on the next call; another rejection is harmless.
-        if (!error.message.includes('cluster version')) this.#askAgainMs = this.#backend.clock.nowMs() + ASK_AGAIN_MS;
-      }
-    }
-    return await this.#computeHere(request, left, note);
+    const result = note === undefined ? await this.#extension.use(() => this.#backend.txn(request, call)) : undefined;
+    return result ?? (await this.#computeHere(request, left, note));
   }
 
   async #computeHere(request: MessageInit<TxnRequest>, left: () => Bounds, note?: Note): Promise<TxnResult> {

@@ -1,6 +1,6 @@
-/** Translates Quorate's extensions to etcd's PutRequest: computed values and TTLs. */
+/** Translates Quorate's extensions to etcd's PutRequest: computed values, TTLs and rate limits. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
-import type { Computation } from '@quorate/proto/updates';
+import { type Computation, numberIn } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
 
 const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
@@ -18,12 +18,17 @@ export function randomLeaseId(): LeaseId {
 
 /**
  * Converts a request's `change` and `ttlMs` fields for use in a put operation. Returns undefined if the request uses neither field, or
- * if the kind of change is unknown.
+ * if the kind of change is unknown or lacks what it needs.
  */
 export function updateOf(
-  { change = 'SET', ttlMs = 0 }: MessageInit<PutRequest>,
+  { change = 'SET', ttlMs = 0, value = new Uint8Array(0) }: MessageInit<PutRequest>,
   newLeaseId: () => LeaseId = randomLeaseId,
 ): Pick<PutOperation, 'lease' | 'ignoreLease' | 'update'> | undefined {
+  if (change === 'TAKE_SLOT') {
+    const slots = numberIn(value);
+    if (!(Number.isSafeInteger(slots) && slots > 0 && ttlMs > 0)) return undefined;
+    return { lease: newLeaseId(), ignoreLease: false, update: { computation: undefined, ttlMs, slots } };
+  }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId();
   return { lease, ignoreLease: false, update: { computation: COMPUTATIONS[change], ttlMs } };

@@ -8,6 +8,7 @@
  */
 import { unreachable } from '../bytes/bytes.js';
 import { KeyRanges } from '../keyspace/key-ranges.js';
+import { slotRange } from '../keyspace/slots.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
 import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
 import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
@@ -118,9 +119,10 @@ export class Judge {
     switch (operation.kind) {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
-        const at = { key, rangeEnd: undefined };
+        const isLimit = update?.slots !== undefined;
+        const at = isLimit ? slotRange(key) : { key, rangeEnd: undefined };
         // A put that computes its value (such as an increment) needs read permission as well, because the response reveals the new value.
-        const reads = returnPrevious || update?.computation !== undefined;
+        const reads = returnPrevious || isLimit || update?.computation !== undefined;
         return (
           this.#covers(ranges.write, at) &&
           (!reads || this.#covers(ranges.read, at)) &&
@@ -148,7 +150,9 @@ export class Judge {
 
   #covers(ranges: KeyRanges, range: KeyRange): boolean {
     if (ranges.covers(range)) return true;
-    return this.#knowsRecipes && ownersOf(range)?.every((owner) => ranges.covers(owner)) === true;
+    return (
+      this.#knowsRecipes && ownersOf(range, this.#clusterVersion())?.every((owner) => ranges.covers(owner)) === true
+    );
   }
 
   #mayAttachOnce(write: KeyRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {

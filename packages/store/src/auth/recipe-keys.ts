@@ -1,24 +1,28 @@
 /**
- * Three recipes keep their records below `quorate/`, where the lists and watches of an application's own keys do not meet them. A record
+ * Some recipes keep their records below `quorate/`, where the lists and watches of an application's own keys do not meet them. A record
  * belongs to the keys that its name contains, and a user who has a permission on those keys has the same permission on the record.
  *
  *     quorate/limits/KEY          belongs to KEY
  *     quorate/schedules/KEY       belongs to KEY
+ *     quorate/queues/KEY          belongs to KEY, from cluster version 5 on
  *     quorate/once/RANGES#ID      belongs to all RANGES together; markers.ts in @quorate/api describes the name
  */
+import { FIFTH_VERSION } from '../codec/control.js';
+import { LIMITS_PREFIX } from '../keyspace/slots.js';
 import type { Key, KeyRange } from '../model/types.js';
 
 /** The first cluster version at which the records of recipes inherit permissions. */
 export const RECIPE_KEYS_VERSION = 4;
 
-const MIRRORS = ['quorate/limits/', 'quorate/schedules/'];
+const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
+const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
 const MARKERS = 'quorate/once/';
 
 /** Returns the ranges to which all keys in `range` belong, or undefined unless these keys are records of one recipe. */
-export function ownersOf(range: KeyRange): readonly KeyRange[] | undefined {
+export function ownersOf(range: KeyRange, clusterVersion: number): readonly KeyRange[] | undefined {
   const { key, rangeEnd } = range;
   if (key.startsWith(MARKERS)) return rangeEnd === undefined ? writtenRangesOf(key) : undefined;
-  const mirror = MIRRORS.find((prefix) => isBelow(prefix, range));
+  const mirror = (clusterVersion < FIFTH_VERSION ? FIRST_MIRRORS : MIRRORS).find((prefix) => isBelow(prefix, range));
   return mirror === undefined
     ? undefined
     : [{ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) }];

@@ -37,7 +37,14 @@ import {
   writeControl,
   writeTime,
 } from './control.js';
-import { extentOf, operationBytesMax, readCommandOperation, readFlags, writeTopOperation } from './operation.js';
+import {
+  extentOf,
+  operationBytesMax,
+  readCommandOperation,
+  readFlags,
+  takesSlot,
+  writeTopOperation,
+} from './operation.js';
 
 const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;
@@ -57,6 +64,7 @@ const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 function versionOf({ operation, author }: Command): number {
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
   if (operation.kind === 'lease-expire' && operation.date !== undefined) return FIFTH_VERSION;
+  if (takesSlot(operation)) return FIFTH_VERSION;
   if (author !== undefined || extentOf(operation) !== 'plain') return THIRD_VERSION;
   return operation.kind === 'raise-revision' ? SECOND_VERSION : COMMAND_FORMAT_VERSION;
 }

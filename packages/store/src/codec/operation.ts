@@ -2,6 +2,7 @@
  * Operations on keys as bytes: a part of the command format (codec/command.ts).
  *
  *     put      kind u8 | flags u8 | key | value | lease int64, if LEASE | if UPDATE: computation u8, 0 for none | time to live varint
+ *              | number of slots varint, if the computation is TAKE_SLOT
  *     delete   kind u8 | flags u8 | key | rangeEnd, if RANGE_END
  *     range    kind u8 | flags u8 | key | rangeEnd, if RANGE_END | sort u8 | six signed integers, if BOUNDS
  *     txn      kind u8 | three counts | compares | operations of success | operations of failure
@@ -67,6 +68,8 @@ const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
 /** The ways in which a put can compute its value. They are listed in the order of their binary codes, which start at 1. */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
+/** The code that takes the place of a computation in a check of a rate limit. */
+const TAKE_SLOT = 4;
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 
 /** Maximum encoded size of an operation, excluding its keys and values. */
@@ -110,7 +113,9 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
 
 /** Returns a tight bound on a put's encoded size. Put commands make up most of the log, so oversized buffers would waste memory. */
 function putBytes({ key, value, lease, update }: PutOperation): number {
-  const leaseBytes = (lease === NO_LEASE ? 0 : INT64_BYTES) + (update === undefined ? 0 : 1 + VARINT_BYTES_MAX);
+  const leaseBytes =
+    (lease === NO_LEASE ? 0 : INT64_BYTES) +
+    (update === undefined ? 0 : 1 + (update.slots === undefined ? 1 : 2) * VARINT_BYTES_MAX);
   const valueBytes = lengthOf(value);
   return 2 + varintBytes(key.length) + key.length + varintBytes(valueBytes) + valueBytes + leaseBytes;
 }
@@ -169,12 +174,20 @@ function writePut(writer: ByteWriter, operation: PutOperation): void {
   if (lease !== NO_LEASE) writer.int64(lease);
   if (update === undefined) return;
   checkUpdate(operation, update);
-  const { computation, ttlMs } = update;
-  writer.byte(computation === undefined ? 0 : 1 + codeOf(COMPUTATIONS, computation, 'the computation'));
+  const { computation, ttlMs, slots } = update;
+  if (slots !== undefined) writer.byte(TAKE_SLOT);
+  else writer.byte(computation === undefined ? 0 : 1 + codeOf(COMPUTATIONS, computation, 'the computation'));
   writer.varint(ttlMs);
+  if (slots !== undefined) writer.varint(slots);
 }
 
-function checkUpdate({ lease, ignoreValue, ignoreLease }: PutOperation, { computation, ttlMs }: PutUpdate): void {
+function checkUpdate(
+  { lease, ignoreValue, ignoreLease }: PutOperation,
+  { computation, ttlMs, slots }: PutUpdate,
+): void {
+  if (slots !== undefined && (slots === 0 || computation !== undefined)) {
+    throw new StoreCodecError('a rate limit has at least one slot, and computes no value');
+  }
   if (ignoreValue || ignoreLease) throw new StoreCodecError('a put with an update keeps neither value nor lease');
   if ((lease === NO_LEASE) !== (ttlMs === 0)) throw new StoreCodecError('a time to live needs the id of a lease');
   if (computation === undefined && ttlMs === 0) throw new StoreCodecError('an update that changes nothing');
@@ -301,8 +314,9 @@ function readPut(reader: FieldReader): PutOperation {
 function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation {
   const code = reader.byte();
   const computation = COMPUTATIONS[code - 1];
-  if (code > COMPUTATIONS.length) throw new StoreCodecError(`unknown computation ${code}`);
-  const update = { computation, ttlMs: reader.varint() };
+  if (code > TAKE_SLOT) throw new StoreCodecError(`unknown computation ${code}`);
+  const ttlMs = reader.varint();
+  const update = code === TAKE_SLOT ? { computation, ttlMs, slots: reader.varint() } : { computation, ttlMs };
   checkUpdate(operation, update);
   return { ...operation, update };
 }
@@ -324,6 +338,12 @@ export function extentOf(operation: Command['operation'] | RangeOperation): Exte
   }
   if (operation.kind !== 'txn') return PLAIN;
   return operation.failure.reduce(widened, operation.success.reduce(widened, PLAIN));
+}
+
+/** Whether the operation checks a rate limit in any branch. */
+export function takesSlot(operation: Command['operation'] | RangeOperation): boolean {
+  if (operation.kind === 'put') return operation.update?.slots !== undefined;
+  return operation.kind === 'txn' && (operation.success.some(takesSlot) || operation.failure.some(takesSlot));
 }
 
 function widened(extent: Extent, operation: Operation): Extent {

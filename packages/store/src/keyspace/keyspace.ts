@@ -13,6 +13,7 @@ import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { RevisionIndex } from './revision-index.js';
 import { Slabs } from './slabs.js';
+import { SlotIndexes } from './slots.js';
 import { Tree } from './tree.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
 
@@ -35,6 +36,7 @@ export class Keyspace {
   readonly slabs: Slabs;
   readonly versions: Versions;
   readonly leases: Leases = new Leases();
+  readonly slots: SlotIndexes = new SlotIndexes(this);
   readonly pins: Pins = new Pins();
   changes: RevisionIndex = new RevisionIndex();
   /** Record reader shared by all callers. Each read overwrites the previous result. */
@@ -115,6 +117,7 @@ export class Keyspace {
       this.tree.replace(next);
     }
     this.changes.push(next, revision);
+    this.slots.changed(key, 'written');
     // Give the lease the table's string, so that a long key is not in memory twice.
     if (leaseBefore !== lease) this.leases.move(versions.key(next), leaseBefore, lease);
     return next;
@@ -129,6 +132,7 @@ export class Keyspace {
     this.leases.move(key, this.record.lease, NO_LEASE);
     const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);
     this.changes.push(tombstone, revision);
+    this.slots.changed(key, 'deleted');
     this.tree.replace(tombstone);
     return tombstone;
   }
@@ -179,6 +183,7 @@ export class Keyspace {
     if (this.tree.locate(key) !== undone) throw new Error('a change to be undone is not there');
     this.leases.move(key, this.#leaseOf(undone), this.#leaseOf(head));
     this.changes.pop();
+    this.slots.changed(key, 'undone');
     if (head === NO_VERSION) {
       this.tree.remove();
       this.keys.free(this.versions.keyHandle(undone));
@@ -255,7 +260,7 @@ export class Keyspace {
    * arrays take less than one byte per version.
    */
   get heapBytes(): number {
-    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count;
+    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count + this.slots.bytes;
   }
 
   /** See Store.streamBytes. */

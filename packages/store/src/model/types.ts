@@ -55,6 +55,11 @@ export interface PutUpdate {
    * A computed put (`computation`) on an existing key ignores this TTL, and the key keeps its deadline.
    */
   readonly ttlMs: number;
+  /**
+   * Makes the put a check of a rate limit with this many slots. `key` is then the limit's prefix, and the put writes a free slot below it,
+   * if there is one. Requires a TTL, no `computation`, and cluster version 5.
+   */
+  readonly slots?: number | undefined;
 }
 
 export interface PutOperation {
@@ -267,7 +272,7 @@ export interface PutResponse {
   readonly kind: 'put';
   readonly revision: number;
   readonly previous: KeyValue | undefined;
-  /** The new value, if the store computed it. */
+  /** The new value, if the store computed it. For a check of a rate limit: the free slots, or the negated milliseconds to wait. */
   readonly value?: Uint8Array | undefined;
 }
 

@@ -14,11 +14,13 @@ import type {
   LeaseInfo,
   Operation,
   PutOperation,
+  PutUpdate,
   RangeOperation,
   StoreErrorCode,
   TxnOperation,
   WriteLimits,
 } from '../model/types.js';
+import { putOf } from '../model/types.js';
 import { type ModelEvent, type ModelValue, shown, text } from './model-format.js';
 
 type State = ReadonlyMap<string, ModelValue>;
@@ -546,7 +548,9 @@ class Run {
   #run(operation: Operation, depth: number): unknown {
     switch (operation.kind) {
       case 'put':
-        return this.#put(operation);
+        return operation.update?.slots === undefined
+          ? this.#put(operation)
+          : this.#takeSlot(operation, operation.update);
       case 'delete': {
         const keys = [...this.state].filter(([key]) => inRange(key, operation)).toSorted(byKey);
         this.deleteKeys(keys.map(([key]) => key));
@@ -567,6 +571,32 @@ class Run {
     }
   }
 
+  #takeSlot({ key: prefix, lease }: PutOperation, { slots = 0, ttlMs }: PutUpdate): unknown {
+    const { leases, timeMs } = this.#model;
+    const answer = (value: number): unknown => ({
+      kind: 'put',
+      revision: this.#revision,
+      previous: undefined,
+      value: `${value}`,
+    });
+    const taken = [...this.state].filter(
+      ([key]) => key.startsWith(prefix) && /^(0|[1-9]\d*)$/.test(key.slice(prefix.length)),
+    );
+    let slot = 0;
+    while (this.state.has(`${prefix}${slot}`)) slot++;
+    const [oldest, held] = taken[0] ?? [];
+    if (taken.length >= slots && oldest !== undefined && held !== undefined) {
+      const leftMs = ((this.leases.get(held.lease) ?? leases.get(held.lease))?.deadlineMs ?? timeMs + ttlMs) - timeMs;
+      slot = Number(oldest.slice(prefix.length));
+      if (leftMs > 0 || taken.length > slots || slot >= slots) return answer(-Math.max(1, leftMs));
+    }
+    const value = Uint8Array.from(`${ttlMs}`, (digit) => digit.charCodeAt(0));
+    const put = putOf(`${prefix}${slot}`, value, { lease, update: { computation: undefined, ttlMs } });
+    this.#checkPut(put, 0);
+    this.#put(put);
+    return answer(Math.max(0, slots - taken.length - 1));
+  }
+
   #put(operation: PutOperation): unknown {
     const before = this.state.get(operation.key);
     if (before === undefined && (operation.ignoreValue || operation.ignoreLease)) {
@@ -579,6 +609,8 @@ class Run {
     const value = operation.ignoreValue ? (before?.value ?? '') : this.#computed(operation, before);
     const lease = this.#leaseOf(operation, before);
     if (before !== undefined && before.lease !== lease) this.left.add(before.lease);
+    // The map keeps its keys in the order of their last writes, which tells the oldest slot of a rate limit.
+    this.state.delete(operation.key);
     this.state.set(operation.key, {
       value,
       create: before?.create ?? revision,

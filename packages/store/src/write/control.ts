@@ -122,6 +122,11 @@ export class Control {
     return ttlMs === undefined ? this.timeMs : this.keyTimeMs;
   }
 
+  /** Milliseconds until the lease's deadline. */
+  leftMs(info: LeaseInfo): number {
+    return info.deadlineMs - this.#timeOf(info);
+  }
+
   /** Returns the lease with its deadline in cluster time. */
   shown(info: LeaseInfo): LeaseInfo {
     const aheadMs = this.#timeOf(info) - this.timeMs;

@@ -14,6 +14,7 @@
 import { commandIn } from '../codec/command.js';
 import { plainPutKeyBytes } from '../codec/plain-put.js';
 import { LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
+import { SLOT_BYTES } from '../keyspace/slots.js';
 import { SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, NO_LEASE, type Operation, type PutOperation } from '../model/types.js';
@@ -107,9 +108,12 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   const { key, value, ignoreValue, update, lease } = operation;
   const computation = update?.computation;
   const keptBytes = ignoreValue || computation === 'append' || computation === 'merge' ? presentBytes(key) : 0;
-  const newBytes = computation === 'increment' ? NUMBER_BYTES_MAX : value.length;
-  cost.bytes += PUT_OVERHEAD_BYTES + key.length + keptBytes + newBytes;
-  cost.heapBytes += PUT_HEAP_BYTES + key.length;
+  // A slot has a number at the end of its key, and another as its value.
+  const isSlot = update?.slots !== undefined;
+  const keyBytes = key.length + (isSlot ? NUMBER_BYTES_MAX : 0);
+  const newBytes = computation === 'increment' || isSlot ? NUMBER_BYTES_MAX : value.length;
+  cost.bytes += PUT_OVERHEAD_BYTES + keyBytes + keptBytes + newBytes;
+  cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (isSlot ? SLOT_BYTES : 0);
   cost.workBytes += workOfPut(operation, keptBytes);
   if (update !== undefined && lease !== NO_LEASE) addLease(cost);
   if (computation !== 'append' && computation !== 'merge' && newBytes <= SMALL_VALUE_BYTES_MAX) {

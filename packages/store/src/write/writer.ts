@@ -1,10 +1,10 @@
 /**
  * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes [E12].
  *
- * Nearly all errors are detected before the first write. Two can occur mid-transaction: `too-many-keys`, and `key-not-found` for a key that
- * the transaction has deleted. The writer keeps an undo log whenever either error is possible.
+ * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, and errors about a key that the same
+ * transaction has deleted or taken as a slot. The writer keeps an undo log whenever such an error is possible.
  */
-import { updatedValue } from '@quorate/proto/updates';
+import { type UpdateRefusal, updatedValue } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
@@ -36,8 +36,10 @@ import {
 import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-response.js';
 import { checkRevision, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
+import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
 import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
+import { decideSlot } from './take-slot.js';
 
 export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
 
@@ -53,6 +55,8 @@ export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
+
+type Time = Pick<Control, 'keyTimeMs' | 'leftMs'>;
 
 /** Undo record for a lease that the command granted or renewed. */
 interface LeaseUndo {
@@ -105,16 +109,16 @@ export class Writer {
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
   /**
-   * True if any put requires its key to exist. Such a put fails in the middle of a transaction if an earlier operation has deleted the key.
+   * True if a put may fail in the middle of a transaction: an earlier operation may delete the key that the put requires, or take the key
+   * as the slot of a rate limit.
    */
-  #needsKey = false;
+  #mayFail = false;
   /**
    * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
    * later.
    */
   readonly #markedKeysMin: number;
-  /** Key time (control.ts), from which the command's TTLs count. */
-  readonly #timeMs: number;
+  readonly #time: Time;
   /** The deletions whose tombstones are written later. */
   deletions: readonly LazyDeletion[] = NO_DELETIONS;
 
@@ -125,7 +129,7 @@ export class Writer {
     limits: WriteLimits | undefined,
     demand: OutputDemand,
     markedKeysMin: number,
-    timeMs: number,
+    time: Time,
   ) {
     this.#keyspace = keyspace;
     this.#revision = revision;
@@ -134,7 +138,7 @@ export class Writer {
     this.#demand = demand;
     this.#resultsLeft = demand.resultsMax;
     this.#markedKeysMin = markedKeysMin;
-    this.#timeMs = timeMs;
+    this.#time = time;
   }
 
   /** The store's revision including this command's changes so far: the old revision, plus one if anything has changed. */
@@ -161,7 +165,7 @@ export class Writer {
   /** Runs a transaction that has already been validated. `path` is the result of choosePath(). */
   transaction(txn: TxnOperation, path: readonly boolean[]): Response {
     const { bytes, historyBytes, chargedBytes, chargedHistoryBytes } = this.#keyspace;
-    this.#undo = this.#limits === undefined && !this.#needsKey ? undefined : [];
+    this.#undo = this.#limits === undefined && !this.#mayFail ? undefined : [];
     const response = this.#branch(txn, path.values(), 0);
     if (response.kind === 'error') {
       for (const version of this.#undo?.toReversed() ?? []) this.#keyspace.restore(version);
@@ -250,6 +254,7 @@ export class Writer {
    * correct unless the transaction deletes the key before the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
+    this.#mayFail ||= operation.update?.slots !== undefined;
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;
     const head = this.#keyspace.tree.find(operation.key);
@@ -274,7 +279,7 @@ export class Writer {
 
   #checkKey(operation: PutOperation): ErrorResponse | undefined {
     if (!operation.ignoreValue && !operation.ignoreLease) return undefined;
-    this.#needsKey = true;
+    this.#mayFail = true;
     const head = this.#keyspace.tree.find(operation.key);
     return head === NO_VERSION || isTombstone(head) ? refusal('key-not-found') : undefined;
   }
@@ -330,6 +335,19 @@ export class Writer {
   }
 
   put(operation: PutOperation): PutResponse | ErrorResponse {
+    const { update } = operation;
+    if (update?.slots === undefined) return this.#put(operation);
+    const { put, value } = decideSlot(this.#keyspace, this.#time, operation, {
+      slots: update.slots,
+      ttlMs: update.ttlMs,
+    });
+    const response = put && (this.#checkBytes(put) ?? this.#put(put));
+    return response?.kind === 'error'
+      ? response
+      : { kind: 'put', revision: this.revisionNow, previous: undefined, value };
+  }
+
+  #put(operation: PutOperation): PutResponse | ErrorResponse {
     const keyspace = this.#keyspace;
     const { key } = operation;
     const head = keyspace.tree.locate(key);
@@ -352,7 +370,10 @@ export class Writer {
       lease = operation.ignoreLease ? present.lease : lease;
     }
     if (operation.update !== undefined) {
-      ({ value, lease } = this.#updated(operation, operation.update, head));
+      const updated = this.#updatedValue(operation, operation.update, head);
+      if (typeof updated === 'string') return refusal(updated);
+      value = updated;
+      lease = this.#updatedLease(operation, operation.update, head);
       // Locate the key again: the lease lookups may have invalidated the tree's saved position.
       keyspace.tree.locate(key);
     }
@@ -367,22 +388,18 @@ export class Writer {
     return { kind: 'put', revision, previous };
   }
 
-  /** Returns the value and lease that result from a PutUpdate. The update must already have been validated. */
-  #updated(
-    operation: PutOperation,
-    { computation, ttlMs }: PutUpdate,
-    head: Version,
-  ): { readonly value: Uint8Array; readonly lease: LeaseId } {
-    const isThere = head !== NO_VERSION && !isTombstone(head);
-    const present = isThere ? this.#keyspace.keyValue(operation.key, head).lease : NO_LEASE;
-    const hasLease = isThere && computation !== undefined;
-    const lease = hasLease || ttlMs === 0 ? present : this.#lasting(operation, present, ttlMs);
-    if (computation === undefined) return { value: operation.value, lease };
+  #updatedValue(operation: PutOperation, { computation }: PutUpdate, head: Version): Uint8Array | UpdateRefusal {
+    if (computation === undefined) return operation.value;
     const known = this.#computed?.get(operation);
-    if (known?.head === head) return { value: known.value, lease };
-    const value = updatedValue(computation, this.#valueOf(head), operation.value);
-    if (typeof value === 'string') throw new Error(`a checked update is refused: ${value}`);
-    return { value, lease };
+    return known?.head === head ? known.value : updatedValue(computation, this.#valueOf(head), operation.value);
+  }
+
+  #updatedLease(operation: PutOperation, { computation, ttlMs }: PutUpdate, head: Version): LeaseId {
+    const isThere = head !== NO_VERSION && !isTombstone(head);
+    if (isThere) this.#keyspace.record.read(head);
+    const present = isThere ? this.#keyspace.record.lease : NO_LEASE;
+    const hasLease = isThere && computation !== undefined;
+    return hasLease || ttlMs === 0 ? present : this.#lasting(operation, present, ttlMs);
   }
 
   /**
@@ -394,13 +411,13 @@ export class Writer {
     const before = leases.get(present);
     if (before?.ttlMs !== undefined && this.#isSole(key, present)) {
       this.#leaseUndo.push({ lease: present, before });
-      leases.renew(lastingMs(present, ttlMs, this.#timeMs));
+      leases.renew(lastingMs(present, ttlMs, this.#time.keyTimeMs));
       return present;
     }
     // An earlier put in this transaction may already have granted the lease.
     if (leases.has(lease)) return lease;
     this.#leaseUndo.push({ lease, before: undefined });
-    leases.grant(lastingMs(lease, ttlMs, this.#timeMs));
+    leases.grant(lastingMs(lease, ttlMs, this.#time.keyTimeMs));
     return lease;
   }
 
@@ -479,10 +496,11 @@ export class Writer {
     for (const watched of this.#partsWithEvents(range, count)) {
       this.#visitLive(watched, (head) => this.#addDeleteEvent(head));
     }
-    this.#deleteLazily({ first: range.key, count });
+    this.#deleteLazily({ first: range.key, count }, range);
   }
 
-  #deleteLazily(keys: DeletedKeys): LazyDeletion {
+  #deleteLazily(keys: DeletedKeys, span: KeyRange): LazyDeletion {
+    this.#keyspace.slots.forget(span);
     const deletion = new LazyDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
     this.#changes++;
     this.deletions = [...this.deletions, deletion];
@@ -535,7 +553,7 @@ export class Writer {
       return;
     }
     const parts = this.#partsWithEvents(span, keys.length);
-    const deletion = this.#deleteLazily(keys);
+    const deletion = this.#deleteLazily(keys, span);
     for (const watched of parts) {
       for (const tombstone of deletion.walk(watched)) this.#addDeleteEvent(tombstone);
     }

@@ -72,6 +72,28 @@ test('a record has the permissions of all keys in its name, from cluster version
   }
 });
 
+test('the record of a queue has the permissions of its name from cluster version 5 on', () => {
+  const found = [4, 5].flatMap((version) =>
+    ['app', 'pay'].map((name) => judgeAt(version)(putOf(`quorate/queues/${name}/jobs/`, VALUE))),
+  );
+  assert.deepEqual(found, [false, false, true, false]);
+});
+
+test('a check of a rate limit needs to read and write all slots of that limit', () => {
+  const update = { computation: undefined, ttlMs: 1, slots: 5 };
+  const prefixes = [
+    'quorate/limits/app/calls/',
+    'quorate/limits/pay/',
+    'quorate/limits/news/calls/',
+    'quorate/limits/a,b',
+    'a,b',
+  ];
+  assert.deepEqual(
+    prefixes.map((prefix) => judgeAt(5)(putOf(prefix, VALUE, { lease: 9n, update }))),
+    [true, false, false, false, false],
+  );
+});
+
 test('a marker joins a lease of markers without a look at each, and no other lease of another user', () => {
   const markers = ['quorate/once/app/x#r', 'quorate/once/pay/y#r'];
   const put = putOf('quorate/once/app/z#r', VALUE, { lease: 7n });

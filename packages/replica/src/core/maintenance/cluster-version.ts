@@ -12,7 +12,7 @@
  * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
  */
 import { configMembers, type MemberId, type Raft } from '@quorate/raft';
-import type { Store } from '@quorate/store';
+import { FIFTH_VERSION, type Store } from '@quorate/store';
 import type { Tracer } from '../../seams/index.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
@@ -60,7 +60,10 @@ export class ClusterVersion {
   /** True if the command needs a later cluster version, and no member is known to lack that version. */
   isEarly(data: Uint8Array): boolean {
     const needed = versionOf(data);
-    if (needed <= this.#owner.store().clusterVersion || needed > this.#versionMax) return false;
+    const { clusterVersion } = this.#owner.store();
+    if (needed <= clusterVersion || needed > this.#versionMax) return false;
+    // Clients have a fallback for commands of version 5, so a member that restarts during an upgrade must not delay these commands.
+    if (needed === FIFTH_VERSION && clusterVersion > FIRST_VERSION) return false;
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 

@@ -70,6 +70,7 @@ const OPERATIONS: Checks<AnyOperation> = {
       checks.record<PutUpdate>({
         computation: checks.optional(checks.oneOf('increment', 'append', 'merge')),
         ttlMs: checks.integer(0),
+        slots: checks.optional(checks.integer(1)),
       }),
     ),
   },

@@ -1,0 +1,33 @@
+/** Sends requests that use one of Quorate's extensions to etcd's API, and remembers if the server lacks that extension. */
+import type { Clock } from '../common/clock.js';
+import { StoreError } from '../common/errors.js';
+
+/** Matches the errors of etcd, etcd's gateway, an older Quorate and its gateway, and a Quorate cluster in the middle of an upgrade. */
+const UNKNOWN_TO_SERVER =
+  /lease is provided|unknown field|change is \d|invalid value for enum field|needs cluster version/;
+/** Milliseconds after which an extension that the server has rejected is tried again. The server may have been upgraded by then. */
+const ASK_AGAIN_MS = 60_000;
+
+export class Extension {
+  readonly #clock: Clock;
+  #askAgainMs: number | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Resolves with the result of `send`, or with undefined if the server lacks the extension. The request then had no effect. */
+  async use<Result>(send: () => Promise<Result>): Promise<Result | undefined> {
+    if (this.#askAgainMs !== undefined && this.#clock.nowMs() < this.#askAgainMs) return undefined;
+    try {
+      return await send();
+    } catch (error) {
+      const isUnknown =
+        error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
+      if (!isUnknown) throw error;
+      // A new cluster raises its version quickly, and another rejection is harmless, so a low version is not remembered.
+      if (!error.message.includes('cluster version')) this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/** Tests what a rate limit costs at a server, and that it works with the clients and servers of release 0.3.0. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type ClientStore, connect } from '@quorate/client';
+import { connect as connectFromBrowser } from '@quorate/client/browser';
+import { Programs, type Release } from './programs.js';
+
+type Limiter = Pick<ClientStore, 'rateLimit'>;
+
+async function serve(
+  t: TestContext,
+  release: Release,
+  env: Readonly<Record<string, string>> = {},
+): Promise<{ readonly old: Limiter; readonly ours: Limiter; readonly browser: Limiter; readonly address: string }> {
+  const programs = new Programs();
+  const cluster = await programs.cluster([release], env);
+  const stores: Pick<ClientStore, 'close'>[] = [];
+  t.after(async () => {
+    await Promise.all(stores.map((store) => store.close()));
+    await cluster.stop();
+    programs.remove();
+  });
+  for (const member of cluster.members) member.start();
+  await cluster.waitReady();
+  const [address = ''] = cluster.addresses();
+  const old = await (await programs.previousConnect())(address);
+  const ours = await connect(address);
+  const browser = await connectFromBrowser(`http://${address}`);
+  stores.push(old, ours, browser);
+  return { old, ours, browser, address };
+}
+
+/** Makes calls at the same time, with the stores taking turns. Returns the number of calls that were allowed. */
+async function allowedOf(stores: readonly Limiter[], calls: number, name: string, count: number): Promise<number> {
+  const results = await Promise.all(
+    Array.from({ length: calls }, (_, at) =>
+      (stores[at % stores.length] as Limiter).rateLimit(name, { count, perMs: 600_000 }),
+    ),
+  );
+  for (const { allowed, retryAfterMs } of results) assert.ok(allowed ? retryAfterMs === 0 : retryAfterMs > 500_000);
+  return results.filter(({ allowed }) => allowed).length;
+}
+
+async function requestsAt(address: string): Promise<number> {
+  const metrics = await (await fetch(`http://${address}/metrics`)).text();
+  return [...metrics.matchAll(/^grpc_server_started_total\S* (\d+)$/gm)].reduce(
+    (sum, [, count]) => sum + Number(count),
+    0,
+  );
+}
+
+test('a server of this release', async (t) => {
+  const { old, ours, address } = await serve(t, 'present');
+
+  await t.test('gets one request for each check, allowed or refused, whatever the count and the callers', async () => {
+    await allowedOf([ours], 1, 'first', 1);
+    for (const count of [1, 10, 300]) {
+      const before = await requestsAt(address);
+      assert.equal(await allowedOf([ours], 2 * count, `of ${count}`, count), count);
+      assert.equal((await requestsAt(address)) - before, 2 * count);
+    }
+  });
+
+  await t.test('shares a limit between clients of both releases, whichever comes first', async () => {
+    for (const [name, first, second] of [
+      ['old', old, ours],
+      ['ours', ours, old],
+    ] as const) {
+      assert.equal(await allowedOf([first], 20, name, 50), 20);
+      assert.equal((await second.rateLimit(name, { count: 50, perMs: 600_000 })).remaining, 29);
+      assert.equal(await allowedOf([first, second], 60, name, 50), 29);
+    }
+  });
+});
+
+for (const [name, release, env] of [
+  ['a server of release 0.3.0', 'previous', {}],
+  ['a cluster that is held at version 4', 'present', { QUORATE_CLUSTER_VERSION_MAX: '4' }],
+] as const) {
+  test(`${name} serves a limit to the clients of both releases`, async (t) => {
+    const { old, ours, browser } = await serve(t, release, env);
+    assert.equal(await allowedOf([old, ours, browser], 18, 'shared', 10), 10);
+  });
+}

@@ -1,0 +1,180 @@
+/**
+ * Finds the slots of a rate limit without visiting them all.
+ *
+ * A slot is a key that consists of the limit's prefix and a number. The keys are the only state: clients without this operation read and
+ * write the same keys, and snapshots contain nothing else. A SlotIndex is derived from the keys, and answers the same whether it was just
+ * built or has followed many writes. Members may therefore keep different indexes.
+ *
+ * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log n).
+ */
+import { COMPARE_WORK_BYTES } from '../model/options.js';
+import type { Key, KeyRange } from '../model/types.js';
+import { Cursor, endOf } from './cursor.js';
+import { Heap } from './heap.js';
+import type { RecordReader } from './record.js';
+import type { Tree } from './tree.js';
+import { isTombstone, NO_VERSION } from './versions.js';
+
+/** Only limits below this prefix keep an index, so that other writes need not look for one. */
+export const LIMITS_PREFIX = 'quorate/limits/';
+/** Most keys that a check visits instead of keeping an index. */
+const VISITED_MAX = 8;
+/** Maximum number of kept indexes. It exceeds the number of limits that can have more than VISITED_MAX leases each. */
+const INDEXES_MAX = 131_072;
+/** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_KEPT. */
+const FREE_PER_TAKEN_MAX = 4;
+const FREE_KEPT = 64;
+/** Estimated heap bytes of an index, and of each slot in it. */
+const INDEX_BYTES = 640;
+export const SLOT_BYTES = 112;
+
+/** The keys that have a digit after the prefix. The range also contains the slots of limits with a longer name, such as `a/1` in `a`. */
+export function slotRange(prefix: Key): KeyRange {
+  return { key: `${prefix}0`, rangeEnd: `${prefix}:` };
+}
+
+/** Returns the number that follows the first `at` characters of a key, or undefined if the key is no slot. */
+function slotOf(key: Key, at: number): number | undefined {
+  const digits = key.slice(at);
+  const number = /^(?:0|[1-9]\d*)$/.test(digits) ? Number(digits) : undefined;
+  return Number.isSafeInteger(number) ? number : undefined;
+}
+
+interface Slot {
+  readonly number: number;
+  isTaken: boolean;
+  /** The order of the last write for a taken slot, and `number` for a free one. */
+  priority: number;
+  position: number;
+}
+
+export class SlotIndex {
+  /** All taken slots, and all free slots below #unused. */
+  readonly #slots = new Map<number, Slot>();
+  readonly #taken = new Heap<Slot>();
+  readonly #free = new Heap<Slot>();
+  #unused = 0;
+  #writes = 0;
+  /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
+  isCrowded = false;
+
+  /** Number of taken slots. */
+  get size(): number {
+    return this.#taken.size;
+  }
+
+  /** The taken slot that was written first. */
+  get oldest(): number | undefined {
+    return this.#taken.first?.number;
+  }
+
+  get lowestFree(): number {
+    const free = this.#free.first;
+    if (free !== undefined) return free.number;
+    while (this.#slots.has(this.#unused)) this.#unused++;
+    return this.#unused;
+  }
+
+  get bytes(): number {
+    return INDEX_BYTES + SLOT_BYTES * this.#slots.size;
+  }
+
+  get isWorthKeeping(): boolean {
+    const isLarge = this.isCrowded || this.size > VISITED_MAX / 2;
+    return isLarge && this.#free.size <= FREE_KEPT + FREE_PER_TAKEN_MAX * this.size;
+  }
+
+  written(number: number): void {
+    const known = this.#slots.get(number);
+    if (known !== undefined) (known.isTaken ? this.#taken : this.#free).remove(known);
+    const slot = { number, isTaken: true, priority: this.#writes++, position: 0 };
+    this.#slots.set(number, slot);
+    this.#taken.add(slot);
+  }
+
+  deleted(number: number): void {
+    const slot = this.#slots.get(number);
+    if (slot?.isTaken !== true) return;
+    this.#taken.remove(slot);
+    if (number >= this.#unused) {
+      this.#slots.delete(number);
+      return;
+    }
+    slot.isTaken = false;
+    slot.priority = number;
+    this.#free.add(slot);
+  }
+}
+
+interface SlotKeys {
+  readonly tree: Tree;
+  readonly record: RecordReader;
+  workBytes: number;
+}
+
+export class SlotIndexes {
+  readonly #keys: SlotKeys;
+  readonly #byPrefix = new Map<Key, SlotIndex>();
+  /** Estimated heap bytes of the kept indexes. */
+  bytes = 0;
+
+  constructor(keys: SlotKeys) {
+    this.#keys = keys;
+  }
+
+  /** Returns the index of a limit. It is valid until the next write. */
+  of(prefix: Key): SlotIndex {
+    return this.#byPrefix.get(prefix) ?? this.#build(prefix);
+  }
+
+  #build(prefix: Key): SlotIndex {
+    const { tree, record } = this.#keys;
+    const found: { readonly slot: number; readonly revision: number; readonly order: number }[] = [];
+    let visited = 0;
+    const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
+    for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
+      if (isTombstone(version)) continue;
+      visited++;
+      const slot = slotOf(record.versions.key(version), prefix.length);
+      if (slot === undefined) continue;
+      record.read(version);
+      found.push({ slot, revision: record.modRevision, order: record.order });
+    }
+    this.#keys.workBytes += visited * COMPARE_WORK_BYTES;
+    const index = new SlotIndex();
+    found.sort((one, other) => one.revision - other.revision || one.order - other.order);
+    for (const { slot } of found) index.written(slot);
+    index.isCrowded = visited - found.length > VISITED_MAX / 2;
+    if (visited <= VISITED_MAX || !prefix.startsWith(LIMITS_PREFIX) || !prefix.endsWith('/')) return index;
+    if (this.#byPrefix.size >= INDEXES_MAX) this.forget({ key: LIMITS_PREFIX, rangeEnd: '\0' });
+    this.#byPrefix.set(prefix, index);
+    this.bytes += index.bytes;
+    return index;
+  }
+
+  /** Call this for every change of a single key. An `undone` change cannot be followed, because it restores an earlier order. */
+  changed(key: Key, change: 'written' | 'deleted' | 'undone'): void {
+    if (this.#byPrefix.size === 0 || !key.startsWith(LIMITS_PREFIX)) return;
+    const prefix = key.slice(0, key.lastIndexOf('/') + 1);
+    const index = this.#byPrefix.get(prefix);
+    const slot = index && slotOf(key, prefix.length);
+    if (index === undefined || slot === undefined) return;
+    this.bytes -= index.bytes;
+    if (change !== 'undone') index[change](slot);
+    if (change !== 'undone' && index.isWorthKeeping) this.bytes += index.bytes;
+    else this.#byPrefix.delete(prefix);
+  }
+
+  /** Drops the indexes that may have slots in `range`. Call this for a deletion that does not visit its keys. */
+  forget(range: KeyRange): void {
+    const end = endOf(range);
+    const meets = (prefix: Key): boolean =>
+      (range.key < prefix || range.key.startsWith(prefix)) && (end === undefined || end > prefix);
+    if (!meets(LIMITS_PREFIX)) return;
+    for (const [prefix, index] of this.#byPrefix) {
+      if (!meets(prefix)) continue;
+      this.bytes -= index.bytes;
+      this.#byPrefix.delete(prefix);
+    }
+  }
+}

@@ -1,0 +1,158 @@
+/** Tests the put that checks a rate limit. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { rounds } from '@quorate/testkit/common/rounds';
+import { del, load, platform, put, serialise, text, txn } from '@quorate/testkit/common/store';
+import * as fc from 'fast-check';
+import { type Command, costOf, decodeCommand, encodeCommand, type PutOperation, Store } from '../../src/index.js';
+import { comparable } from '../../src/reference/model-format.js';
+import { StoreModel } from '../../src/reference/store-model.js';
+
+const LIMIT = 'quorate/limits/a/';
+let lastLease = 0n;
+
+function take(slots: number, ttlMs = 1_000, prefix = LIMIT): PutOperation {
+  lastLease += 1n;
+  return put(prefix, '', { lease: lastLease, update: { computation: undefined, ttlMs, slots } });
+}
+
+function newStore(): Store {
+  const store = new Store(platform, { markedKeysMin: 3 });
+  store.raiseClusterVersion(5);
+  return store;
+}
+
+function check(store: Store, operation: PutOperation, timeMs = 0): number {
+  const { response } = store.apply({ operation, limits: undefined, timeMs });
+  assert.ok(response.kind === 'put' && response.value !== undefined);
+  return Number(text(response.value));
+}
+
+test('a check reports the free slots or the time to wait, and takes over a slot whose time has passed', () => {
+  const store = newStore();
+  const answers = [0, 400, 999, 1_000, 1_000].map((timeMs) => check(store, take(2), timeMs));
+  assert.deepEqual(answers, [1, 0, -1, 0, -400]);
+  assert.deepEqual(
+    [store.revision, store.leaseCount, text(store.get(`${LIMIT}1`)?.value ?? new Uint8Array())],
+    [4, 2, '1000'],
+  );
+});
+
+test('a check visits no key, allowed or refused, however many slots and nested limits there are', () => {
+  const store = newStore();
+  for (let name = 0; name < 500; name++) check(store, take(1, 9_000, `${LIMIT}${name}/`));
+  check(store, take(2_000));
+  const { workBytes } = store.keyspace;
+  const answers = Array.from({ length: 2_500 }, () => check(store, take(2_000)));
+  assert.deepEqual([answers[0], answers[1_998], answers[1_999]], [1_998, 0, -1_000]);
+  assert.equal(store.keyspace.workBytes, workBytes);
+});
+
+test('the memory of a limit is within the cost of its checks, and ends with its slots', () => {
+  const store = newStore();
+  const { bytes } = store;
+  for (let call = 0; call < 100; call++) check(store, take(100));
+  const data = encodeCommand(platform, { operation: take(100), limits: undefined, timeMs: 0 });
+  const cost = costOf(platform, data, () => 0);
+  assert.equal(data[0], 5);
+  assert.ok(store.bytes - bytes <= 100 * cost.bytes && store.heapBytes <= 101 * cost.heapBytes);
+  assert.ok(store.keyspace.slots.bytes > 0);
+  const leases = store.leasesDue(1_000, 1_000);
+  store.apply({ operation: { kind: 'lease-expire', leases, timeMs: 1_000 }, limits: undefined });
+  assert.deepEqual([store.keyCount, store.keyspace.slots.bytes], [0, 0]);
+});
+
+test('a transaction that cannot compute on the slot that it has just taken is refused as a whole', () => {
+  const store = newStore();
+  const add = put(`${LIMIT}0`, `${Number.MAX_SAFE_INTEGER}`, { update: { computation: 'increment', ttlMs: 0 } });
+  const { response } = store.apply({ operation: txn([], [take(1), add]), limits: undefined, timeMs: 0 });
+  assert.deepEqual([response, store.keyCount, store.leaseCount], [{ kind: 'error', code: 'not-a-number' }, 0, 0]);
+});
+
+type Step = (timeMs: number, model: StoreModel) => Command;
+
+const anySlot = fc.oneof(
+  fc.nat(25).map((slot) => `${LIMIT}${slot}`),
+  fc.constantFrom(`${LIMIT}07`, `${LIMIT}1/0`, `${LIMIT}x`),
+);
+const plain = (operation: Command['operation']): Command => ({ operation, limits: undefined });
+const anyCheck = fc
+  .tuple(
+    fc.constantFrom(3, 12, 12, 20),
+    fc.constantFrom(300, 2_000),
+    fc.constantFrom(LIMIT, LIMIT, LIMIT, `${LIMIT}1/`),
+  )
+  .map(
+    (fields): Step =>
+      (timeMs) => ({ ...plain(take(...fields)), timeMs }),
+  );
+const anyStep: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 40, arbitrary: anyCheck },
+  {
+    weight: 3,
+    arbitrary: anySlot.map(
+      (key): Step =>
+        () =>
+          plain(put(key, '')),
+    ),
+  },
+  {
+    weight: 5,
+    arbitrary: anySlot.map(
+      (key): Step =>
+        () =>
+          plain(del(key)),
+    ),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.tuple(anySlot, anySlot).map(
+      (range): Step =>
+        () =>
+          plain(del(...range)),
+    ),
+  },
+  {
+    // The last put may exceed the limit on keys, which undoes the changes before it.
+    weight: 2,
+    arbitrary: anySlot.map(
+      (key): Step =>
+        (timeMs, { latest }) => ({
+          operation: txn([], [del(key), take(20), put(`other/${timeMs}`, '')]),
+          limits: { keyBytesMax: 99, valueBytesMax: 99, keysMax: latest.size },
+          timeMs,
+        }),
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.constantFrom(0, 500).map(
+      (skippedMs): Step =>
+        (timeMs, { leases }) =>
+          plain({ kind: 'lease-expire', leases: [...leases.keys()], timeMs, date: { epochMs: 0, skippedMs } }),
+    ),
+  },
+);
+
+test('[K2] a store that has followed every change of the slots answers like the model, and like one that was just loaded', () => {
+  fc.assert(
+    fc.property(fc.array(anyStep, { maxLength: 120, size: 'max' }), (steps) => {
+      const store = newStore();
+      const model = new StoreModel(16);
+      model.clusterVersion = 5;
+      for (const [at, step] of steps.entries()) {
+        const command = decodeCommand(platform, encodeCommand(platform, step(25 * at, model)));
+        const expected = model.apply(command).response;
+        if (at % 10 === 0) {
+          const frozen = store.freeze();
+          assert.deepEqual(comparable(load(serialise(frozen)).apply(command).response), expected);
+          frozen.release();
+        }
+        assert.deepEqual(comparable(store.apply(command).response), expected);
+      }
+      store.checkInvariants();
+      for (const [key, { lease }] of model.latest) assert.equal(store.get(key)?.lease, lease, key);
+    }),
+    { numRuns: rounds(60) },
+  );
+});
