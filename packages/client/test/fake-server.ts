@@ -1,8 +1,8 @@
 /** Servers that do what a test tells them. */
-import { createServer, type ServerHttp2Stream } from 'node:http2';
+import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream, type ServerOptions } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { METHODS_BY_PATH } from '@quorate/proto';
-import { FrameReader, frameOf } from '../src/transport/framing.js';
+import { frameOf, MessageReader } from '../src/transport/framing.js';
 
 export interface FakeServer {
   readonly endpoint: string;
@@ -10,14 +10,17 @@ export interface FakeServer {
 }
 
 /** A server that passes every stream to `onStream`. */
-export async function fakeServer(onStream: (stream: ServerHttp2Stream, path: string) => void): Promise<FakeServer> {
-  const server = createServer();
+export async function fakeServer(
+  onStream: (stream: ServerHttp2Stream, path: string, headers: IncomingHttpHeaders) => void,
+  options: ServerOptions = {},
+): Promise<FakeServer> {
+  const server = createServer(options);
   const sockets = new Set<Socket>();
   server.on('connection', (socket: Socket) => sockets.add(socket));
   server.on('sessionError', () => undefined);
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined);
-    onStream(stream, headers[':path'] ?? '');
+    onStream(stream, headers[':path'] ?? '', headers);
   });
   await new Promise<void>((resolve) => {
     server.listen(0, '127.0.0.1', resolve);
@@ -54,21 +57,21 @@ function begin(stream: ServerHttp2Stream): void {
 export type Answer = (method: string, request: unknown) => unknown;
 
 /** Starts a gRPC server that decodes each request, passes it to the `answer` callback, and sends back the result. */
-export async function answeringServer(answer: Answer): Promise<FakeServer> {
+export async function answeringServer(answer: Answer, options: ServerOptions = {}): Promise<FakeServer> {
   return await fakeServer((stream, path) => {
     const method = METHODS_BY_PATH.get(path);
     if (method === undefined) throw new Error(`there is no method ${path}`);
-    const frames = new FrameReader(2 ** 30);
-    stream.on('data', (chunk: Buffer) =>
-      frames.push(chunk, (message) => {
+    const messages = new MessageReader(2 ** 30, {
+      message: (message) => {
         void Promise.resolve(answer(method.name, method.request.decode(message))).then((response) => {
           if (response === undefined || stream.destroyed) return;
           if (!stream.headersSent) begin(stream);
           stream.write(frameOf(method.response, response as Record<string, never>));
           if (method.kind === 'unary') stream.end();
         });
-      }),
-    );
+      },
+    });
+    stream.on('data', (chunk: Buffer) => messages.push(chunk, 0, chunk.length));
     stream.on('end', () => stream.end());
-  });
+  }, options);
 }

@@ -37,15 +37,12 @@ describe('connections', () => {
   });
 
   test('a canceled write is `rejected` only if no server ever gets it', async () => {
-    const server = await answeringServer((method) => (method === 'LeaseGrant' ? { ID: 1n, TTL: 100 } : {}));
+    const server = await answeringServer(() => ({}));
     const link = await Link.to(server.endpoint);
     link.kept = [];
     const rejected: string[] = [];
-    for (let round = 0; round < 60; round += 1) {
+    for (let round = 0; round < 12; round += 1) {
       const client = new Client({ endpoints: [link.endpoint] });
-      // Give only some clients a lease, to test both ways of sending. A client with a lease checks its buffered requests for cancellation
-      // once more before it writes them to the socket.
-      if (round % 4 > 0) await client.leases.grant(100, { keepAlive: false });
       await client.kv.get('a');
       const stop = new AbortController();
       const writes = Array.from({ length: 20 }, async (_, index) => {
@@ -54,9 +51,8 @@ describe('connections', () => {
           if (error.outcome === 'rejected') rejected.push(end);
         });
       });
-      // Cancel the writes at a different moment in each round: after `round` microtasks. Round 0 cancels them at once, and the last rounds
-      // cancel them at about the time of the first socket write.
-      for (let turn = 0; turn < round; turn += 1) await Promise.resolve();
+      // Cancel the writes before the turn's socket write, right after that write, or a turn later.
+      for (let turn = 0; turn < round % 3; turn += 1) await new Promise(setImmediate);
       if (round % 2 === 0) stop.abort();
       else void client.close();
       await Promise.all(writes);

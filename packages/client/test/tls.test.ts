@@ -44,7 +44,7 @@ test('a client uses new certificates without a restart, and the last ones while 
 /** Tries to connect, and rejects with the cause if that fails. */
 async function dial(endpoint: string, tls: TlsOptions): Promise<void> {
   const { origins, security, settings } = configOf({ endpoints: [endpoint], tls });
-  const leaseClock = { hasLeases: false, endExpired: () => 0 };
+  const leaseClock = { endExpired: () => 0 };
   await new Endpoints(origins, { settings, security, leaseClock }).any();
 }
 

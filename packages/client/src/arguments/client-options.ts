@@ -14,7 +14,10 @@ export interface Credentials {
 }
 
 export interface ClientOptions {
-  /** Up to 64 endpoints: `host:port`, `http://host:port` or `https://host:port`. The client tries them in this order. */
+  /**
+   * Up to 64 endpoints: `host:port`, `http://host:port`, `https://host:port`, or `unix:PATH` for a Unix socket or a Windows pipe. The
+   * client tries them in this order.
+   */
   readonly endpoints: readonly string[];
   /** TLS options for `https://` endpoints. */
   readonly tls?: TlsOptions;

@@ -1,10 +1,13 @@
-/** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379`. */
+/** Checks endpoints and converts them to origins, such as `http://127.0.0.1:2379` or `unix:/run/quorate.sock`. */
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
 
 const ENDPOINTS_MAX = 64;
 
 const ENDPOINT = /^(?:(https?):\/\/)?((?:\[[0-9A-Fa-f:.]+(?:%[\w.-]+)?\]|[^\s:/@[\]?#]+):\d{1,5})\/?$/;
+
+/** Matches a Unix socket or a Windows pipe as etcd's clients write it: `unix:PATH` or `unix://PATH`. `unix:2379` is a host and a port. */
+const LOCAL_ENDPOINT = /^unix:(?:\/\/|(?!\/\/|\d+\/?$))(.+)$/s;
 
 export function originsOf(endpoints: unknown): readonly string[] {
   if (!Array.isArray(endpoints))
@@ -16,8 +19,17 @@ export function originsOf(endpoints: unknown): readonly string[] {
 }
 
 export function originOf(name: string, endpoint: unknown): string {
+  if (typeof endpoint === 'string' && LOCAL_ENDPOINT.test(endpoint)) return endpoint;
   const [, scheme = 'http', address] = (typeof endpoint === 'string' && ENDPOINT.exec(endpoint)) || [];
   const port = Number(address?.split(':').at(-1));
-  if (address === undefined || port < 1 || port > 65_535) throw checks.wrong(name, endpoint, '[http://]host:port');
+  if (address === undefined || port < 1 || port > 65_535)
+    throw checks.wrong(name, endpoint, '[http://]host:port or unix:PATH');
   return `${scheme}://${address}`;
+}
+
+/** Returns the path of a Unix socket or a Windows pipe, or undefined for a TCP origin. */
+export function socketPathOf(origin: string): string | undefined {
+  const path = LOCAL_ENDPOINT.exec(origin)?.[1];
+  // Node.js would take a path that reads as a number for a port.
+  return path === undefined || Number.isNaN(Number(path)) ? path : `./${path}`;
 }

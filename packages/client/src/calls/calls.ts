@@ -4,54 +4,44 @@
  * As in etcd's clients, a read is retried on another endpoint after UNAVAILABLE; a write is retried only if it was never sent. For all
  * other failures, the error's `outcome` says whether the request may have been applied.
  */
-import { type Codec, etcdErrorNameOf, GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
-import { type ClientConfig, DURATION_MAX_MS, type Settings } from '../arguments/client-options.js';
+import { etcdErrorNameOf, GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
+import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
-import { type CallFailure, type ClientError, clientError, invalidRequest } from '../common/errors.js';
-import { Backoff, pause } from '../transport/backoff.js';
-import { Cancellation } from '../transport/cancellation.js';
+import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
+import { Backoff } from '../transport/backoff.js';
 import type { Connection } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
 import { frameOf } from '../transport/framing.js';
-import { GrpcCall } from '../transport/grpc-call.js';
-import { afterReading } from '../transport/patience.js';
+import type { Request as CallRequest } from '../transport/grpc-call.js';
+import { metadataOf } from '../transport/request-headers.js';
 import type { LeaseClock } from '../transport/session.js';
+import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead } from './reads.js';
 import { ClientStream } from './stream.js';
 import { type Token, Tokens } from './tokens.js';
+import { tracedError } from './traced-error.js';
+import { AttemptFailure, exchange, messageOf } from './unary.js';
 
-/** The failure of one attempt to send a call. */
-class AttemptFailure extends Error {
-  readonly failure: CallFailure;
-  readonly connection: Connection | undefined;
-  constructor(failure: CallFailure, connection: Connection | undefined) {
-    super(failure.message);
-    this.failure = failure;
-    this.connection = connection;
-  }
-}
+/**
+ * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever, because every change
+ * to the cluster's users can invalidate the new token too.
+ */
+const TOKEN_RENEWALS_MAX = 3;
 
-/** The limits of a call: its deadline, and the signals that cancel it. */
-interface Bounds {
-  readonly cancellation: Cancellation;
-  readonly remainingMs: () => number;
-}
-
-type Attempt<T> = (connection: Connection, metadata: Readonly<Record<string, string>>) => Promise<T>;
+const NO_OPTIONS: CallOptions = {};
 
 export class Calls {
   readonly settings: Settings;
-  readonly #leaseClock: LeaseClock;
   readonly #endpoints: Endpoints;
   readonly #tokens: Tokens;
-  /** Aborted when the client closes. The signal has one listener per open call, so at most `callsMax` listeners. */
+  readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
+  #isClosed = false;
+  /** Number of calls and streams that count towards `callsMax`. The request for a token does not. */
   #callCount = 0;
-  #idle: (() => void)[] = [];
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
-    this.#leaseClock = leaseClock;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
     this.#tokens = new Tokens(
       auth === undefined
@@ -77,18 +67,28 @@ export class Calls {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
-    options: CallOptions = {},
+    options: CallOptions = NO_OPTIONS,
     onSend?: () => void,
   ): Promise<Response> {
     const frame = encode(method, request);
-    const timeoutMs = options.deadlineMs ?? this.settings.callTimeoutMs;
-    return await this.#tracked(options, timeoutMs, (bounds) =>
-      this.#repeat(isRead(method, request), options, bounds, (connection, metadata) => {
-        this.#checkBeforeSending(bounds, connection);
-        onSend?.();
-        return this.#unary(connection, method, frame, metadata, bounds);
-      }),
-    );
+    const isRepeatable = isRead(method, request);
+    const metadata = metadataOf(options.metadata);
+    const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
+    try {
+      for (;;) {
+        try {
+          const connection = this.#ready(options) ?? (await this.#connect(call, options));
+          checkBeforeSending(call, connection);
+          onSend?.();
+          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
+          return await exchange(connection, head, frame, method.response);
+        } catch (error) {
+          await this.#prepareRetry(call, options, error, isRepeatable);
+        }
+      }
+    } finally {
+      this.#end(call);
+    }
   }
 
   /**
@@ -97,17 +97,27 @@ export class Calls {
    */
   async stream<Request, Response>(
     method: Method<Request, Response>,
-    options: CallOptions = {},
+    options: CallOptions = NO_OPTIONS,
     openingMs: number = options.deadlineMs ?? this.settings.callTimeoutMs,
   ): Promise<ClientStream<Request, Response>> {
-    return await this.#tracked(options, openingMs, (bounds) =>
-      this.#repeat(true, options, bounds, async (connection, metadata) => {
-        this.#checkBeforeSending(bounds, connection);
-        const { deadlineMs } = options;
-        const timeoutMs = deadlineMs === undefined || deadlineMs === Infinity ? undefined : bounds.remainingMs();
-        return this.#openStream(connection, method, metadata, timeoutMs, options.signal);
-      }),
-    );
+    const metadata = metadataOf(options.metadata);
+    const call = this.#begin(openingMs, options.signal);
+    try {
+      for (;;) {
+        try {
+          const connection = this.#ready(options) ?? (await this.#connect(call, options));
+          checkBeforeSending(call, connection);
+          if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
+          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
+          return this.#openStream(connection, method, head, call);
+        } catch (error) {
+          await this.#prepareRetry(call, options, error, true);
+        }
+      }
+    } catch (error) {
+      this.#end(call);
+      throw error;
+    }
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
@@ -117,74 +127,45 @@ export class Calls {
 
   /** Ends all calls. Resolves when every socket is closed and nothing keeps the process alive. Idempotent. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     this.#closing.abort(new Error('the client was closed'));
-    await this.#endpoints.close();
-    if (this.#callCount > 0) {
-      await new Promise<void>((resolve) => {
-        this.#idle.push(resolve);
-      });
-    }
+    await Promise.all([this.#pending.close(this.closing.reason), this.#endpoints.close()]);
   }
 
-  async #tracked<T>(options: CallOptions, timeoutMs: number, work: (bounds: Bounds) => Promise<T>): Promise<T> {
-    const { closing, settings } = this;
-    if (closing.aborted) throw clientError(unsent(GRPC_CODES.CANCELED, 'the client is closed'), false);
-    if (this.#callCount >= settings.callsMax) {
-      throw clientError(
-        unsent(GRPC_CODES.RESOURCE_EXHAUSTED, `the client already has ${settings.callsMax} calls`),
-        false,
-      );
+  #begin(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
+    const { callsMax } = this.settings;
+    if (this.#isClosed) throw tracedError(unsent(GRPC_CODES.CANCELED, 'the client is closed'), false);
+    if (this.#callCount >= callsMax) {
+      throw tracedError(unsent(GRPC_CODES.RESOURCE_EXHAUSTED, `the client already has ${callsMax} calls`), false);
     }
-    if (timeoutMs <= 0) throw clientError(unsent(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
-    this.#began();
-    try {
-      return await work(this.#boundsOf(timeoutMs, options.signal));
-    } finally {
-      this.#ended();
-    }
-  }
-
-  #boundsOf(timeoutMs: number, signal?: AbortSignal): Bounds {
-    const deadlineMs = performance.now() + timeoutMs;
-    const remainingMs = (): number => Math.min(deadlineMs - performance.now(), DURATION_MAX_MS);
-    return { cancellation: new Cancellation(this.closing, signal), remainingMs };
-  }
-
-  #began(): void {
+    if (timeoutMs <= 0) throw tracedError(unsent(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
     this.#callCount += 1;
+    return this.#pending.add(timeoutMs, signal);
   }
 
-  #ended(): void {
+  #end(call: PendingCall): void {
     this.#callCount -= 1;
-    if (this.#callCount === 0) for (const resolve of this.#idle.splice(0)) resolve();
+    this.#pending.delete(call);
   }
 
-  async #repeat<T>(isRepeatable: boolean, options: CallOptions, bounds: Bounds, attempt: Attempt<T>): Promise<T> {
-    const backoff = this.backoff();
-    let renewals = 0;
-    for (;;) {
-      try {
-        const connection = await this.#connect(options, bounds);
-        const token = await this.#tokenFor(connection, bounds);
-        return await attempt(connection, { ...options.metadata, ...(token === undefined ? {} : { token }) });
-      } catch (error) {
-        if (!(error instanceof AttemptFailure)) throw error;
-        const { failure, connection } = error;
-        const clientFailure = clientError(failure, isRepeatable, connection?.origin);
-        const isRenewed = renewals < TOKEN_RENEWALS_MAX && this.renewsToken(clientFailure);
-        if (isRenewed) renewals += 1;
-        const mayWorkElsewhere = this.#mayWorkElsewhere(clientFailure, options);
-        // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
-        const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-        if ((mayWorkElsewhere || timedOut) && connection !== undefined) this.#endpoints.avoid(connection);
-        const mayRepeat = isRenewed || (mayWorkElsewhere && (isRepeatable || isUnbegun(failure, clientFailure)));
-        if (!mayRepeat || bounds.cancellation.isCanceled) throw clientFailure;
-        const pauseMs = isRenewed ? 0 : backoff.nextMs(connection === undefined || options.endpoint !== undefined);
-        if (pauseMs >= bounds.remainingMs()) throw clientFailure;
-        await pause(pauseMs, bounds.cancellation);
-        if (bounds.cancellation.isCanceled) throw clientFailure;
-      }
-    }
+  /** Resolves when the call may make its next attempt. Throws the call's error if there must be none. */
+  async #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, isRepeatable: boolean): Promise<void> {
+    if (!(error instanceof AttemptFailure)) throw error;
+    const { failure, connection } = error;
+    const clientFailure = tracedError(failure, isRepeatable, connection?.origin);
+    const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(clientFailure);
+    if (isRenewed) call.tokenRenewals += 1;
+    const mayWorkElsewhere = this.#mayWorkElsewhere(clientFailure, options);
+    // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
+    const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
+    if ((mayWorkElsewhere || timedOut) && connection !== undefined) this.#endpoints.avoid(connection);
+    const mayRepeat = isRenewed || (mayWorkElsewhere && (isRepeatable || isUnbegun(failure, clientFailure)));
+    if (!mayRepeat) throw clientFailure;
+    call.backoff ??= this.backoff();
+    const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
+    if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
+    if (pauseMs > 0) await call.pause(pauseMs);
+    if (call.interruption !== undefined) throw clientFailure;
   }
 
   /** Returns whether the failed call may succeed at a different endpoint. */
@@ -193,25 +174,29 @@ export class Calls {
     return etcdName === 'NotSupportedForLearner' && endpoint === undefined && this.origins.length > 1;
   }
 
-  async #connect({ endpoint }: CallOptions, bounds: Bounds): Promise<Connection> {
-    const opening = endpoint === undefined ? this.#endpoints.any() : this.#endpoints.one(endpoint);
-    try {
-      return await within(opening, bounds);
-    } catch (error) {
-      if (error instanceof AttemptFailure) throw error;
-      throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
-    }
+  /** Returns the connection for a call that need not wait, either for a connection or for a token. */
+  #ready({ endpoint }: CallOptions): Connection | undefined {
+    return this.#tokens.isKnown ? this.#endpoints.ready(endpoint) : undefined;
   }
 
-  async #tokenFor(connection: Connection, bounds: Bounds): Promise<Token> {
+  /** Waits for a connection and a token. */
+  async #connect(call: PendingCall, { endpoint }: CallOptions): Promise<Connection> {
+    const opening = endpoint === undefined ? this.#endpoints.any() : this.#endpoints.one(endpoint);
+    const connection = await call.within(opening).catch((error: unknown) => {
+      throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
+    });
+    if (connection === undefined) throw interrupted(call);
+    if (this.#tokens.isKnown) return connection;
+    checkBeforeSending(call, connection);
     try {
-      return await within(this.#tokens.get(connection), bounds);
+      await call.within(this.#tokens.fetch(connection));
     } catch (error) {
       if (!(error instanceof AttemptFailure)) throw error;
       const { failure } = error;
       // The token request failed, so the call that needed the token was never sent and cannot have been applied.
       throw new AttemptFailure({ ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' }, connection);
     }
+    return connection;
   }
 
   /** Fetches an auth token. The request has its own deadline, because several calls may be waiting for the same token. */
@@ -220,111 +205,50 @@ export class Calls {
     request: { readonly name: string; readonly password: string },
   ): Promise<Token> {
     const method = SERVICES['etcdserverpb.Auth'].Authenticate;
-    const bounds = this.#boundsOf(this.settings.callTimeoutMs);
+    const call = this.#pending.add(this.settings.callTimeoutMs, undefined);
     try {
-      return (await this.#unary(connection, method, encode(method, request), {}, bounds)).token;
+      const head = { path: method.path, metadata: undefined, token: undefined, limits: call };
+      return (await exchange(connection, head, encode(method, request), method.response)).token;
     } catch (error) {
       if (error instanceof AttemptFailure && etcdErrorNameOf(error.message) === 'AuthNotEnabled') return undefined;
       throw error;
+    } finally {
+      this.#pending.delete(call);
     }
-  }
-
-  /**
-   * Throws if the call is canceled. A lease's signal can cancel the call, so this method first aborts the signals of all expired leases.
-   */
-  #checkBeforeSending({ cancellation }: Bounds, connection: Connection): void {
-    this.#leaseClock.endExpired();
-    if (!cancellation.isCanceled) return;
-    throw new AttemptFailure(unsent(GRPC_CODES.CANCELED, cancellation.message, cancellation.reason), connection);
-  }
-
-  #unary<Request, Response>(
-    connection: Connection,
-    method: Method<Request, Response>,
-    frame: Uint8Array,
-    metadata: Readonly<Record<string, string>>,
-    { cancellation, remainingMs }: Bounds,
-  ): Promise<Response> {
-    return new Promise((resolve, reject) => {
-      let response: Uint8Array | undefined;
-      let stop: (() => void) | undefined;
-      const options = {
-        path: method.path,
-        metadata,
-        timeoutMs: Math.max(1, remainingMs()),
-        messageBytesMax: this.settings.messageBytesMax,
-        isCanceled: () => cancellation.isCanceled,
-      };
-      const call = start(
-        connection,
-        () =>
-          new GrpcCall(connection, options, {
-            message: (bytes) => {
-              response = bytes;
-            },
-            end: (failure) => {
-              stop?.();
-              if (failure !== undefined) reject(new AttemptFailure(failure, connection));
-              else decode(method.response, response, connection, resolve, reject);
-            },
-          }),
-      );
-      call.halfClose(frame);
-      stop = cancellation.listen(() => call.cancel(GRPC_CODES.CANCELED, cancellation.message, cancellation.reason));
-    });
   }
 
   #openStream<Request, Response>(
     connection: Connection,
     method: Method<Request, Response>,
-    metadata: Readonly<Record<string, string>>,
-    timeoutMs: number | undefined,
-    signal: AbortSignal | undefined,
+    head: CallRequest,
+    call: PendingCall,
   ): ClientStream<Request, Response> {
-    const cancellation = new Cancellation(this.closing, signal);
-    let stop: (() => void) | undefined;
-    const options = {
-      path: method.path,
-      metadata,
-      timeoutMs,
-      messageBytesMax: this.settings.messageBytesMax,
-      isCanceled: () => cancellation.isCanceled,
-    };
-    const stream = start(
-      connection,
-      () =>
-        new ClientStream(connection, options, {
-          request: method.request,
-          response: method.response,
-          isRead: isRead(method, {}),
-          onClose: (failure) => {
-            stop?.();
-            this.#ended();
-            if (failure === undefined) return;
-            this.#tokens.renew(etcdErrorNameOf(failure.message));
-            if (failure.grpcCode === GRPC_CODES.UNAVAILABLE) this.#endpoints.avoid(connection);
-          },
-        }),
-    );
-    this.#began();
-    stop = cancellation.listen(() => stream.cancel(cancellation.reason));
-    return stream;
+    return new ClientStream(connection, head, {
+      request: method.request,
+      response: method.response,
+      isRead: isRead(method, {}),
+      onClose: (failure) => {
+        this.#end(call);
+        if (failure === undefined) return;
+        this.#tokens.renew(etcdErrorNameOf(failure.message));
+        if (failure.grpcCode === GRPC_CODES.UNAVAILABLE) this.#endpoints.avoid(connection);
+      },
+    });
   }
 }
 
-/**
- * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever, because every change
- * to the cluster's users can invalidate the new token too.
- */
-const TOKEN_RENEWALS_MAX = 3;
+/** Throws a failure that marks the request as unsent if the call was interrupted, or if the connection has closed in the meantime. */
+function checkBeforeSending(call: PendingCall, connection: Connection): void {
+  if (call.interruption !== undefined) throw interrupted(call);
+  if (connection.isOpen) return;
+  throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
+}
 
-/** Starts a request on a connection. If the connection has closed in the meantime, throws a failure that marks the request as unsent. */
-function start<T>(connection: Connection, make: () => T): T {
-  try {
-    return make();
-  } catch (error) {
-    throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, messageOf(error), error), connection);
-  }
+/** Returns the failure of a call that was interrupted before it was sent. */
+function interrupted(call: PendingCall): AttemptFailure {
+  const failure = call.interruption as CallFailure;
+  const isLate = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
+  return new AttemptFailure(isLate ? { ...failure, message: 'no connection before the deadline' } : failure, undefined);
 }
 
 /** Returns true if the request was certainly not executed: it was never sent, or a learner rejected it. */
@@ -336,59 +260,10 @@ function unsent(grpcCode: number, message: string, cause?: unknown): CallFailure
   return { grpcCode, message, stage: 'unsent', cause };
 }
 
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 function encode<Request>(method: Method<Request, unknown>, request: MessageInit<Request>): Uint8Array {
   try {
     return frameOf(method.request, request);
   } catch (error) {
     throw invalidRequest(messageOf(error), error);
-  }
-}
-
-/** Resolves with the decoded response. Rejects if it is missing or malformed. */
-function decode<Response>(
-  codec: Codec<Response>,
-  response: Uint8Array | undefined,
-  connection: Connection,
-  resolve: (response: Response) => void,
-  reject: (failure: AttemptFailure) => void,
-): void {
-  const useless = (message: string, cause?: unknown): void =>
-    reject(new AttemptFailure({ grpcCode: GRPC_CODES.INTERNAL, message, stage: 'sent', cause }, connection));
-  if (response === undefined) {
-    useless('the response has no message');
-    return;
-  }
-  try {
-    resolve(codec.decode(response));
-  } catch (error) {
-    useless(`the response is malformed: ${messageOf(error)}`, error);
-  }
-}
-
-/** Awaits `work` until the call times out or is canceled. The work itself is not canceled, because other calls may share it. */
-async function within<T>(work: Promise<T>, { cancellation, remainingMs }: Bounds): Promise<T> {
-  let finish: (() => void) | undefined;
-  const stopped = new Promise<never>((_, reject) => {
-    const give = (grpcCode: number, message: string, cause?: unknown): void =>
-      reject(new AttemptFailure(unsent(grpcCode, message, cause), undefined));
-    const stopTimer = afterReading(Math.max(1, remainingMs()), () =>
-      give(GRPC_CODES.DEADLINE_EXCEEDED, 'no connection before the deadline'),
-    );
-    const stopListening = cancellation.listen(() =>
-      give(GRPC_CODES.CANCELED, cancellation.message, cancellation.reason),
-    );
-    finish = () => {
-      stopTimer();
-      stopListening();
-    };
-  });
-  try {
-    return await Promise.race([work, stopped]);
-  } finally {
-    finish?.();
   }
 }

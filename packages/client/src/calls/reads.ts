@@ -35,11 +35,14 @@ export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boole
   return READS.has(method.path);
 }
 
-function isReadOnly({ success = [], failure = [] }: MessageInit<TxnRequest>, depth: number): boolean {
-  return [...success, ...failure].every(
-    ({ requestPut, requestDeleteRange, requestTxn }) =>
-      requestPut === undefined &&
-      requestDeleteRange === undefined &&
-      (requestTxn === undefined || (depth < DEPTH_MAX && isReadOnly(requestTxn, depth + 1))),
-  );
+function isReadOnly({ success, failure }: MessageInit<TxnRequest>, depth: number): boolean {
+  return areReads(success, depth) && areReads(failure, depth);
+}
+
+function areReads(operations: MessageInit<TxnRequest>['success'], depth: number): boolean {
+  for (const { requestPut, requestDeleteRange, requestTxn } of operations ?? []) {
+    if (requestPut !== undefined || requestDeleteRange !== undefined) return false;
+    if (requestTxn !== undefined && (depth >= DEPTH_MAX || !isReadOnly(requestTxn, depth + 1))) return false;
+  }
+  return true;
 }

@@ -1,11 +1,12 @@
 /** A streaming call as an async iterable, with a bounded receive buffer and backpressure on the server. */
 import { type Codec, GRPC_CODES, type MessageInit } from '@quorate/proto';
 import { checkMessage } from '../arguments/request.js';
-import { type CallFailure, ClientError, clientError, invalidRequest } from '../common/errors.js';
+import { type CallFailure, ClientError, invalidRequest } from '../common/errors.js';
 import { canceledBy } from '../transport/cancellation.js';
 import type { Connection } from '../transport/connection.js';
 import { frameOf } from '../transport/framing.js';
-import { GrpcCall, type GrpcCallOptions } from '../transport/grpc-call.js';
+import type { Request as CallRequest, GrpcCall } from '../transport/grpc-call.js';
+import { tracedError } from './traced-error.js';
 
 /** Limits on a stream's unread messages, by count and by bytes. The stream pauses when either limit is reached. */
 const MESSAGES_WAITING_MAX = 64;
@@ -17,11 +18,6 @@ export interface StreamOwner<Request, Response> {
   readonly isRead: boolean;
   /** Called once, when the stream has ended. */
   readonly onClose: (failure: CallFailure | undefined) => void;
-}
-
-interface Reader<Response> {
-  resolve(result: IteratorResult<Response, undefined>): void;
-  reject(error: ClientError): void;
 }
 
 /**
@@ -36,19 +32,23 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   #waiting: Response[] = [];
   #bytesWaiting = 0;
   #isEnded = false;
-  #readers: Reader<Response>[] = [];
+  /** Pending reads. Each gets a message, or undefined when the stream ends. */
+  readonly #readers: ((message: Response | undefined) => void)[] = [];
   #drains: (() => void)[] = [];
-  #end: { readonly error: ClientError | undefined } | undefined;
+  #isOver = false;
+  /** The failure that ended the stream, until a read has thrown it. */
+  #failure: CallFailure | undefined;
 
   /** Created by Client.stream. */
-  constructor(connection: Connection, options: GrpcCallOptions, owner: StreamOwner<Request, Response>) {
+  constructor(connection: Connection, request: CallRequest, owner: StreamOwner<Request, Response>) {
     this.endpoint = connection.origin;
     this.#owner = owner;
-    this.#call = new GrpcCall(connection, options, {
+    this.#call = connection.start(request, {
       message: (bytes) => this.#onMessage(bytes),
       end: (failure) => this.#onEnd(failure),
+      drained: () => this.#release(),
     });
-    this.#call.onDrain(() => this.#release());
+    request.limits.interruptWith(this.#call);
   }
 
   /**
@@ -65,7 +65,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
       return Promise.reject(error instanceof ClientError ? error : invalidRequest(String(error), error));
     }
     if (this.#isEnded) return Promise.reject(invalidRequest('send() after end()'));
-    if (this.#end !== undefined || this.#call.send(frame)) return Promise.resolve();
+    if (this.#call.send(frame)) return Promise.resolve();
     return new Promise((resolve) => {
       this.#drains.push(resolve);
     });
@@ -82,31 +82,30 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     this.#call.cancel(GRPC_CODES.CANCELED, canceledBy(reason), reason);
   }
 
-  next(): Promise<IteratorResult<Response, undefined>> {
-    const [message] = this.#waiting;
-    if (message !== undefined) {
-      this.#waiting.shift();
-      if (this.#waiting.length === 0) {
-        this.#bytesWaiting = 0;
-        this.#call.resume();
-      }
-      return Promise.resolve({ done: false, value: message });
+  async next(): Promise<IteratorResult<Response, undefined>> {
+    let message = this.#waiting.shift();
+    if (message === undefined && !this.#isOver) {
+      message = await new Promise<Response | undefined>((resolve) => {
+        this.#readers.push(resolve);
+      });
+    } else if (this.#waiting.length === 0) {
+      this.#bytesWaiting = 0;
+      this.#call.resume();
     }
-    if (this.#end !== undefined) {
-      const { error } = this.#end;
-      // Throw the error only once. Later reads report the end of the stream.
-      this.#end = { error: undefined };
-      return error === undefined ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(error);
-    }
-    return new Promise((resolve, reject) => {
-      this.#readers.push({ resolve, reject });
-    });
+    if (message !== undefined) return { done: false, value: message };
+    const failure = this.#failure;
+    if (failure === undefined) return { done: true, value: undefined };
+    // Throw the error only once. Later reads report the end of the stream.
+    this.#failure = undefined;
+    throw tracedError(failure, this.#owner.isRead, this.endpoint);
   }
 
   return(): Promise<IteratorResult<Response, undefined>> {
+    const isAwaited = this.#readers.length > 0;
     this.cancel();
     this.#waiting = [];
-    this.#end = { error: undefined };
+    // A pending read throws CANCELED, and later reads report the end of the stream.
+    if (!isAwaited) this.#failure = undefined;
     return Promise.resolve({ done: true, value: undefined });
   }
 
@@ -124,7 +123,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     }
     const reader = this.#readers.shift();
     if (reader !== undefined) {
-      reader.resolve({ done: false, value: message });
+      reader(message);
       return;
     }
     this.#waiting.push(message);
@@ -134,13 +133,9 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   }
 
   #onEnd(failure: CallFailure | undefined): void {
-    const error = failure === undefined ? undefined : clientError(failure, this.#owner.isRead, this.endpoint);
-    const [first, ...others] = this.#readers;
-    this.#readers = [];
-    this.#end = { error: first === undefined ? error : undefined };
-    if (error === undefined) first?.resolve({ done: true, value: undefined });
-    else first?.reject(error);
-    for (const reader of others) reader.resolve({ done: true, value: undefined });
+    this.#isOver = true;
+    this.#failure = failure;
+    for (const reader of this.#readers.splice(0)) reader(undefined);
     this.#release();
     this.#owner.onClose(failure);
   }

@@ -14,34 +14,43 @@ export type Token = string | undefined;
 
 export class Tokens {
   readonly #fetch: ((connection: Connection) => Promise<Token>) | undefined;
-  #token: Promise<Token> | undefined;
-  #isFetching = false;
+  #current: Token;
+  #isKnown: boolean;
+  #fetching: Promise<void> | undefined;
 
   /** `fetch` is the function that requests a new auth token. Pass undefined for a client without credentials. */
   constructor(fetch: ((connection: Connection) => Promise<Token>) | undefined) {
     this.#fetch = fetch;
+    this.#isKnown = fetch === undefined;
   }
 
-  /** Returns the token. If fetching it fails, the next call tries again. */
-  get(connection: Connection): Promise<Token> {
-    if (this.#fetch === undefined) return Promise.resolve(undefined);
-    if (this.#token === undefined) {
-      this.#isFetching = true;
-      this.#token = this.#fetch(connection).finally(() => {
-        this.#isFetching = false;
+  /** The token that was fetched last. */
+  get current(): Token {
+    return this.#current;
+  }
+
+  /** Whether `current` can be used. If not, await fetch() first. */
+  get isKnown(): boolean {
+    return this.#isKnown;
+  }
+
+  /** Fetches a token, once for all calls that wait for it. If fetching fails, the next call tries again. */
+  async fetch(connection: Connection): Promise<void> {
+    this.#fetching ??= this.#fetch?.(connection)
+      .finally(() => {
+        this.#fetching = undefined;
+      })
+      .then((token) => {
+        this.#current = token;
+        this.#isKnown = true;
       });
-      this.#token.catch(() => {
-        this.#token = undefined;
-      });
-    }
-    return this.#token;
+    await this.#fetching;
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renew(error: EtcdErrorName | undefined): boolean {
     if (this.#fetch === undefined || !TOKEN_ERRORS.has(error)) return false;
-    // Many calls may fail with the same stale token. If a new token is already being fetched, do not start another fetch.
-    if (!this.#isFetching) this.#token = undefined;
+    this.#isKnown = false;
     return true;
   }
 }

@@ -1,6 +1,6 @@
 /** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost. */
-import type { OutgoingHttpHeaders } from 'node:http2';
-import { type Request, Session, type SessionOwner } from './session.js';
+import type { CallOwner, GrpcCall, Request } from './grpc-call.js';
+import { Session, type SessionOwner } from './session.js';
 
 export class Connection {
   readonly origin: string;
@@ -30,10 +30,9 @@ export class Connection {
     return this.#opening;
   }
 
-  /** Starts a request. Throws if the connection is not open. */
-  request(headers: OutgoingHttpHeaders, isCanceled: () => boolean): Request {
-    if (this.#session === undefined) throw new Error('the connection is not open');
-    return this.#session.request(headers, isCanceled);
+  /** Starts a call. The connection must be open. */
+  start(request: Request, owner: CallOwner): GrpcCall {
+    return (this.#session as Session).start(request, owner);
   }
 
   /** Ends all requests. Resolves when the sockets are closed. */
@@ -50,7 +49,6 @@ export class Connection {
     this.#sessions.add(session);
     void session.closed.then(() => this.#sessions.delete(session));
     await session.ready;
-    this.#session?.retire();
     this.#session = session;
   }
 }

@@ -19,6 +19,12 @@ export class Endpoints {
     return this.#connections.map(({ origin }) => origin);
   }
 
+  /** Returns the connection that any() or one() would give, if that connection is open already. */
+  ready(origin: string | undefined): Connection | undefined {
+    const connection = origin === undefined ? this.#connections[this.#current] : this.#find(origin);
+    return connection?.isOpen === true ? connection : undefined;
+  }
+
   /** Returns an open connection. Rejects if no endpoint can be reached. */
   any(): Promise<Connection> {
     const current = this.#connections[this.#current] as Connection;
@@ -31,9 +37,11 @@ export class Endpoints {
 
   /** Returns an open connection to one endpoint. */
   async one(origin: string): Promise<Connection> {
-    const known = this.#connections.find((connection) => connection.origin === origin);
-    const connection = known ?? this.#others.get(origin) ?? new Connection(origin, this.#owner);
-    if (known === undefined) this.#others.set(origin, connection);
+    let connection = this.#find(origin);
+    if (connection === undefined) {
+      connection = new Connection(origin, this.#owner);
+      this.#others.set(origin, connection);
+    }
     await connection.open();
     return connection;
   }
@@ -46,6 +54,10 @@ export class Endpoints {
 
   async close(): Promise<void> {
     await Promise.all([...this.#connections, ...this.#others.values()].map((connection) => connection.close()));
+  }
+
+  #find(origin: string): Connection | undefined {
+    return this.#connections.find((connection) => connection.origin === origin) ?? this.#others.get(origin);
   }
 
   async #searchAll(): Promise<Connection> {

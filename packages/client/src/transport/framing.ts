@@ -1,81 +1,105 @@
 /** gRPC message framing. Each frame has a one-byte compression flag, a four-byte length, and then the message. */
+import { Buffer } from 'node:buffer';
+import { readU32 } from '@quorate/grpc/wire';
 import { type Codec, GRPC_PREFIX_BYTES, type MessageInit, Writer } from '@quorate/proto';
+
+/** Largest writer that is kept for the next request. */
+const WRITER_BYTES_MAX = 65_536;
+/** Largest buffer that a small message may keep alive. A message in a larger buffer is copied. */
+const SHARED_BYTES_MAX = 8192;
+/** First size of the buffer for a message that arrives in pieces, and the factor by which that buffer grows. */
+const PARTIAL_BYTES_MIN = 65_536;
+const PARTIAL_GROWTH = 4;
+
+/** The writer that requests share. It is taken away while in use, because a getter in a request could start another call. */
+let spareWriter: Writer | undefined;
 
 /** Encodes a message as a frame. Throws RangeError if it cannot be encoded. */
 export function frameOf<Message>(codec: Codec<Message>, message: MessageInit<Message>): Uint8Array {
-  const writer = new Writer(256);
+  const writer = spareWriter ?? new Writer();
+  spareWriter = undefined;
   const start = writer.beginFrame();
   codec.encodeInto(writer, message);
   writer.endFrame(start);
-  return writer.take();
+  if (writer.capacity > WRITER_BYTES_MAX) return writer.view();
+  const frame = Buffer.allocUnsafe(writer.length);
+  frame.set(writer.view());
+  writer.clear();
+  spareWriter = writer;
+  return frame;
 }
 
 export class FrameError extends Error {
   override readonly name = 'FrameError';
 }
 
-/** Splits received data into messages. */
-export class FrameReader {
-  readonly #bytesMax: number;
-  #chunks: Uint8Array[] = [];
-  #bytes = 0;
-  /** Length of the next message, undefined until its prefix has arrived. */
-  #length: number | undefined;
+export interface MessageSink {
+  /** Receives a message. The callee may keep `bytes`. */
+  message(bytes: Uint8Array): void;
+}
 
-  constructor(bytesMax: number) {
+/** Splits received data into messages. Its memory grows with the bytes that arrive, not with the length that a prefix announces. */
+export class MessageReader {
+  readonly #bytesMax: number;
+  readonly #sink: MessageSink;
+  /** Length of the next message, or -1 until its prefix is complete. */
+  #length = -1;
+  /** The incomplete prefix or message, and the number of its bytes that have arrived. */
+  #partial: Buffer | undefined;
+  #partialBytes = 0;
+
+  constructor(bytesMax: number, sink: MessageSink) {
     this.#bytesMax = bytesMax;
+    this.#sink = sink;
   }
 
   /** True if no partial message is buffered. */
   get isEmpty(): boolean {
-    return this.#bytes === 0 && this.#length === undefined;
+    return this.#length < 0 && this.#partialBytes === 0;
   }
 
-  /** Calls `take` for each complete message. Throws FrameError if a message is compressed or too large. */
-  push(chunk: Uint8Array, take: (message: Uint8Array) => void): void {
-    this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
-    for (;;) {
-      if (this.#length === undefined) {
-        if (this.#bytes < GRPC_PREFIX_BYTES) return;
-        this.#length = this.#lengthOf(this.#cut(GRPC_PREFIX_BYTES));
-      }
-      if (this.#bytes < this.#length) return;
-      const message = this.#cut(this.#length);
-      this.#length = undefined;
-      take(message);
+  /** Delivers each complete message. `bytes` must not change afterwards. Throws FrameError if a message is compressed or too large. */
+  push(bytes: Buffer, start: number, end: number): void {
+    for (let at = start; at < end || this.#length === 0; ) {
+      const wanted = this.#length < 0 ? GRPC_PREFIX_BYTES : this.#length;
+      const from = at;
+      at = Math.min(end, at + wanted - this.#partialBytes);
+      if (at - from === wanted) this.#take(bytes, from);
+      else this.#gather(bytes, from, at, wanted);
     }
   }
 
-  #lengthOf(prefix: Uint8Array): number {
-    const [compressed = 0, a = 0, b = 0, c = 0, d = 0] = prefix;
-    if (compressed !== 0) throw new FrameError('the response is compressed, which the client did not ask for');
-    const length = ((a << 24) | (b << 16) | (c << 8) | d) >>> 0;
+  #gather(bytes: Buffer, start: number, end: number, wanted: number): void {
+    const total = this.#partialBytes + end - start;
+    let partial = this.#partial;
+    if (partial === undefined || partial.length < total) {
+      partial = Buffer.allocUnsafeSlow(Math.min(wanted, Math.max(PARTIAL_BYTES_MIN, total * PARTIAL_GROWTH)));
+      this.#partial?.copy(partial, 0, 0, this.#partialBytes);
+    }
+    bytes.copy(partial, this.#partialBytes, start, end);
+    const isComplete = total === wanted;
+    this.#partial = isComplete ? undefined : partial;
+    this.#partialBytes = isComplete ? 0 : total;
+    if (isComplete) this.#take(partial, 0);
+  }
+
+  /** Takes the complete prefix or message that begins at `start`. */
+  #take(bytes: Buffer, start: number): void {
+    const length = this.#length;
+    if (length < 0) {
+      this.#length = this.#lengthAt(bytes, start);
+      return;
+    }
+    this.#length = -1;
+    const { buffer } = bytes;
+    const view = new Uint8Array(buffer, bytes.byteOffset + start, length);
+    this.#sink.message(buffer.byteLength > Math.max(SHARED_BYTES_MAX, 2 * length) ? view.slice() : view);
+  }
+
+  #lengthAt(bytes: Buffer, start: number): number {
+    if (bytes[start] !== 0) throw new FrameError('the response is compressed, which the client did not ask for');
+    const length = readU32(bytes, start + 1);
     if (length > this.#bytesMax) throw new FrameError(`the response has ${length} bytes, more than ${this.#bytesMax}`);
     return length;
-  }
-
-  /** Returns the next bytes, copying only if they span several chunks. */
-  #cut(length: number): Uint8Array {
-    this.#bytes -= length;
-    const [first] = this.#chunks;
-    if (first !== undefined && first.length >= length) {
-      if (first.length === length) this.#chunks.shift();
-      else this.#chunks[0] = first.subarray(length);
-      return first.subarray(0, length);
-    }
-    const bytes = new Uint8Array(length);
-    let at = 0;
-    let used = 0;
-    while (at < length) {
-      const chunk = this.#chunks[used] as Uint8Array;
-      const part = chunk.subarray(0, length - at);
-      bytes.set(part, at);
-      at += part.length;
-      if (part.length === chunk.length) used += 1;
-      else this.#chunks[used] = chunk.subarray(part.length);
-    }
-    this.#chunks = this.#chunks.slice(used);
-    return bytes;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A gRPC call on an HTTP/2 stream. The call sends frames, receives messages and always ends with exactly one status.
+ * A gRPC call on an HTTP/2 stream. The call queues frames, receives messages and always ends with exactly one status.
  *
  * A failed call counts as unsent, and is safe to retry, in three cases:
  *
@@ -7,197 +7,205 @@
  * - The server refused the stream.
  * - The server sent a GOAWAY saying that it will not process the stream (RFC 9113 section 8.7).
  */
-import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from 'node:http2';
+import { Buffer } from 'node:buffer';
+import { FRAME_BYTES_DEFAULT, Inbox } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
-import type { Connection } from './connection.js';
-import { FrameError, FrameReader } from './framing.js';
-import { afterReading } from './patience.js';
-import type { Request } from './session.js';
+import { FrameError, MessageReader, type MessageSink } from './framing.js';
+import type { RequestHead } from './request-headers.js';
+import { type ResponseHead, type Status, statusOfHttp } from './response-headers.js';
 
-export interface GrpcCallOptions {
-  readonly path: string;
-  readonly metadata: Readonly<Record<string, string>>;
-  /** Timeout in milliseconds, or undefined for none. */
-  readonly timeoutMs: number | undefined;
-  readonly messageBytesMax: number;
-  /** Returns whether the call has been canceled. Checked just before the call's data is sent. */
-  readonly isCanceled: () => boolean;
+/** Flow-control window of each response. It bounds the bytes that a paused call holds. */
+export const STREAM_WINDOW_BYTES: number = 1024 * 1024;
+/** send() asks its caller to wait once this many bytes are queued. */
+const QUEUED_BYTES_HIGH = 65_536;
+
+/** Work that a deadline or a signal can end. */
+export interface Interruptible {
+  cancel(grpcCode: number, message: string, cause?: unknown): void;
 }
 
-export interface GrpcCallOwner {
-  /** Called for each received message. The callee may keep `bytes`. */
-  message(bytes: Uint8Array): void;
+/** The deadline and the signal of a call. */
+export interface CallLimits {
+  /** Time of the deadline, in milliseconds of performance.now(). Infinity if there is none. */
+  readonly deadlineMs: number;
+  /** Sets the work that is canceled when a limit is reached. */
+  interruptWith(work: Interruptible): void;
+  /** Cancels that work now if the signal is aborted or the deadline has passed. */
+  check(nowMs: number): void;
+}
+
+export interface Request extends RequestHead {
+  readonly limits: CallLimits;
+}
+
+export interface CallOwner extends MessageSink {
   /** Called once, at the end. `failure` is undefined if the call succeeded. */
   end(failure: CallFailure | undefined): void;
+  /** Called when all queued frames have been written. */
+  drained?(): void;
 }
 
-/** Matches metadata keys that are reserved for gRPC and HTTP. */
-const RESERVED = /^(?::|grpc-|te$|content-type$|connection$)/;
+/** The side of a session that carries calls. */
+export interface Carrier {
+  /** Schedules the sending of the call's queued frames, or of its half-close. */
+  wake(call: GrpcCall): void;
+  /** Lets the server send `bytes` more on the call's stream. */
+  credit(call: GrpcCall, bytes: number): void;
+  /** Forgets a call that has ended, and resets its stream if that is still open. */
+  release(call: GrpcCall): void;
+}
 
-export class GrpcCall {
-  readonly #request: Request;
-  readonly #stream: ClientHttp2Stream;
-  readonly #owner: GrpcCallOwner;
-  readonly #frames: FrameReader;
-  #stopTimer: (() => void) | undefined;
-  #status: { readonly code: number; readonly message: string } | undefined;
-  #problem: CallFailure | undefined;
-  #isOver = false;
+export class GrpcCall implements Interruptible, MessageSink {
+  readonly request: Request;
+  /** The stream's id, or 0 until the headers have been written. */
+  id = 0;
+  /** Bytes that the server allows on this stream. */
+  sendWindow = 0;
+  /** Frames that wait to be written, and their total size. */
+  readonly outbox: Uint8Array[] = [];
+  queuedBytes = 0;
+  /** Whether the request ends after the frames in `outbox`. */
+  isEnding = false;
+  isLocalClosed = false;
+  isRemoteClosed = false;
+  isOver = false;
+  readonly #carrier: Carrier;
+  readonly #owner: CallOwner;
+  readonly #messages: MessageReader;
+  #hasHeaders = false;
+  /** Received bytes that have not been given back to the server's window. */
+  #uncreditedBytes = 0;
+  #isPaused = false;
+  /** Data that arrived while the call was paused. */
+  #held: Inbox | undefined;
 
-  /** Starts the call. Throws if the connection is not open. */
-  constructor(connection: Connection, options: GrpcCallOptions, owner: GrpcCallOwner) {
+  constructor(carrier: Carrier, request: Request, owner: CallOwner, messageBytesMax: number) {
+    this.#carrier = carrier;
+    this.request = request;
     this.#owner = owner;
-    this.#frames = new FrameReader(options.messageBytesMax);
-    this.#request = connection.request(headersOf(options), options.isCanceled);
-    const { stream } = this.#request;
-    this.#stream = stream;
-    stream.on('response', (headers) => this.#onResponse(headers));
-    stream.on('trailers', (trailers) => this.#readStatus(trailers));
-    stream.on('data', (chunk: Buffer) => this.#onData(chunk));
-    stream.on('error', (error: Error) => {
-      this.#problem ??= this.#lost(error.message, error);
-    });
-    stream.once('close', () => this.#onClose());
-    const { timeoutMs } = options;
-    if (timeoutMs !== undefined) {
-      const message = `no response within ${Math.ceil(timeoutMs)} ms`;
-      this.#stopTimer = afterReading(timeoutMs, () => this.cancel(GRPC_CODES.DEADLINE_EXCEEDED, message));
-    }
+    this.#messages = new MessageReader(messageBytesMax, this);
   }
 
-  /** Sends a frame. Returns false if the caller should wait for onDrain(). */
+  // Methods for the owner.
+
+  /** Queues a frame. Returns false if the caller should wait for `drained`. */
   send(frame: Uint8Array): boolean {
-    return this.#stream.destroyed || this.#stream.writableEnded || this.#stream.write(frame);
+    if (this.isOver || this.isEnding) return true;
+    this.outbox.push(frame);
+    this.queuedBytes += frame.length;
+    this.#carrier.wake(this);
+    return this.queuedBytes < QUEUED_BYTES_HIGH;
   }
 
-  onDrain(listener: () => void): void {
-    this.#stream.on('drain', listener);
+  /** Ends this side of the stream. Responses may still arrive. */
+  halfClose(): void {
+    if (this.isOver || this.isEnding) return;
+    this.isEnding = true;
+    this.#carrier.wake(this);
   }
 
-  /** Ends this side of the stream, after an optional last frame. Responses may still arrive. */
-  halfClose(frame?: Uint8Array): void {
-    if (this.#stream.destroyed || this.#stream.writableEnded) return;
-    if (frame === undefined) this.#stream.end();
-    else this.#stream.end(frame);
-  }
-
-  /** Cancels the call locally and on the server. Drops received messages that have not been delivered yet. */
+  /** Cancels the call locally and on the server. Drops unsent frames, and received messages that have not been delivered yet. */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
-    if (this.#isOver) return;
-    // Close the stream first. Closing flushes any buffered data, which can change whether #stage() reports the request as sent.
-    this.#stream.close(constants.NGHTTP2_CANCEL);
-    this.#problem = { grpcCode, message, stage: this.#stage(), cause };
-    this.#finish();
+    this.#finish({ grpcCode, message, stage: this.id === 0 ? 'unsent' : 'sent', cause });
   }
 
+  /** Stops delivering messages after the current DATA frame. The server must stop too, once it has used up the window. */
   pause(): void {
-    this.#stream.pause();
+    this.#isPaused = true;
   }
 
   resume(): void {
-    this.#stream.resume();
+    this.#isPaused = false;
+    while (this.#held !== undefined && !this.#isPaused) this.#readHeld(this.#held);
+    this.#credit();
   }
 
-  #onResponse(headers: IncomingHttpHeaders & { readonly ':status'?: number | undefined }): void {
-    const status = headers[':status'] ?? 0;
-    if (headers['grpc-status'] !== undefined) {
-      this.#readStatus(headers);
-      // The server has sent its final status and reads no more of the request. Destroy the stream, or the rest of the request would wait
-      // forever for flow-control credit.
-      if (!this.#stream.writableFinished) this.#stream.destroy();
-    } else if (status !== 200 || !String(headers['content-type']).startsWith('application/grpc')) {
-      const code = CODES_BY_HTTP_STATUS.get(status) ?? GRPC_CODES.UNKNOWN;
-      this.#status = { code, message: `HTTP status ${status} instead of a gRPC response` };
-      this.#stream.close(constants.NGHTTP2_CANCEL);
+  // Methods for the session.
+
+  drained(): void {
+    this.#owner.drained?.();
+  }
+
+  receiveHeaders({ httpStatus, isGrpc, status }: ResponseHead, isLast: boolean): void {
+    this.isRemoteClosed = isLast;
+    if (status !== undefined && (isLast || status.grpcCode !== GRPC_CODES.OK)) return this.#conclude(status);
+    if (this.#hasHeaders) return this.#conclude(NO_STATUS);
+    // An informational response, such as 100, precedes the real headers.
+    if (httpStatus >= 100 && httpStatus < 200 && !isLast) return;
+    if (httpStatus !== 200 || !isGrpc) return this.#conclude(statusOfHttp(httpStatus));
+    this.#hasHeaders = true;
+    if (isLast) this.lose('the stream ended without a status');
+  }
+
+  /** Takes a DATA frame. `frameBytes` includes the padding, which counts towards the window. */
+  receiveData(bytes: Buffer, start: number, end: number, frameBytes: number, isLast: boolean): void {
+    this.isRemoteClosed = isLast;
+    this.#uncreditedBytes += frameBytes;
+    if (!this.#hasHeaders) return this.cancel(GRPC_CODES.INTERNAL, 'the server sent data before its headers');
+    if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) {
+      return this.cancel(GRPC_CODES.INTERNAL, 'the server sent more than flow control allows');
     }
+    if (this.#isPaused) (this.#held ??= new Inbox()).append(bytes, start, end);
+    else this.#read(bytes, start, end);
+    if (isLast) this.lose('the stream ended without a status');
+    else this.#credit();
   }
 
-  #readStatus(headers: IncomingHttpHeaders): void {
-    const code = Number(headers['grpc-status'] ?? GRPC_CODES.UNKNOWN);
-    this.#status = { code, message: decodeMessage(String(headers['grpc-message'] ?? '')) };
+  /** Ends a call whose stream or connection is gone. */
+  lose(reason: string, cause?: unknown): void {
+    this.cancel(GRPC_CODES.UNAVAILABLE, `connection lost: ${reason}`, cause);
   }
 
-  #onData(chunk: Uint8Array): void {
-    if (this.#isOver) return;
+  /** Ends a call that the server promises not to have processed. A response that has begun disproves the promise. */
+  refuse(reason: string): void {
+    const stage = this.#hasHeaders ? 'sent' : 'unsent';
+    this.#finish({ grpcCode: GRPC_CODES.UNAVAILABLE, message: `connection lost: ${reason}`, stage });
+  }
+
+  message(bytes: Uint8Array): void {
+    if (!this.isOver) this.#owner.message(bytes);
+  }
+
+  #read(bytes: Buffer, start: number, end: number): void {
     try {
-      this.#frames.push(chunk, (message) => {
-        if (!this.#isOver) this.#owner.message(message);
-      });
+      this.#messages.push(bytes, start, end);
     } catch (error) {
       if (!(error instanceof FrameError)) throw error;
       this.cancel(GRPC_CODES.RESOURCE_EXHAUSTED, error.message);
     }
   }
 
-  #onClose(): void {
-    const status = this.#status;
-    if (status === undefined) {
-      this.#problem ??= this.#lost('the stream ended without a status', undefined);
-    } else if (status.code !== GRPC_CODES.OK) {
-      this.#problem = { grpcCode: status.code, message: status.message, stage: 'answered' };
-    } else if (!this.#frames.isEmpty) {
-      this.#problem = { grpcCode: GRPC_CODES.INTERNAL, message: 'the response ended within a message', stage: 'sent' };
-    } else {
-      // Ignore any stream reset, because the server has already sent its status. A server may reset the stream at that point just to stop
-      // the client's upload.
-      this.#problem = undefined;
-    }
-    this.#finish();
+  /** Reads one frame's worth of the held data. The data is copied, because the inbox overwrites its buffer. */
+  #readHeld(held: Inbox): void {
+    const piece = Buffer.allocUnsafeSlow(Math.min(held.to - held.from, FRAME_BYTES_DEFAULT));
+    held.from += held.buffer.copy(piece, 0, held.from, held.to);
+    if (held.from === held.to) this.#held = undefined;
+    this.#read(piece, 0, piece.length);
   }
 
-  #lost(message: string, cause: unknown): CallFailure {
-    return { grpcCode: GRPC_CODES.UNAVAILABLE, message: `connection lost: ${message}`, stage: this.#stage(), cause };
+  #credit(): void {
+    if (this.#uncreditedBytes < STREAM_WINDOW_BYTES / 2 || this.#isPaused || this.isOver) return;
+    this.#carrier.credit(this, this.#uncreditedBytes);
+    this.#uncreditedBytes = 0;
   }
 
-  #stage(): 'unsent' | 'sent' {
-    const isRefused = this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    return isRefused || !this.#request.hasLeft ? 'unsent' : 'sent';
+  /** Ends the call with the server's status, after all messages that came before the status. */
+  #conclude({ grpcCode, message }: Status): void {
+    while (this.#held !== undefined) this.#readHeld(this.#held);
+    if (grpcCode !== GRPC_CODES.OK) this.#finish({ grpcCode, message, stage: 'answered' });
+    else if (this.#messages.isEmpty) this.#finish(undefined);
+    else this.cancel(GRPC_CODES.INTERNAL, 'the response ended within a message');
   }
 
-  #finish(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#stopTimer?.();
-    this.#owner.end(this.#problem);
-  }
-}
-
-/** Maps HTTP statuses to gRPC status codes, as specified in gRPC's http-grpc-status-mapping.md. */
-const CODES_BY_HTTP_STATUS: ReadonlyMap<number, number> = new Map([
-  [400, GRPC_CODES.INTERNAL],
-  [401, GRPC_CODES.UNAUTHENTICATED],
-  [403, GRPC_CODES.PERMISSION_DENIED],
-  [404, GRPC_CODES.UNIMPLEMENTED],
-  [429, GRPC_CODES.UNAVAILABLE],
-  [502, GRPC_CODES.UNAVAILABLE],
-  [503, GRPC_CODES.UNAVAILABLE],
-  [504, GRPC_CODES.UNAVAILABLE],
-]);
-
-function headersOf({ path, metadata, timeoutMs }: GrpcCallOptions): Record<string, string> {
-  const own = Object.entries(metadata).map(([name, value]) => [name.toLowerCase(), value] as const);
-  return {
-    ...Object.fromEntries(own.filter(([name]) => !RESERVED.test(name))),
-    ':method': 'POST',
-    ':path': path,
-    'content-type': 'application/grpc',
-    te: 'trailers',
-    ...(timeoutMs === undefined ? {} : { 'grpc-timeout': grpcTimeout(timeoutMs) }),
-  };
-}
-
-/** Returns the timeout in gRPC's format, which has at most eight digits and a unit. */
-function grpcTimeout(timeoutMs: number): string {
-  const wholeMs = Math.max(1, Math.ceil(timeoutMs));
-  return wholeMs < 100_000_000 ? `${wholeMs}m` : `${Math.ceil(wholeMs / 1000)}S`;
-}
-
-/** Decodes percent-encoded UTF-8. Returns malformed input unchanged. */
-function decodeMessage(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
+  #finish(failure: CallFailure | undefined): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    this.#held = undefined;
+    if (this.queuedBytes > 0) this.outbox.length = 0;
+    this.#carrier.release(this);
+    this.#owner.end(failure);
   }
 }
+
+const NO_STATUS: Status = { grpcCode: GRPC_CODES.UNKNOWN, message: 'the response has trailers without a status' };

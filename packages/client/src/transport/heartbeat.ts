@@ -7,6 +7,8 @@ import type { Settings } from '../arguments/client-options.js';
 export interface HeartbeatOwner {
   /** Returns the number of bytes received so far. */
   bytesRead(): number;
+  /** Returns whether the connection has calls. An idle connection is not pinged. */
+  isBusy(): boolean;
   ping(): void;
   giveUp(): void;
 }
@@ -37,8 +39,12 @@ export class Heartbeat {
     this.#answerChecksMax = Math.ceil(keepAliveTimeoutMs / this.#checkMs);
   }
 
-  /** Starts monitoring when the connection becomes active. After a long idle period, pings immediately to detect a dropped connection. */
+  /**
+   * Monitors the connection until a check finds it idle, so that calls in quick succession share one timer. After a long idle period, pings
+   * immediately to detect a dropped connection.
+   */
   start(): void {
+    if (this.#timer !== undefined) return;
     this.#bytesRead = this.#owner.bytesRead();
     this.#silentChecks = 0;
     this.#isPinged = false;
@@ -50,10 +56,12 @@ export class Heartbeat {
 
   stop(): void {
     clearInterval(this.#timer);
+    this.#timer = undefined;
     this.#idleSinceMs = performance.now();
   }
 
   #check(): void {
+    if (!this.#owner.isBusy()) return this.stop();
     const bytesRead = this.#owner.bytesRead();
     if (bytesRead !== this.#bytesRead) {
       this.#bytesRead = bytesRead;

@@ -2,6 +2,10 @@
  * Timers for network timeouts. After the process was busy or paused, Node.js runs due timers before it reads received data. A plain timer
  * could then close a connection even though the response has already arrived.
  */
+import timers from 'node:timers';
+
+/** The real setImmediate(). A program's tests may install fake timers, which must not stop the client from sending. */
+export const afterPolling: (callback: () => void) => unknown = timers.setImmediate;
 
 const STEPS = 5;
 
@@ -18,16 +22,4 @@ export function afterListening(durationMs: number, callback: () => void): () => 
     callback();
   }, durationMs / STEPS);
   return () => clearInterval(timer);
-}
-
-/** Like setTimeout(), but lets pending socket data be read before the callback runs. Returns a function that cancels the timer. */
-export function afterReading(durationMs: number, callback: () => void): () => void {
-  let reading: NodeJS.Immediate | undefined;
-  const timer = setTimeout(() => {
-    reading = setImmediate(callback);
-  }, durationMs);
-  return () => {
-    clearTimeout(timer);
-    clearImmediate(reading);
-  };
 }

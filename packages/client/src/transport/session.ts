@@ -1,259 +1,273 @@
 /**
- * An HTTP/2 session with an endpoint.
+ * An HTTP/2 session with an endpoint: the socket and its life, from the preface to the close.
  *
  * No request is sent until the server's SETTINGS frame arrives. If the endpoint turns out not to speak HTTP/2, every request can therefore
- * be retried safely at another endpoint.
+ * be retried safely at another endpoint. An open session keeps the process alive only while it has calls.
  */
-import { type ClientHttp2Session, type ClientHttp2Stream, connect, type OutgoingHttpHeaders } from 'node:http2';
-import { connect as connectPlainly, isIP, type Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectSecurely, type TLSSocket } from 'node:tls';
+import type { Socket } from 'node:net';
+import {
+  CLIENT_PREFACE,
+  ConnectionError,
+  ControlWriter,
+  ErrorCode,
+  FRAME_BYTES_DEFAULT,
+  FrameReader,
+  INITIAL_WINDOW_BYTES,
+  Output,
+  OutputPool,
+  PING_BYTES,
+  Setting,
+  STREAM_ID_MAX,
+  settingsPayload,
+} from '@quorate/grpc/wire';
 import type { Settings } from '../arguments/client-options.js';
 import type { Security } from '../arguments/tls-options.js';
-import { Gate } from './gate.js';
+import { certificateRefusal, dial, explained, HTTPS_ADVICE } from './dial.js';
+import { type CallOwner, type Carrier, GrpcCall, type Request, STREAM_WINDOW_BYTES } from './grpc-call.js';
 import { Heartbeat } from './heartbeat.js';
-import { afterListening } from './patience.js';
+import { afterListening, afterPolling } from './patience.js';
+import { Receiver, SESSION_WINDOW_BYTES } from './receiver.js';
+import { RequestEncoder } from './request-headers.js';
+import { HEADER_BYTES_MAX } from './response-headers.js';
+import { Sender } from './sender.js';
 
-/** HTTP/2 flow control windows in bytes, per stream and per connection. */
-const STREAM_WINDOW_BYTES = 1024 * 1024;
-const SESSION_WINDOW_BYTES = 16 * 1024 * 1024;
-/** Memory limit of an HTTP/2 session. The Node.js default of 10 MB is too low for a few thousand streams. */
-const SESSION_MEMORY_MEGABYTES = 256;
-/** Idle time before TCP starts sending keep-alive probes. The probes stop routers from dropping the connection. */
-const TCP_KEEP_ALIVE_MS = 15_000;
+/** Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read can reach it. */
+const UNWRITTEN_BYTES_MAX = 1024 * 1024;
+/** Number of calls after which a session has used all stream ids. Only odd ids are the client's. */
+const SESSION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
+
+const POOL = new OutputPool();
+const NO_BYTES = new Uint8Array(0);
+const SETTINGS = settingsPayload([
+  [Setting.enablePush, 0],
+  [Setting.initialWindowSize, STREAM_WINDOW_BYTES],
+  [Setting.maxHeaderListSize, HEADER_BYTES_MAX],
+]);
 
 export interface SessionOwner {
   readonly settings: Settings;
   readonly security: Security;
   readonly leaseClock: LeaseClock;
+  /** Number of calls after which a new session takes over. Tests lower it. */
+  readonly sessionCallsMax?: number;
 }
 
 /** Tracks when the client's leases expire. A call that uses a lease's abort signal must not be sent after that lease has expired. */
 export interface LeaseClock {
-  /** Whether the client has ever been granted a lease. */
-  readonly hasLeases: boolean;
-  /** Aborts the signal of each expired lease. Returns the total number of leases that have expired so far. */
-  endExpired(): number;
+  /** Aborts the signal of each expired lease. */
+  endExpired(): unknown;
 }
 
-export class Request {
-  readonly stream: ClientHttp2Stream;
-  readonly isCanceled: () => boolean;
-  /**
-   * True once this request's data has reached the socket, after the last-moment check for expired leases (gate.ts). In a session without
-   * that check, the flag is true from the start.
-   */
-  hasPassed: boolean;
-  readonly #gate: Gate | undefined;
-
-  constructor(stream: ClientHttp2Stream, isCanceled: () => boolean, gate: Gate | undefined) {
-    this.stream = stream;
-    this.isCanceled = isCanceled;
-    this.hasPassed = gate === undefined;
-    this.#gate = gate;
-  }
-
-  /**
-   * True if the request may have been sent. This is so in two cases:
-   *
-   * - The request's data has passed the last-moment check for expired leases (gate.ts).
-   * - The session has buffered data that is certain to be written, and that data may include the request.
-   */
-  get hasLeft(): boolean {
-    return this.hasPassed || this.#gate?.isBusy === true;
-  }
-}
-
-export class Session {
+export class Session implements Carrier {
   /** Resolves when requests can be sent. Rejects after the connect timeout. */
   readonly ready: Promise<void>;
   /** Resolves when the socket is closed. */
   readonly closed: Promise<void>;
-  readonly #headers: OutgoingHttpHeaders;
   readonly #owner: SessionOwner;
   readonly #socket: Socket;
+  readonly #output: Output;
+  readonly #control: ControlWriter;
+  readonly #sender: Sender;
+  readonly #receiver: Receiver;
+  readonly #reader: FrameReader;
   readonly #heartbeat: Heartbeat;
-  readonly #isGated: boolean;
-  #gate: Gate | undefined;
-  readonly #requests = new Set<Request>();
-  /** Requests that have started since the last socket write. */
-  #waiting: Request[] = [];
-  #leasesEnded = 0;
-  #http2: ClientHttp2Session | undefined;
-  #isReady = false;
+  /** `retired`: the session takes no new calls, and closes when its last call ends. */
+  #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
+  #callCount = 0;
+  #callsLeft: number;
+  #bytesRead = 0;
+  #isAwaitingSocket = false;
+  /** Whether a call has queued something since the last write began. */
+  #isWoken = false;
+  /** The reason to report if the socket closes now. */
   #problem: Error;
+  #onReady: () => void = () => undefined;
 
   constructor(origin: string, owner: SessionOwner) {
+    const { settings, security } = owner;
+    const { socket, isSecure, authority } = dial(origin, security);
     this.#owner = owner;
+    this.#socket = socket;
+    this.#callsLeft = owner.sessionCallsMax ?? SESSION_CALLS_MAX;
     this.#problem = new Error(`no HTTP/2 at ${origin}; ${HTTPS_ADVICE}`);
-    const { settings, security, leaseClock } = owner;
-    this.#isGated = leaseClock.hasLeases;
-    const { isSecure, host, port, authority } = addressOf(origin, security);
-    this.#headers = { ':authority': authority, ':scheme': isSecure ? 'https' : 'http' };
-    this.#socket = isSecure ? dialSecurely(host, port, security) : connectPlainly({ host, port });
-    this.#socket.setNoDelay(true);
-    this.#socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+    this.#output = new Output(socket, { pool: POOL, scheduleFlush: () => afterPolling(this.#flush) }, Infinity);
+    this.#control = new ControlWriter(this.#output);
+    this.#sender = new Sender(this.#output, new RequestEncoder(isSecure, authority));
+    this.#receiver = new Receiver(
+      { ready: () => this.#open(), goneAway: (lastStreamId, reason) => this.#goneAway(lastStreamId, reason) },
+      this.#sender,
+      this.#control,
+    );
+    this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
     this.#heartbeat = new Heartbeat(
       {
-        bytesRead: () => this.#socket.bytesRead,
-        ping: () => {
-          if (this.#http2?.destroyed === false) this.#http2.ping(() => undefined);
-        },
+        bytesRead: () => this.#bytesRead,
+        isBusy: () => this.#callCount > 0,
+        ping: () => this.#control.ping(new Uint8Array(PING_BYTES), false),
         giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
       },
       settings,
     );
-    this.#socket.on('error', (error: Error) => this.#fail(this.#explained(error)));
+    let isAfterTls = false;
+    socket.once(isSecure ? 'secureConnect' : 'connect', () => {
+      isAfterTls = isSecure;
+      if (isSecure) this.#problem = certificateRefusal(security);
+      this.#greet();
+    });
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    socket.on('error', (error) =>
+      this.#fail(this.#receiver.hasSettings ? error : explained(error, security, isAfterTls)),
+    );
+    socket.once('end', () => this.destroy());
     this.closed = new Promise((resolve) => {
-      this.#socket.once('close', resolve);
+      socket.once('close', () => resolve());
     });
     this.ready = new Promise((resolve, reject) => {
       const stop = afterListening(settings.connectTimeoutMs, () =>
         this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
       );
-      this.#socket.once(isSecure ? 'secureConnect' : 'connect', () => {
-        // With TLS 1.3, the server verifies the client's certificate only after the `secureConnect` event, and disconnects if the
-        // certificate is bad. Store an error now that explains such a disconnect.
-        if (isSecure)
-          this.#problem = new Error(`it closed the connection: ${security.unfitness ?? CERTIFICATE_ADVICE}`);
-        this.#begin(() => {
-          stop();
-          resolve();
-        });
-      });
-      this.#socket.once('close', () => {
+      this.#onReady = () => {
         stop();
-        this.#heartbeat.stop();
-        this.#http2?.destroy();
+        resolve();
+      };
+      socket.once('close', () => {
+        stop();
+        this.destroy();
         reject(this.#problem);
       });
     });
   }
 
-  /**
-   * True if the session accepts new requests. A session that was opened before the client's first lease stops accepting requests once that
-   * lease is granted. Such a session lacks the check for expired leases (gate.ts) that every socket write then needs.
-   */
+  /** True if the session accepts new calls. */
   get isOpen(): boolean {
-    const isSafe = this.#isGated || !this.#owner.leaseClock.hasLeases;
-    return isSafe && this.#http2 !== undefined && !this.#http2.closed && !this.#http2.destroyed;
+    return this.#state === 'open';
   }
 
-  /** Starts a request. Throws if the session is not open. */
-  request(headers: OutgoingHttpHeaders, isCanceled: () => boolean): Request {
-    if (this.#http2 === undefined || !this.isOpen) throw new Error('the connection is not open');
-    const stream = this.#http2.request({ ...this.#headers, ...headers }, { endStream: false });
-    const request = new Request(stream, isCanceled, this.#gate);
-    if (this.#isGated) this.#waiting.push(request);
-    this.#requests.add(request);
-    if (this.#requests.size === 1) this.#heartbeat.start();
-    stream.once('close', () => {
-      this.#requests.delete(request);
-      if (this.#requests.size === 0) this.#heartbeat.stop();
-    });
-    return request;
+  /** Starts a call. The session must be open. */
+  start(request: Request, owner: CallOwner): GrpcCall {
+    const call = new GrpcCall(this, request, owner, this.#owner.settings.messageBytesMax);
+    this.#sender.queued.add(call);
+    this.#output.schedule();
+    this.#callsLeft -= 1;
+    if (this.#callsLeft === 0) this.#state = 'retired';
+    this.#callCount += 1;
+    if (this.#callCount === 1) {
+      this.#socket.ref();
+      this.#heartbeat.start();
+    }
+    return call;
   }
 
-  /** Stops accepting requests, and closes the session once all in-flight requests have ended. */
-  retire(): void {
-    this.#http2?.close();
-  }
-
-  /** Closes the session and ends its requests. */
+  /** Closes the session and ends its calls. */
   destroy(): void {
-    this.#http2?.destroy();
-    this.#socket.destroy();
+    this.#fail(this.#problem);
   }
 
-  /** Replaces cryptic handshake errors with advice on how to fix them. */
-  #explained(error: Error): Error {
-    const { code = '' } = error as NodeJS.ErrnoException;
-    // A server that refuses the client's certificate sends an alert or resets the connection.
-    const unfitness = /ALERT|ECONNRESET|EPIPE/.test(code) ? this.#owner.security.unfitness : undefined;
-    // #problem already explains a disconnect after the TLS handshake, which a reset would hide.
-    const isAfterHandshake = this.#headers[':scheme'] === 'https' && this.#http2 !== undefined;
-    if (isAfterHandshake && !this.#isReady && /ECONNRESET|EPIPE/.test(code)) return this.#problem;
-    const advice = this.#isReady ? undefined : (unfitness ?? ADVICE.get(code));
-    if (advice === undefined) return error;
-    return new Error(advice, { cause: error });
+  wake(call: GrpcCall): void {
+    if (call.id === 0) return;
+    this.#sender.add(call);
+    this.#isWoken = true;
+    this.#output.schedule();
+  }
+
+  credit(call: GrpcCall, bytes: number): void {
+    this.#control.windowUpdate(call.id, bytes);
+  }
+
+  release(call: GrpcCall): void {
+    this.#sender.remove(call);
+    this.#callCount -= 1;
+    if (this.#state === 'closed') return;
+    if (call.id !== 0 && !(call.isLocalClosed && call.isRemoteClosed)) {
+      this.#control.resetStream(call.id, call.isRemoteClosed ? ErrorCode.noError : ErrorCode.cancel);
+    }
+    if (this.#callCount > 0) return;
+    if (this.#state === 'retired') this.destroy();
+    else this.#socket.unref();
+  }
+
+  #greet(): void {
+    if (this.#state === 'closed') return;
+    const block = this.#output.reserve(CLIENT_PREFACE.length);
+    this.#output.offset += CLIENT_PREFACE.copy(block, this.#output.offset);
+    this.#control.settings(SETTINGS);
+    this.#control.windowUpdate(0, SESSION_WINDOW_BYTES - INITIAL_WINDOW_BYTES);
+    this.#output.flush();
+  }
+
+  #open(): void {
+    this.#state = 'open';
+    this.#problem = new Error('the server closed the connection');
+    this.#socket.unref();
+    this.#onReady();
+  }
+
+  #receive(chunk: Buffer): void {
+    this.#bytesRead += chunk.length;
+    try {
+      this.#reader.push(chunk);
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+      return this.#refuse(error);
+    }
+    // The frames may have ended a stream or widened a window.
+    if (this.#sender.hasWork) this.#output.schedule();
+  }
+
+  /** Closes the connection to a server that broke the protocol. */
+  #refuse(error: ConnectionError): void {
+    if (!this.#receiver.hasSettings)
+      return this.#fail(new Error(`this is no HTTP/2; ${HTTPS_ADVICE}`, { cause: error }));
+    this.#control.goAway(0, error.code, error.message);
+    this.#output.flush();
+    this.#fail(new Error(`the server broke the HTTP/2 protocol: ${error.message}`, { cause: error }));
+  }
+
+  readonly #flush = (): void => {
+    const socket = this.#socket;
+    // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
+    const isBackedUp = socket.writableLength > 0;
+    this.#isWoken = false;
+    // After the process was busy or paused, a lease may have expired although its timer has not fired.
+    if (!isBackedUp) this.#owner.leaseClock.endExpired();
+    const isFull = !isBackedUp && this.#sender.fill();
+    this.#output.flush();
+    if (this.#state === 'closed') return;
+    if (isFull || this.#isWoken) this.#output.schedule();
+    else if (socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
+    else if (isBackedUp && this.#sender.hasWork) this.#awaitSocket();
+  };
+
+  /** Schedules a write for the moment when the socket has written all that it holds. */
+  #awaitSocket(): void {
+    if (this.#isAwaitingSocket) return;
+    this.#isAwaitingSocket = true;
+    this.#socket.write(NO_BYTES, () => {
+      this.#isAwaitingSocket = false;
+      this.#output.schedule();
+    });
+  }
+
+  #goneAway(lastStreamId: number, reason: string): void {
+    this.#state = 'retired';
+    this.#problem = new Error(reason);
+    for (const call of this.#calls()) if (call.id === 0 || call.id > lastStreamId) call.refuse(reason);
+    if (this.#callCount === 0) this.destroy();
   }
 
   #fail(problem: Error): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
     this.#problem = problem;
-    this.#http2?.destroy(problem);
+    this.#reader.stop();
+    this.#heartbeat.stop();
+    // The process must live until the `close` event, for which Client.close() waits.
+    this.#socket.ref();
     this.#socket.destroy();
+    for (const call of this.#calls()) call.lose(problem.message, problem);
   }
 
-  #begin(onReady: () => void): void {
-    // A Gate (gate.ts) wraps the socket and stops requests whose lease has expired from being sent. A client without leases skips the Gate,
-    // because Node.js writes faster to a bare socket.
-    if (this.#isGated) this.#gate = new Gate(this.#socket, () => this.#maySend());
-    const http2 = connect('http://localhost', {
-      createConnection: () => this.#gate ?? this.#socket,
-      settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
-      maxSessionMemory: SESSION_MEMORY_MEGABYTES,
-    });
-    this.#http2 = http2;
-    http2.on('error', (error: Error) => this.#fail(this.#explained(error)));
-    http2.once('close', () => this.#socket.destroy());
-    http2.once('connect', () => {
-      if (!http2.destroyed) http2.setLocalWindowSize(SESSION_WINDOW_BYTES);
-    });
-    http2.once('remoteSettings', () => {
-      this.#isReady = true;
-      onReady();
-    });
+  #calls(): readonly GrpcCall[] {
+    return [...this.#sender.streams.values(), ...this.#sender.queued];
   }
-
-  /** Returns false if the data about to be written may include a request whose lease has expired. */
-  #maySend(): boolean {
-    const leasesEnded = this.#owner.leaseClock.endExpired();
-    if (leasesEnded !== this.#leasesEnded) {
-      this.#leasesEnded = leasesEnded;
-      // Check the requests in #waiting too. A request leaves #requests when it ends, but its data may still be buffered for the socket.
-      const leaving = [...this.#waiting, ...this.#requests].filter(isLeaving);
-      if (leaving.some((request) => request.isCanceled())) return false;
-    }
-    for (const request of this.#waiting) request.hasPassed = true;
-    this.#waiting = [];
-    return true;
-  }
-}
-
-function isLeaving({ stream, hasPassed }: Request): boolean {
-  return !hasPassed || stream.writableLength > 0 || (stream.writableEnded && !stream.writableFinished);
-}
-
-const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://';
-const CERTIFICATE_ADVICE = 'it may need a certificate, or another one (tls.certFile and tls.keyFile)';
-const UNKNOWN_CA = 'the certificate of this server is of an unknown CA (tls.caFile)';
-
-/** Troubleshooting hints for errors that occur before the server's first response. */
-const ADVICE: ReadonlyMap<string, string> = new Map([
-  ['ERR_HTTP2_ERROR', `this is no HTTP/2; ${HTTPS_ADVICE}`],
-  ['ERR_SSL_WRONG_VERSION_NUMBER', 'this server does not use TLS: the endpoint begins with http://'],
-  ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', CERTIFICATE_ADVICE],
-  ['INVALID_PURPOSE', 'the certificate of this server is not for servers: its extended key usage lacks serverAuth'],
-  ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],
-  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
-  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],
-]);
-
-interface Address {
-  readonly isSecure: boolean;
-  readonly host: string;
-  readonly port: number;
-  /** The `:authority` header. Omits an IPv6 zone ID, which is meaningful only on this machine. */
-  readonly authority: string;
-}
-
-function addressOf(origin: string, { servername }: ConnectionOptions): Address {
-  const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
-  const name = servername ?? (bracketed === undefined ? plain : `[${bracketed.replace(/%.*/, '')}]`);
-  return { isSecure: scheme === 'https', host: bracketed ?? plain, port: Number(port), authority: `${name}:${port}` };
-}
-
-function dialSecurely(host: string, port: number, security: ConnectionOptions): TLSSocket {
-  // SNI allows only host names, not IP addresses.
-  const name = isIP(host) === 0 ? { servername: host } : {};
-  return connectSecurely({ ALPNProtocols: ['h2'], ...name, ...security, host, port });
 }

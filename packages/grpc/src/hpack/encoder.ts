@@ -18,7 +18,8 @@ const SIZE_UPDATE_ZERO = Uint8Array.of(0x20);
 const NEWEST = 0x80 | (STATIC_ENTRIES + 1);
 const SECOND = 0x80 | (STATIC_ENTRIES + 2);
 
-function integer(bytes: number[], value: number, prefixBits: number, pattern: number): void {
+/** Appends an integer whose first byte has `pattern` above its low `prefixBits` bits (RFC 7541 5.1). */
+export function pushInteger(bytes: number[], value: number, prefixBits: number, pattern: number): void {
   const mask = (1 << prefixBits) - 1;
   if (value < mask) {
     bytes.push(pattern | value);
@@ -30,8 +31,9 @@ function integer(bytes: number[], value: number, prefixBits: number, pattern: nu
   bytes.push(rest);
 }
 
-function string(bytes: number[], value: string): void {
-  integer(bytes, value.length, 7, 0);
+/** Appends a latin1 string without Huffman coding (RFC 7541 5.2). */
+export function pushString(bytes: number[], value: string): void {
+  pushInteger(bytes, value.length, 7, 0);
   for (let at = 0; at < value.length; at++) bytes.push(value.charCodeAt(at) & 0xff);
 }
 
@@ -40,24 +42,24 @@ export function literalFields(fields: Iterable<readonly [name: string, value: st
   const bytes: number[] = [];
   for (const [name, value] of fields) {
     bytes.push(0);
-    string(bytes, name);
-    string(bytes, value);
+    pushString(bytes, name);
+    pushString(bytes, value);
   }
   return Uint8Array.from(bytes);
 }
 
 function contentTypeLiteral(isIndexed: boolean): Uint8Array {
   const bytes: number[] = [STATUS_200];
-  if (isIndexed) integer(bytes, CONTENT_TYPE_INDEX, 6, 0x40);
-  else integer(bytes, CONTENT_TYPE_INDEX, 4, 0);
-  string(bytes, CONTENT_TYPE);
+  if (isIndexed) pushInteger(bytes, CONTENT_TYPE_INDEX, 6, 0x40);
+  else pushInteger(bytes, CONTENT_TYPE_INDEX, 4, 0);
+  pushString(bytes, CONTENT_TYPE);
   return Uint8Array.from(bytes);
 }
 
 function statusLiteral(isIndexed: boolean): Uint8Array {
   const bytes: number[] = [isIndexed ? 0x40 : 0];
-  string(bytes, GRPC_STATUS);
-  string(bytes, '0');
+  pushString(bytes, GRPC_STATUS);
+  pushString(bytes, '0');
   return Uint8Array.from(bytes);
 }
 

@@ -12,7 +12,8 @@ import type { CallTable } from './call-table.js';
 import { type ClosedStreams, Ending } from './closed-streams.js';
 import { type ControlWriter, PING_BYTES } from './control-writer.js';
 import type { FrameSink } from './frame-reader.js';
-import { HeaderBlocks, OpenBlock } from './header-blocks.js';
+import { HeaderBlocks } from './header-blocks.js';
+import { OpenBlock } from './open-block.js';
 import type { Sender } from './sender.js';
 import { type PeerSettings, parsePeerSettings } from './settings.js';
 

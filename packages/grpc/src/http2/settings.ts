@@ -1,4 +1,4 @@
-/** Encodes the server's SETTINGS frame and parses the client's (RFC 9113 6.5). */
+/** Encodes and parses SETTINGS frames (RFC 9113 6.5). */
 import type { Limits } from '../common/options.js';
 import {
   ConnectionError,
@@ -14,19 +14,23 @@ import {
 
 const ENTRY_BYTES = 6;
 
-/** The client settings that matter to the server. An undefined field means that the setting is unchanged. */
+/** The peer's settings that matter to this side. An undefined field means that the setting is unchanged. */
 export interface PeerSettings {
   readonly headerTableBytes: number | undefined;
   readonly initialWindowBytes: number | undefined;
+  readonly streamsMax: number | undefined;
 }
 
 /** Builds the payload of the server's initial SETTINGS frame. */
 export function serverSettings(limits: Limits): Uint8Array {
-  const entries: readonly (readonly [number, number])[] = [
+  return settingsPayload([
     [Setting.maxConcurrentStreams, limits.callsPerConnectionMax],
     [Setting.initialWindowSize, limits.callWindowBytes],
     [Setting.maxHeaderListSize, limits.headerListBytesMax],
-  ];
+  ]);
+}
+
+export function settingsPayload(entries: readonly (readonly [id: number, value: number])[]): Uint8Array {
   const payload = new Uint8Array(entries.length * ENTRY_BYTES);
   for (const [index, [id, value]] of entries.entries()) {
     payload[index * ENTRY_BYTES + 1] = id;
@@ -39,12 +43,13 @@ export function serverSettings(limits: Limits): Uint8Array {
  * Parses a SETTINGS payload.
  * - If a setting repeats, the last value wins.
  * - The header table size is an exception: the smallest value wins, because even a brief reduction evicts table entries.
- * - MAX_FRAME_SIZE is validated and then ignored, because the server never exceeds the default frame size.
+ * - MAX_FRAME_SIZE is validated and then ignored, because neither our server nor our client exceeds the default frame size.
  */
 export function parsePeerSettings(bytes: Uint8Array, start: number, end: number): PeerSettings {
   if ((end - start) % ENTRY_BYTES !== 0) throw new ConnectionError(ErrorCode.frameSizeError, 'SETTINGS are cut off');
   let headerTableBytes: number | undefined;
   let initialWindowBytes: number | undefined;
+  let streamsMax: number | undefined;
   for (let at = start; at < end; at += ENTRY_BYTES) {
     const id = readU16(bytes, at);
     const value = readU32(bytes, at + 2);
@@ -52,6 +57,8 @@ export function parsePeerSettings(bytes: Uint8Array, start: number, end: number)
       headerTableBytes = Math.min(value, headerTableBytes ?? value);
     } else if (id === Setting.enablePush) {
       if (value > 1) throw new ConnectionError(ErrorCode.protocolError, 'ENABLE_PUSH is neither 0 nor 1');
+    } else if (id === Setting.maxConcurrentStreams) {
+      streamsMax = value;
     } else if (id === Setting.initialWindowSize) {
       if (value > WINDOW_BYTES_MAX)
         throw new ConnectionError(ErrorCode.flowControlError, 'INITIAL_WINDOW_SIZE above 2^31-1');
@@ -61,5 +68,5 @@ export function parsePeerSettings(bytes: Uint8Array, start: number, end: number)
       if (!isAllowed) throw new ConnectionError(ErrorCode.protocolError, `MAX_FRAME_SIZE of ${value}`);
     }
   }
-  return { headerTableBytes, initialWindowBytes };
+  return { headerTableBytes, initialWindowBytes, streamsMax };
 }

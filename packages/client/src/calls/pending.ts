@@ -1,0 +1,170 @@
+/**
+ * The calls under way, with their deadlines and signals.
+ *
+ * All calls share one timer, which is set for the earliest deadline and is left running when that call ends. Calls with the same signal
+ * share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it has a signal of its own.
+ */
+import { setMaxListeners } from 'node:events';
+import { GRPC_CODES } from '@quorate/proto';
+import { DURATION_MAX_MS } from '../arguments/client-options.js';
+import type { CallFailure } from '../common/errors.js';
+import type { Backoff } from '../transport/backoff.js';
+import { canceledBy } from '../transport/cancellation.js';
+import type { CallLimits, Interruptible } from '../transport/grpc-call.js';
+import { afterPolling } from '../transport/patience.js';
+
+/** A call over all its attempts. */
+export class PendingCall implements CallLimits {
+  deadlineMs: number;
+  readonly signal: AbortSignal | undefined;
+  /** Position in the list of pending calls. */
+  index = 0;
+  /** The reason why the call must end: its deadline, its signal, or the closing of the client. */
+  interruption: CallFailure | undefined;
+  /** State of the retries, from the first failure on. */
+  backoff: Backoff | undefined;
+  tokenRenewals = 0;
+  readonly #timeoutMs: number;
+  #work: Interruptible | undefined;
+
+  constructor(timeoutMs: number, signal: AbortSignal | undefined) {
+    this.#timeoutMs = timeoutMs;
+    this.deadlineMs = performance.now() + timeoutMs;
+    this.signal = signal;
+  }
+
+  interruptWith(work: Interruptible): void {
+    this.#work = work;
+    const { interruption } = this;
+    if (interruption !== undefined) work.cancel(interruption.grpcCode, interruption.message, interruption.cause);
+  }
+
+  check(nowMs: number): void {
+    // Reading `aborted` makes a lease's signal notice that the lease has expired.
+    if (this.signal?.aborted === true) this.abort(this.signal.reason);
+    else if (nowMs >= this.deadlineMs) this.expire();
+  }
+
+  abort(reason: unknown): void {
+    this.#interrupt(GRPC_CODES.CANCELED, canceledBy(reason), reason);
+  }
+
+  expire(): void {
+    this.#interrupt(GRPC_CODES.DEADLINE_EXCEEDED, `no response within ${Math.ceil(this.#timeoutMs)} ms`, undefined);
+  }
+
+  /** Waits for `work`, or until the call is interrupted. The work itself is not canceled, because other calls may share it. */
+  within<T>(work: Promise<T>): Promise<T | undefined> {
+    return new Promise((resolve, reject) => {
+      work.then(resolve, reject);
+      this.interruptWith({ cancel: () => resolve(undefined) });
+    });
+  }
+
+  /** Resolves after the delay, or earlier if the call is interrupted. */
+  async pause(pauseMs: number): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    await this.within(
+      new Promise((resolve) => {
+        timer = setTimeout(resolve, pauseMs);
+      }),
+    );
+    clearTimeout(timer);
+  }
+
+  #interrupt(grpcCode: number, message: string, cause: unknown): void {
+    if (this.interruption !== undefined) return;
+    this.interruption = { grpcCode, message, stage: 'unsent', cause };
+    this.#work?.cancel(grpcCode, message, cause);
+  }
+}
+
+/** The calls that share a signal, and their listener. */
+interface Subscription {
+  readonly calls: Set<PendingCall>;
+  readonly listener: () => void;
+}
+
+export class PendingCalls {
+  readonly #calls: PendingCall[] = [];
+  readonly #subscriptions = new Map<AbortSignal, Subscription>();
+  #timer: NodeJS.Timeout | undefined;
+  /** Time for which the timer is set, in milliseconds of performance.now(). */
+  #timerMs = Infinity;
+  readonly #idle: (() => void)[] = [];
+
+  add(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
+    const call = new PendingCall(timeoutMs, signal);
+    call.index = this.#calls.push(call) - 1;
+    this.#expect(call.deadlineMs);
+    if (signal?.aborted === true) call.abort(signal.reason);
+    else if (signal !== undefined) this.#subscribe(signal).calls.add(call);
+    return call;
+  }
+
+  delete(call: PendingCall): void {
+    const last = this.#calls.pop() as PendingCall;
+    if (last !== call) {
+      last.index = call.index;
+      this.#calls[call.index] = last;
+    }
+    if (call.signal !== undefined) this.#unsubscribe(call.signal, call);
+    if (this.#idle.length > 0 && this.#calls.length === 0) for (const resolve of this.#idle.splice(0)) resolve();
+  }
+
+  /** Cancels every call, and resolves when all have ended. */
+  async close(reason: unknown): Promise<void> {
+    clearTimeout(this.#timer);
+    for (const call of this.#calls.slice()) call.abort(reason);
+    if (this.#calls.length === 0) return;
+    await new Promise<void>((resolve) => {
+      this.#idle.push(resolve);
+    });
+  }
+
+  #subscribe(signal: AbortSignal): Subscription {
+    const known = this.#subscriptions.get(signal);
+    if (known !== undefined) return known;
+    const calls = new Set<PendingCall>();
+    const listener = (): void => {
+      for (const call of calls) call.abort(signal.reason);
+    };
+    // Many clients may share a signal, so disable Node.js's leak warning for more than 10 listeners.
+    setMaxListeners(0, signal);
+    signal.addEventListener('abort', listener);
+    const subscription = { calls, listener };
+    this.#subscriptions.set(signal, subscription);
+    return subscription;
+  }
+
+  #unsubscribe(signal: AbortSignal, call: PendingCall): void {
+    const subscription = this.#subscriptions.get(signal);
+    subscription?.calls.delete(call);
+    if (subscription?.calls.size !== 0) return;
+    this.#subscriptions.delete(signal);
+    signal.removeEventListener('abort', subscription.listener);
+  }
+
+  #expect(deadlineMs: number): void {
+    if (deadlineMs >= this.#timerMs) return;
+    clearTimeout(this.#timer);
+    const nowMs = performance.now();
+    const timerMs = Math.min(deadlineMs, nowMs + DURATION_MAX_MS - 1);
+    this.#timerMs = timerMs;
+    this.#timer = setTimeout(() => this.#ring(timerMs), Math.max(1, Math.ceil(timerMs - nowMs)));
+    // A pending call keeps the process alive through its socket, or through the timer of its pause.
+    this.#timer.unref();
+  }
+
+  /** Ends the calls that are due, but first lets the sockets be read: a response may have arrived while the process was busy. */
+  #ring(timerMs: number): void {
+    const dueMs = Math.max(timerMs, performance.now());
+    afterPolling(() => {
+      for (const call of this.#calls.filter(({ deadlineMs }) => deadlineMs <= dueMs)) call.expire();
+    });
+    let nextMs = Infinity;
+    for (const { deadlineMs } of this.#calls) if (deadlineMs > dueMs) nextMs = Math.min(nextMs, deadlineMs);
+    this.#timerMs = Infinity;
+    this.#expect(nextMs);
+  }
+}

@@ -1,0 +1,77 @@
+/** One attempt at a call with one request and one response. */
+import { type Codec, GRPC_CODES } from '@quorate/proto';
+import type { CallFailure } from '../common/errors.js';
+import type { Connection } from '../transport/connection.js';
+import type { CallOwner, GrpcCall, Request } from '../transport/grpc-call.js';
+
+/** The failure of one attempt to send a call. */
+export class AttemptFailure extends Error {
+  readonly failure: CallFailure;
+  readonly connection: Connection | undefined;
+  constructor(failure: CallFailure, connection: Connection | undefined) {
+    super(failure.message);
+    this.failure = failure;
+    this.connection = connection;
+  }
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Sends `frame` on an open connection, and resolves with the decoded response. Rejects with an AttemptFailure. */
+export function exchange<Response>(
+  connection: Connection,
+  request: Request,
+  frame: Uint8Array,
+  codec: Codec<Response>,
+): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const { call } = new Exchange(connection, request, codec, resolve, reject);
+    call.send(frame);
+    call.halfClose();
+    request.limits.interruptWith(call);
+  });
+}
+
+class Exchange<Response> implements CallOwner {
+  readonly call: GrpcCall;
+  readonly #connection: Connection;
+  readonly #codec: Codec<Response>;
+  readonly #resolve: (response: Response) => void;
+  readonly #reject: (failure: AttemptFailure) => void;
+  #response: Uint8Array | undefined;
+
+  constructor(
+    connection: Connection,
+    request: Request,
+    codec: Codec<Response>,
+    resolve: (response: Response) => void,
+    reject: (failure: AttemptFailure) => void,
+  ) {
+    this.#connection = connection;
+    this.#codec = codec;
+    this.#resolve = resolve;
+    this.#reject = reject;
+    this.call = connection.start(request, this);
+  }
+
+  message(bytes: Uint8Array): void {
+    if (this.#response === undefined) this.#response = bytes;
+    else this.call.cancel(GRPC_CODES.INTERNAL, 'the response has more than one message');
+  }
+
+  end(failure: CallFailure | undefined): void {
+    if (failure !== undefined) return this.#reject(new AttemptFailure(failure, this.#connection));
+    if (this.#response === undefined) return this.end(useless('the response has no message'));
+    try {
+      this.#resolve(this.#codec.decode(this.#response));
+    } catch (error) {
+      this.end(useless(`the response is malformed: ${messageOf(error)}`, error));
+    }
+  }
+}
+
+function useless(message: string, cause?: unknown): CallFailure {
+  return { grpcCode: GRPC_CODES.INTERNAL, message, stage: 'sent', cause };
+}

@@ -1,0 +1,63 @@
+/** Opens the socket to an endpoint, and explains why a handshake failed. */
+import { connect as connectPlainly, isIP, type Socket } from 'node:net';
+import { connect as connectSecurely } from 'node:tls';
+import { socketPathOf } from '../arguments/endpoints.js';
+import type { Security } from '../arguments/tls-options.js';
+
+/** Idle time before TCP starts sending keep-alive probes. The probes stop routers from dropping the connection. */
+const TCP_KEEP_ALIVE_MS = 15_000;
+
+export interface Dialed {
+  readonly socket: Socket;
+  readonly isSecure: boolean;
+  /** The `:authority` header. Omits an IPv6 zone ID, which is meaningful only on this machine. */
+  readonly authority: string;
+}
+
+export function dial(origin: string, security: Security): Dialed {
+  const path = socketPathOf(origin);
+  if (path !== undefined) return { socket: connectPlainly({ path }), isSecure: false, authority: 'localhost' };
+  const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
+  const isSecure = scheme === 'https';
+  const address = { host: bracketed ?? plain, port: Number(port) };
+  // SNI allows only host names, not IP addresses.
+  const sni = isIP(address.host) === 0 ? { servername: address.host } : {};
+  const socket = isSecure
+    ? connectSecurely({ ALPNProtocols: ['h2'], ...sni, ...security, ...address })
+    : connectPlainly(address);
+  socket.setNoDelay(true);
+  socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
+  const name = security.servername ?? (bracketed === undefined ? plain : `[${bracketed.replace(/%.*/, '')}]`);
+  return { socket, isSecure, authority: `${name}:${port}` };
+}
+
+/**
+ * Explains a disconnect between the TLS handshake and the server's first frame. With TLS 1.3, the server verifies the client's certificate
+ * only after the `secureConnect` event, and disconnects if the certificate is bad.
+ */
+export function certificateRefusal({ unfitness }: Security): Error {
+  return new Error(`it closed the connection: ${unfitness ?? CERTIFICATE_ADVICE}`);
+}
+
+/** Replaces a cryptic error from before the server's first frame with advice on how to fix it. */
+export function explained(error: NodeJS.ErrnoException, security: Security, isAfterTls: boolean): Error {
+  const { code = '' } = error;
+  if (isAfterTls && /ECONNRESET|EPIPE/.test(code)) return certificateRefusal(security);
+  // A server that refuses the client's certificate sends an alert or resets the connection.
+  const advice = (/ALERT|ECONNRESET|EPIPE/.test(code) ? security.unfitness : undefined) ?? ADVICE.get(code);
+  return advice === undefined ? error : new Error(advice, { cause: error });
+}
+
+export const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://';
+const CERTIFICATE_ADVICE = 'it may need a certificate, or another one (tls.certFile and tls.keyFile)';
+const UNKNOWN_CA = 'the certificate of this server is of an unknown CA (tls.caFile)';
+
+/** Troubleshooting hints for errors that occur before the server's first response. */
+const ADVICE: ReadonlyMap<string, string> = new Map([
+  ['ERR_SSL_WRONG_VERSION_NUMBER', 'this server does not use TLS: the endpoint begins with http://'],
+  ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', CERTIFICATE_ADVICE],
+  ['INVALID_PURPOSE', 'the certificate of this server is not for servers: its extended key usage lacks serverAuth'],
+  ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', UNKNOWN_CA],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', UNKNOWN_CA],
+]);

@@ -1,0 +1,160 @@
+/** Handles each frame from the server (RFC 9113 6). A frame that breaks the protocol throws a ConnectionError. */
+import {
+  ConnectionError,
+  type ControlWriter,
+  ErrorCode,
+  Flag,
+  type FrameSink,
+  FrameType,
+  OpenBlock,
+  PING_BYTES,
+  parsePeerSettings,
+  readU31,
+  readU32,
+} from '@quorate/grpc/wire';
+import type { GrpcCall } from './grpc-call.js';
+import { HEADER_BYTES_MAX, ResponseDecoder } from './response-headers.js';
+import type { Sender } from './sender.js';
+
+/** Flow-control window of the connection. It is refilled as data arrives, so a paused call never stalls the others. */
+export const SESSION_WINDOW_BYTES: number = 16 * 1024 * 1024;
+const PRIORITY_BYTES = 5;
+/** Longest part of a GOAWAY's debug text that goes into error messages. */
+const DEBUG_BYTES_MAX = 256;
+
+export interface ReceiverOwner {
+  /** Called when the server's first SETTINGS frame has been applied. */
+  ready(): void;
+  /** Called for a GOAWAY. The server will not process streams above `lastStreamId`. */
+  goneAway(lastStreamId: number, reason: string): void;
+}
+
+export class Receiver implements FrameSink {
+  hasSettings = false;
+  readonly #owner: ReceiverOwner;
+  readonly #sender: Sender;
+  readonly #control: ControlWriter;
+  readonly #decoder = new ResponseDecoder();
+  #openBlock: OpenBlock | undefined;
+  /** Received bytes that have not been given back to the connection's window. */
+  #uncreditedBytes = 0;
+
+  constructor(owner: ReceiverOwner, sender: Sender, control: ControlWriter) {
+    this.#owner = owner;
+    this.#sender = sender;
+    this.#control = control;
+  }
+
+  frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
+    if (this.#openBlock !== undefined) {
+      expect(type === FrameType.continuation && streamId === this.#openBlock.streamId, 'an interrupted header block');
+      return this.#continuation(this.#openBlock, flags, bytes, start, end);
+    }
+    expect(this.hasSettings || (type === FrameType.settings && flags === Flag.none), 'a frame before SETTINGS');
+    switch (type) {
+      case FrameType.data:
+        return this.#data(flags, streamId, bytes, start, end);
+      case FrameType.headers:
+        return this.#headers(flags, streamId, bytes, start, end);
+      case FrameType.resetStream:
+        expectSize(end - start === 4, 'RST_STREAM');
+        return this.#reset(streamId, readU32(bytes, start));
+      case FrameType.windowUpdate:
+        expectSize(end - start === 4, 'WINDOW_UPDATE');
+        expect(readU31(bytes, start) > 0, 'a WINDOW_UPDATE of 0');
+        return this.#sender.widen(streamId, readU31(bytes, start));
+      case FrameType.settings:
+      case FrameType.ping:
+      case FrameType.goAway:
+        expect(streamId === 0, 'a connection frame on a stream');
+        return this.#connectionFrame(type, flags, bytes.subarray(start, end));
+      default:
+        // PRIORITY and unknown frames are ignored (RFC 9113 4.1).
+        expect(type !== FrameType.pushPromise && type !== FrameType.continuation, 'an unexpected frame');
+    }
+  }
+
+  /** Returns a stream's call, or undefined if the call has ended. */
+  #callOf(streamId: number): GrpcCall | undefined {
+    expect(streamId % 2 === 1 && streamId < this.#sender.nextStreamId, 'a frame on a stream that was never opened');
+    return this.#sender.streams.get(streamId);
+  }
+
+  #data(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
+    this.#uncreditedBytes += end - start;
+    if (this.#uncreditedBytes >= SESSION_WINDOW_BYTES / 2) {
+      this.#control.windowUpdate(0, this.#uncreditedBytes);
+      this.#uncreditedBytes = 0;
+    }
+    const from = (flags & Flag.padded) === 0 ? start : start + 1;
+    const to = unpaddedEnd(flags, bytes, start, from, end);
+    this.#callOf(streamId)?.receiveData(bytes, from, to, end - start, (flags & Flag.endStream) !== 0);
+  }
+
+  #headers(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
+    const from = start + ((flags & Flag.padded) === 0 ? 0 : 1) + ((flags & Flag.priority) === 0 ? 0 : PRIORITY_BYTES);
+    const to = unpaddedEnd(flags, bytes, start, from, end);
+    if ((flags & Flag.endHeaders) !== 0) return this.#block(flags, streamId, bytes, from, to);
+    this.#openBlock = new OpenBlock(streamId, flags, HEADER_BYTES_MAX);
+    this.#openBlock.append(bytes, from, to);
+  }
+
+  #continuation(open: OpenBlock, flags: number, bytes: Buffer, start: number, end: number): void {
+    open.append(bytes, start, end);
+    if ((flags & Flag.endHeaders) === 0) return;
+    this.#openBlock = undefined;
+    const block = open.whole();
+    this.#block(open.flags, open.streamId, block, 0, block.length);
+  }
+
+  #block(flags: number, streamId: number, block: Buffer, start: number, end: number): void {
+    // A block for an ended call is decoded too, because it may change HPACK's dynamic table.
+    const head = this.#decoder.decode(block, start, end);
+    this.#callOf(streamId)?.receiveHeaders(head, (flags & Flag.endStream) !== 0);
+  }
+
+  #reset(streamId: number, code: number): void {
+    const call = this.#callOf(streamId);
+    if (call === undefined) return;
+    // A reset closes both sides, and must not be answered with another reset.
+    this.#sender.remove(call);
+    call.isLocalClosed = true;
+    call.isRemoteClosed = true;
+    if (code === ErrorCode.refusedStream) call.refuse('the server refused the stream');
+    else call.lose(`the server reset the stream with HTTP/2 error ${code}`);
+  }
+
+  #connectionFrame(type: number, flags: number, payload: Buffer): void {
+    const isAck = (flags & Flag.ack) !== 0;
+    if (type === FrameType.ping) {
+      expectSize(payload.length === PING_BYTES, 'PING');
+      if (!isAck) this.#control.ping(payload, true);
+    } else if (type === FrameType.goAway) {
+      expectSize(payload.length >= 8, 'GOAWAY');
+      const debug = payload.toString('utf8', 8, 8 + DEBUG_BYTES_MAX);
+      const reason = `the server sent GOAWAY with code ${readU32(payload, 4)}${debug === '' ? '' : ` (${debug})`}`;
+      this.#owner.goneAway(readU31(payload, 0), reason);
+    } else if (!isAck) {
+      this.#sender.applySettings(parsePeerSettings(payload, 0, payload.length));
+      this.#control.settingsAck();
+      if (this.hasSettings) return;
+      this.hasSettings = true;
+      this.#owner.ready();
+    }
+  }
+}
+
+/** Returns the end of a frame's content, which begins at `from`. A padded frame has the padding's length in its first byte. */
+function unpaddedEnd(flags: number, bytes: Buffer, start: number, from: number, end: number): number {
+  const to = (flags & Flag.padded) === 0 ? end : end - (bytes[start] ?? 0);
+  expect(from <= to, 'padding that is longer than its frame');
+  return to;
+}
+
+function expect(isRight: boolean, fault: string): void {
+  if (!isRight) throw new ConnectionError(ErrorCode.protocolError, fault);
+}
+
+function expectSize(isRight: boolean, frame: string): void {
+  if (!isRight) throw new ConnectionError(ErrorCode.frameSizeError, `${frame} of the wrong size`);
+}

@@ -1,0 +1,88 @@
+/** Decodes the headers and trailers of one session's responses. A cache avoids decoding identical blocks twice. */
+import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
+import { GRPC_CODES } from '@quorate/proto';
+
+/** Limit on a response's header block, both encoded and decoded. */
+export const HEADER_BYTES_MAX: number = 1024 * 1024;
+
+export interface Status {
+  readonly grpcCode: number;
+  readonly message: string;
+}
+
+/** The content of a header block. */
+export interface ResponseHead {
+  /** Value of `:status`, or 0 in trailers. */
+  readonly httpStatus: number;
+  /** Whether the content type is gRPC's. */
+  readonly isGrpc: boolean;
+  readonly status: Status | undefined;
+}
+
+/** Maps HTTP statuses to gRPC status codes, as specified in gRPC's http-grpc-status-mapping.md. */
+const CODES_BY_HTTP_STATUS: ReadonlyMap<number, number> = new Map([
+  [400, GRPC_CODES.INTERNAL],
+  [401, GRPC_CODES.UNAUTHENTICATED],
+  [403, GRPC_CODES.PERMISSION_DENIED],
+  [404, GRPC_CODES.UNIMPLEMENTED],
+  [429, GRPC_CODES.UNAVAILABLE],
+  [502, GRPC_CODES.UNAVAILABLE],
+  [503, GRPC_CODES.UNAVAILABLE],
+  [504, GRPC_CODES.UNAVAILABLE],
+]);
+
+const TOO_LARGE: ResponseHead = {
+  httpStatus: 0,
+  isGrpc: false,
+  status: { grpcCode: GRPC_CODES.INTERNAL, message: `the response's headers have more than ${HEADER_BYTES_MAX} bytes` },
+};
+
+/** Returns the status of a response that is not gRPC, such as a proxy's error page. */
+export function statusOfHttp(httpStatus: number): Status {
+  const grpcCode = CODES_BY_HTTP_STATUS.get(httpStatus) ?? GRPC_CODES.UNKNOWN;
+  return { grpcCode, message: `HTTP status ${httpStatus} instead of a gRPC response` };
+}
+
+export class ResponseDecoder {
+  readonly #decoder = new HpackDecoder(HEADER_BYTES_MAX);
+  readonly #cache = new BlockCache<ResponseHead>();
+
+  /** Throws a ConnectionError for a malformed block. */
+  decode(block: Buffer, start: number, end: number): ResponseHead {
+    const decoder = this.#decoder;
+    const { generation } = decoder;
+    const known = this.#cache.find(block, start, end, generation);
+    if (known !== undefined) return known;
+    const fields = decoder.decode(block, start, end);
+    const head = decoder.isTooLarge ? TOO_LARGE : headOf(fields);
+    if (decoder.generation === generation) this.#cache.add(block, start, end, generation, head);
+    return head;
+  }
+}
+
+function headOf(fields: readonly string[]): ResponseHead {
+  let httpStatus = 0;
+  let isGrpc = false;
+  let code: string | undefined;
+  let message = '';
+  for (let at = 0; at < fields.length; at += 2) {
+    const name = fields[at];
+    const value = fields[at + 1] as string;
+    if (name === ':status') httpStatus = Number(value);
+    else if (name === 'content-type') isGrpc = value.startsWith('application/grpc');
+    else if (name === 'grpc-status') code = value;
+    else if (name === 'grpc-message') message = value;
+  }
+  if (code === undefined) return { httpStatus, isGrpc, status: undefined };
+  const grpcCode = /^\d{1,9}$/.test(code) ? Number(code) : GRPC_CODES.UNKNOWN;
+  return { httpStatus, isGrpc, status: { grpcCode, message: decodeMessage(message) } };
+}
+
+/** Decodes percent-encoded UTF-8. Returns malformed input unchanged. */
+function decodeMessage(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * Writes a session's requests, within the server's limits on streams and flow control.
+ *
+ * A request stays an object in a queue until the socket can take it. All requests of one event-loop turn are then framed and written
+ * together. Until that moment a call can be canceled without a trace, so a request whose lease has expired never leaves the process.
+ */
+import {
+  ConnectionError,
+  ErrorCode,
+  Flag,
+  FRAME_BYTES_DEFAULT,
+  FRAME_HEADER_BYTES,
+  FrameType,
+  INITIAL_WINDOW_BYTES,
+  type Output,
+  type PeerSettings,
+  WINDOW_BYTES_MAX,
+  writeFrameHeader,
+} from '@quorate/grpc/wire';
+import type { GrpcCall } from './grpc-call.js';
+import type { RequestEncoder } from './request-headers.js';
+
+/** Bytes of requests after which a write is full. The rest waits in the queue, where it can still be canceled. */
+const WRITE_BYTES_MAX = 131_072;
+const NO_BYTES = new Uint8Array(0);
+
+export class Sender {
+  /** Calls whose headers have been written, by stream id. */
+  readonly streams: Map<number, GrpcCall> = new Map();
+  /** Calls that have no stream yet, oldest first. */
+  readonly queued: Set<GrpcCall> = new Set();
+  nextStreamId = 1;
+  readonly #output: Output;
+  readonly #encoder: RequestEncoder;
+  /** Calls that have a stream and something to send, oldest first. */
+  readonly #sending = new Set<GrpcCall>();
+  #streamsMax = Infinity;
+  #initialWindow: number = INITIAL_WINDOW_BYTES;
+  /** Bytes that the server allows on the whole connection. */
+  #window: number = INITIAL_WINDOW_BYTES;
+  /** Bytes that still fit into the current write. */
+  #roomBytes = 0;
+
+  constructor(output: Output, encoder: RequestEncoder) {
+    this.#output = output;
+    this.#encoder = encoder;
+  }
+
+  /** Whether any call has something to send. */
+  get hasWork(): boolean {
+    return this.queued.size > 0 || this.#sending.size > 0;
+  }
+
+  /** Notes that a call with a stream has more to send. */
+  add(call: GrpcCall): void {
+    this.#sending.add(call);
+  }
+
+  remove(call: GrpcCall): void {
+    if (call.id === 0) this.queued.delete(call);
+    else this.streams.delete(call.id);
+    if (!call.isLocalClosed) this.#sending.delete(call);
+  }
+
+  applySettings({ headerTableBytes, initialWindowBytes, streamsMax }: PeerSettings): void {
+    if (headerTableBytes !== undefined) this.#encoder.setTableBytesMax(headerTableBytes);
+    if (streamsMax !== undefined) this.#streamsMax = streamsMax;
+    if (initialWindowBytes === undefined) return;
+    // A new initial size also moves the windows of open streams, possibly below zero (RFC 9113 6.9.2).
+    const change = initialWindowBytes - this.#initialWindow;
+    for (const call of this.streams.values()) call.sendWindow = widened(call.sendWindow, change);
+    this.#initialWindow = initialWindowBytes;
+  }
+
+  /** Applies a WINDOW_UPDATE. Stream 0 stands for the connection. */
+  widen(streamId: number, bytes: number): void {
+    const call = this.streams.get(streamId);
+    if (streamId === 0) this.#window = widened(this.#window, bytes);
+    else if (call !== undefined) call.sendWindow = widened(call.sendWindow, bytes);
+  }
+
+  /** Frames what the server allows. Returns true if the write is full, so that another write should follow. */
+  fill(): boolean {
+    this.#roomBytes = WRITE_BYTES_MAX;
+    const nowMs = performance.now();
+    // Older calls go first, so that the server holds few incomplete requests.
+    for (const call of this.#sending) {
+      call.request.limits.check(nowMs);
+      if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
+    }
+    for (const call of this.queued) {
+      if (this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
+      call.request.limits.check(nowMs);
+      if (call.isOver) continue;
+      this.#open(call, nowMs);
+      if (!this.#writeData(call)) this.#sending.add(call);
+    }
+    return this.#roomBytes <= 0;
+  }
+
+  #open(call: GrpcCall, nowMs: number): void {
+    this.queued.delete(call);
+    call.id = this.nextStreamId;
+    call.sendWindow = this.#initialWindow;
+    this.nextStreamId += 2;
+    this.streams.set(call.id, call);
+    let rest = this.#encoder.encode(call.request, call.request.limits.deadlineMs - nowMs);
+    let type: number = FrameType.headers;
+    while (rest.length > FRAME_BYTES_DEFAULT) {
+      this.#writeFrame(type, Flag.none, call.id, rest.subarray(0, FRAME_BYTES_DEFAULT));
+      rest = rest.subarray(FRAME_BYTES_DEFAULT);
+      type = FrameType.continuation;
+    }
+    this.#writeFrame(type, Flag.endHeaders, call.id, rest);
+  }
+
+  /** Frames the call's queued data. Returns true if nothing is left. */
+  #writeData(call: GrpcCall): boolean {
+    const { outbox } = call;
+    for (let first = outbox[0]; first !== undefined; first = outbox[0]) {
+      const bytes = Math.min(first.length, FRAME_BYTES_DEFAULT, call.sendWindow, this.#window);
+      if (bytes <= 0 || this.#roomBytes <= 0) return false;
+      const isWhole = bytes === first.length;
+      if (isWhole) outbox.shift();
+      else outbox[0] = first.subarray(bytes);
+      call.queuedBytes -= bytes;
+      call.sendWindow -= bytes;
+      this.#window -= bytes;
+      call.isLocalClosed = call.isEnding && outbox.length === 0;
+      const flags = call.isLocalClosed ? Flag.endStream : Flag.none;
+      this.#writeFrame(FrameType.data, flags, call.id, isWhole ? first : first.subarray(0, bytes));
+    }
+    if (call.isEnding && !call.isLocalClosed) {
+      call.isLocalClosed = true;
+      this.#writeFrame(FrameType.data, Flag.endStream, call.id, NO_BYTES);
+    }
+    call.drained();
+    return true;
+  }
+
+  #writeFrame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
+    const output = this.#output;
+    const frameBytes = FRAME_HEADER_BYTES + payload.length;
+    const block = output.reserve(frameBytes);
+    block.set(payload, writeFrameHeader(block, output.offset, payload.length, type, flags, streamId));
+    output.offset += frameBytes;
+    this.#roomBytes -= frameBytes;
+  }
+}
+
+function widened(window: number, bytes: number): number {
+  if (window + bytes > WINDOW_BYTES_MAX) throw new ConnectionError(ErrorCode.flowControlError, 'a window above 2^31-1');
+  return window + bytes;
+}

@@ -1,0 +1,145 @@
+/** Tests what calls cost and leave behind: timers, listeners, writes, stacks and the life of the process. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { getEventListeners } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http2';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { FrameType } from '@quorate/grpc/wire';
+import { SERVICES } from '@quorate/proto';
+import { Client, connect } from '../src/index.js';
+import { TestClock } from './clock.js';
+import { failure } from './failure.js';
+import { answeringServer, fakeServer, refuse, succeed } from './fake-server.js';
+import { scene, success } from './frame-server.js';
+import { Link } from './link.js';
+import { startServers } from './servers.js';
+
+const { Put } = SERVICES['etcdserverpb.KV'];
+
+test('calls share one timer, one listener for each signal, and one write for each turn', async (t) => {
+  const { client, opened } = await scene(t, { onRequest: (peer, id) => peer.write(success(id)) });
+  await client.call(Put, {});
+  const peer = await opened(1);
+  let chunks = 0;
+  peer.socket.on('data', () => (chunks += 1));
+  const timers = [t.mock.method(globalThis, 'setTimeout'), t.mock.method(globalThis, 'setInterval')];
+  const { signal } = new AbortController();
+  const calls = Array.from({ length: 50 }, () => client.call(Put, {}, { signal }));
+  assert.equal(getEventListeners(signal, 'abort').length, 1);
+  await Promise.all(calls);
+  assert.deepEqual([chunks, getEventListeners(signal, 'abort').length], [1, 0]);
+  for (let call = 0; call < 50; call += 1) await client.call(Put, {});
+  // The heartbeat may have stopped and started again, if the machine is slow.
+  assert.ok(timers.every(({ mock }) => mock.callCount() < 3));
+});
+
+test('each call ends at its own deadline, whatever their order', async (t) => {
+  const clock = new TestClock(t);
+  const { client, opened } = await scene(t, { onRequest: (peer, id) => id === 1 && peer.write(success(id)) });
+  await client.call(Put, {}, { deadlineMs: 50 });
+  const peer = await opened(1);
+  const startMs = clock.nowMs;
+  const ends = [300, 100, 200, 100].map(async (deadlineMs) => {
+    await failure(client.call(Put, {}, { deadlineMs }));
+    return clock.nowMs - startMs;
+  });
+  while (peer.received(FrameType.headers).length < 5) await new Promise(setImmediate);
+  for (let step = 0; step < 30; step += 1) {
+    clock.pass(10);
+    await new Promise(setImmediate);
+  }
+  assert.deepEqual(await Promise.all(ends), [300, 100, 200, 100]);
+});
+
+test('a lease that expires cancels only its own requests, and the connection stays', async (t) => {
+  const values: string[] = [];
+  const server = await answeringServer((method, request) => {
+    if (method === 'LeaseGrant') return { ID: 1n, TTL: 1 };
+    values.push(String(Buffer.from((request as { readonly value: Uint8Array }).value)));
+    return {};
+  });
+  const link = await Link.to(server.endpoint);
+  link.kept = [];
+  const client = new Client({ endpoints: [link.endpoint] });
+  t.after(() => Promise.all([client.close(), link.close(), server.stop()]));
+  const { signal } = await client.leases.grant(1, { keepAlive: false });
+  const stop = new AbortController();
+  const put = (value: string, options = {}): Promise<unknown> =>
+    client.call(Put, { value: Buffer.from(value) }, options);
+  const others = [put('before')];
+  const refused = [failure(put('leased', { signal })), failure(put('canceled', { signal: stop.signal }))];
+  others.push(put('after'));
+  stop.abort();
+  // The lease expires while all four requests wait for the socket.
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, 'now', () => now() + 1_000);
+  await Promise.all(others);
+  for (const { outcome } of await Promise.all(refused)) assert.equal(outcome, 'rejected');
+  assert.deepEqual(values, ['before', 'after']);
+  assert.equal(Buffer.concat(link.kept).toString('latin1').split('PRI * HTTP/2.0').length - 1, 1);
+});
+
+async function applicationCode(call: () => Promise<unknown>): Promise<void> {
+  await call();
+}
+
+test("an error's stack names the function that made the call", async (t) => {
+  const server = await fakeServer((stream, method) => {
+    if (method.endsWith('Status')) succeed(stream);
+    else if (!method.endsWith('Range')) refuse(stream, 7, 'etcdserver: permission denied');
+  });
+  const store = await connect(server.endpoint);
+  const nowhere = new Client({
+    endpoints: [`unix:${path.join(tmpdir(), 'quorate-no-such-socket')}`],
+    callTimeoutMs: 200,
+  });
+  t.after(() => Promise.all([store.close(), nowhere.close(), server.stop()]));
+  const calls: readonly (() => Promise<unknown>)[] = [
+    () => store.kv.put('a', 'b'),
+    () => store.kv.get('a', { deadlineMs: 20 }),
+    () => store.client.kv.put('a', 'b'),
+    () => store.client.maintenance.snapshot().next(),
+    () => nowhere.kv.get('a'),
+  ];
+  for (const call of calls) assert.match((await failure(applicationCode(call))).stack ?? '', /applicationCode/);
+});
+
+test('a client reaches a Unix socket or a Windows pipe', async (t) => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-socket-'));
+  const socket = path.join(process.platform === 'win32' ? '\\\\?\\pipe' : '', folder, 'a b:1');
+  const server = createServer().on('stream', (stream) => succeed(stream));
+  await new Promise<void>((resolve) => server.listen(socket, resolve));
+  t.after(() => server.close(() => rmSync(folder, { recursive: true })));
+  for (const endpoint of [`unix:${socket}`, `unix://${socket}`]) {
+    const client = new Client({ endpoints: [endpoint] });
+    assert.equal(await client.kv.get('a'), undefined);
+    await client.close();
+  }
+  for (const endpoint of ['unix:', 'unix://']) {
+    assert.throws(() => new Client({ endpoints: [endpoint] }), /allowed: \[http:\/\/]host:port or unix:PATH/);
+  }
+});
+
+test('a process ends when its client has nothing under way, and not before', async (t) => {
+  const servers = await startServers('quorate');
+  t.after(() => servers.stop());
+  const program = `
+    import { connect } from ${JSON.stringify(new URL('../src/index.js', import.meta.url).href)};
+    const store = await connect(${JSON.stringify(servers.endpoints)});
+    const later = (work) => setTimeout(work, 100).unref();
+    const { revision } = await store.kv.put('a', '1', { ttlMs: 600_000 });
+    later(() => store.kv.put('a', '2'));
+    for await (const { keyValue } of store.watch({ key: 'a', startRevision: revision + 1 })) {
+      console.log(String(keyValue.value));
+      break;
+    }
+    console.log('done');`;
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
+    timeout: 9_000,
+  });
+  assert.equal(stdout, '2\ndone\n');
+});
