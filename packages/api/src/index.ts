@@ -33,15 +33,16 @@ export type { BytesValue, FollowSettings, Initial, Value } from './recipes/value
 export type {
   Backend,
   Condition,
+  DeleteResult,
   GrantedLease,
   KeyValue,
   LeaseBackend,
   Operation,
   OperationResult,
+  PutResult,
   RangeResult,
   TimeToLive,
   TxnResult,
-  Watch,
   WatchBatch,
   WatchEvent,
   WatchSettings,
@@ -50,11 +51,9 @@ export type { BasicStore, CloseOptions } from './store/basic-store.js';
 export { Kv } from './store/kv.js';
 export type {
   DeleteOptions,
-  DeleteResult,
   GetOptions,
   IncrementOptions,
   PutOptions,
-  PutResult,
   RangeOptions,
   ReadOptions,
   ScanOptions,
@@ -62,14 +61,8 @@ export type {
   Sort,
   UpdateOptions,
 } from './store/kv-options.js';
-export {
-  GET as GET_OPTIONS,
-  RANGE as RANGE_OPTIONS,
-  SCAN as SCAN_OPTIONS,
-  SORT_TARGETS,
-} from './store/kv-options.js';
-export { LeaseKeeper } from './store/lease-keeper.js';
-export type { GrantOptions, Lease, Leases, TimeToLiveOptions } from './store/leases.js';
+export { type LeaseCalls, LeaseKeeper } from './store/lease-keeper.js';
+export { type GrantOptions, type Lease, Leases, type TimeToLiveOptions } from './store/leases.js';
 export {
   type Comparison,
   type Conditions,
@@ -77,14 +70,12 @@ export {
   type JsonPatch,
   type Operations,
   op,
-  PUT as PUT_SETTINGS,
   type PutSettings,
-  putOf,
   type RangeSettings,
   type UpdateSettings,
   when,
 } from './store/operations.js';
 export type { CommitOptions, Txn } from './store/txn.js';
-export { type StoreWatch, type StoreWatchOptions, WATCH as WATCH_OPTIONS, type WatchOptions } from './store/watches.js';
-export type { Fence, Guards, Writes } from './store/writes.js';
+export { StoreWatch, type StoreWatchOptions, type WatchOptions } from './store/watches.js';
+export { type Fence, type Guards, type Writer, Writes } from './store/writes.js';
 export { Store } from './store.js';

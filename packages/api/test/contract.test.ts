@@ -81,6 +81,65 @@ for (const kind of STORES) {
       assert.equal((await store.kv.deleteRange({ prefix: 'app/c/' })).deleted, 1);
     });
 
+    test('results have the same fields', async () => {
+      const { revision } = await store.kv.put('app/f', 'a');
+      await store.kv.put('app/f', 'b');
+      assert.deepEqual(await store.kv.create('app/f', 'c'), { revision: revision + 1, created: false });
+      assert.deepEqual(await store.kv.delete('app/f'), { revision: revision + 2, deleted: 1, previous: [] });
+      const put = await store.kv.put('app/f', 'd', { ttlMs: 60_000 });
+      assert.deepEqual([put.revision, put.created, put.previous], [revision + 3, true, undefined]);
+    });
+
+    test('the empty key does not exist and cannot be written, and no key sorts before it', async () => {
+      assert.equal(await store.kv.get(''), undefined);
+      for (const write of [
+        store.kv.put('', 'x'),
+        store.kv.create('', 'x'),
+        store.kv.delete(''),
+        store.kv.increment(''),
+      ]) {
+        await assert.rejects(write, { code: 'key-empty', outcome: 'invalid' });
+      }
+      await store.kv.put('app/e', 'x');
+      for (const keys of [{ to: '' }, { from: 'app/e', to: '' }]) {
+        const { keyValues, count } = await opened.root.kv.range(keys);
+        assert.deepEqual([keyValues, count], [[], 0]);
+        assert.equal((await opened.root.kv.scan(keys).next()).done, true);
+      }
+      await assert.rejects(store.kv.deleteRange({ from: 'app/e', to: '' }), {
+        kind: 'invalid',
+        message: /to is empty/,
+      });
+    });
+
+    test('keys and values are UTF-8, and are copied when the call begins', async () => {
+      for (const text of ['é😀', `${'a'.repeat(60)}é`, '€'.repeat(1_365), '€'.repeat(1_366)]) {
+        await store.kv.put(`app/${text}`, text);
+        const found = await store.kv.get(Buffer.from(`app/${text}`));
+        assert.deepEqual(found?.value, Buffer.from(text));
+      }
+      for (const options of [{}, { ttlMs: 60_000 }, { once: 'copy' }]) {
+        const [key, value] = [Buffer.from('app/copy'), Buffer.from(JSON.stringify(options))];
+        const written = store.kv.put(key, value, options);
+        for (const bytes of [key, value]) bytes.fill('*');
+        await written;
+        assert.equal((await store.kv.get('app/copy'))?.value.toString(), JSON.stringify(options));
+      }
+    });
+
+    test('a write has at most 1.5 MiB, and a transaction at a server at most 128 operations', async () => {
+      await assert.rejects(store.kv.put('app/large', 'x'.repeat(1_700_000)), { code: 'request-too-large' });
+      const puts = Array.from({ length: 200 }, (_, index) => op.put(`app/many/${index}`, ''));
+      const commit = (count: number): Promise<TxnResult> =>
+        store
+          .txn()
+          .do(...puts.slice(0, count))
+          .commit();
+      assert.equal((await commit(128)).results.length, 128);
+      if (kind.hasServer) await assert.rejects(commit(200), { kind: 'invalid', message: /too many operations/ });
+      else assert.equal((await commit(200)).results.length, 200);
+    });
+
     test('transactions', async () => {
       const first = await replace(store, 'old');
       assert.equal(first.succeeded, false);
@@ -207,6 +266,24 @@ for (const kind of STORES) {
       assert.equal((await store.leases.timeToLive(kept?.lease ?? 0n)).grantedSeconds, 60);
     });
 
+    test('a lease is lost when a renewal finds it gone', async () => {
+      const lease = await store.leases.grant({ ttlMs: 60_000, keepAlive: false });
+      await opened.other.leases.revoke(lease.id);
+      assert.equal(await store.leases.keepAliveOnce(lease.id), 0);
+      assert.equal(lease.signal.aborted, opened.other !== store);
+    });
+
+    test('a watch is iterated once, and knows where it is', async () => {
+      const { revision } = await store.kv.put('app/i', 'a');
+      const watch = store.watch({ key: 'app/i' });
+      const batches = watch.batches();
+      assert.throws(() => watch.batches(), { code: 'invalid-argument', message: /iterated once/ });
+      assert.deepEqual([(await batches.next()).value, watch.nextRevision], [{ revision, events: [] }, revision + 1]);
+      await store.kv.put('app/i', 'b');
+      assert.deepEqual([(await batches.next()).value?.events.length, watch.nextRevision], [1, revision + 2]);
+      await watch.close();
+    });
+
     test('watches report each change, from a revision on', async () => {
       const { revision } = await store.kv.put('app/w/1', 'a');
       await store.txn().do(op.put('app/w/1', 'b'), op.put('app/w/2', 'c')).commit();
@@ -239,7 +316,7 @@ for (const kind of STORES) {
         async () => {
           for await (const _ of late);
         },
-        { code: 'compacted', kind: 'invalid' },
+        { code: 'compacted', kind: 'invalid', compactRevision: revision },
       );
       assert.deepEqual(await errorOf(store.kv.get('app/x', { revision: 1 })), ['invalid', 'invalid']);
     });
@@ -248,7 +325,8 @@ for (const kind of STORES) {
       const wrong: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
         [() => store.kv.put('', 'x'), /key/],
         [() => store.kv.put('app/a', { b: 1 } as never, { previous: true }), /value.*JSON\.stringify/],
-        [() => store.kv.put('app/a', 'b', { ttl: 5 } as never), /ttl/],
+        [() => store.kv.put('app/a', 'b', { ttl: 5 } as never), /no option 'ttl'; there are .*ttlMs, fence, once/],
+        [() => store.watch({ from: 'app/b', to: 'app/a' }).batches().next(), /range.* is empty/],
         [() => store.kv.put('app/a', 'b', { ttlMs: 5, lease: 1n } as never), /ttlMs/],
         [() => store.kv.range({ prefix: undefined } as never), /prefix.* undefined, which names no key/],
         [() => store.kv.deleteRange({} as never), /needs a key/],

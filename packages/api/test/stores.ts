@@ -31,6 +31,8 @@ export interface Opened {
 export interface StoreKind {
   readonly name: string;
   readonly mode: Mode;
+  /** Whether requests pass a server, which has limits of its own. */
+  readonly hasServer: boolean;
   readonly skip: string | false;
   open(): Promise<Opened>;
 }
@@ -172,5 +174,10 @@ export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
     { name: "a browser's client of Quorate", skip: false as const, open: () => openBrowserClients(mode) },
     { name: 'a client of etcd', skip: skipWithoutEtcd(), open: () => openClients(['etcd'], mode) },
     { name: 'the store for tests', skip: false as const, open: () => openTestStore(mode) },
-  ].map((kind) => ({ ...kind, mode, name: mode === 'plain' ? kind.name : `${kind.name} ${mode}` })),
+  ].map((kind) => ({
+    ...kind,
+    mode,
+    hasServer: kind.name.includes('client'),
+    name: mode === 'plain' ? kind.name : `${kind.name} ${mode}`,
+  })),
 );

@@ -1,20 +1,28 @@
 /** The main client class for a Quorate or etcd cluster. */
 import type { MessageInit, Method } from '@quorate/proto';
 import { type ClientOptions, configOf } from './arguments/client-options.js';
-import { optionsOf } from './arguments/kinds.js';
+import { checks, optionsOf } from './arguments/kinds.js';
 import { CALL, type CallOptions } from './arguments/options.js';
 import { checkMessage, checkMethod } from './arguments/request.js';
 import type { Selecting } from './arguments/selection.js';
 import { Auth } from './auth.js';
-import { Calls } from './calls/calls.js';
+import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { Cluster } from './cluster.js';
+import { GrpcWire } from './grpc-wire.js';
 import { Kv } from './kv.js';
-import { LeaseDeadlines } from './lease-deadlines.js';
-import { LeaseKeeper } from './lease-keeper.js';
 import { Leases } from './leases.js';
 import { Maintenance } from './maintenance.js';
 import { Watch, type WatchOptions } from './watch.js';
+
+const wires = new WeakMap<Client, GrpcWire>();
+
+/** Returns what a store needs to share a client's connections and leases. */
+export function wireOf(client: Client): GrpcWire {
+  const wire = wires.get(client);
+  if (wire === undefined) throw checks.wrong('client', client, 'a Client');
+  return wire;
+}
 
 /**
  * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. Close the client when you
@@ -27,15 +35,15 @@ export class Client {
   readonly maintenance: Maintenance;
   readonly auth: Auth;
   readonly #calls: Calls;
-  readonly #keeper: LeaseKeeper;
+  readonly #wire: GrpcWire;
 
   /** Throws a ClientError if an option is invalid. */
   constructor(options: ClientOptions) {
-    const deadlines = new LeaseDeadlines();
-    this.#calls = new Calls(configOf(options), deadlines);
-    this.#keeper = new LeaseKeeper(this.#calls, deadlines);
-    this.kv = new Kv(this.#calls);
-    this.leases = new Leases(this.#calls, deadlines, this.#keeper);
+    this.#wire = new GrpcWire(configOf(options));
+    this.#calls = this.#wire.calls;
+    wires.set(this, this.#wire);
+    this.kv = new Kv(this.#wire);
+    this.leases = new Leases(this.#wire.leases);
     this.cluster = new Cluster(this.#calls);
     this.maintenance = new Maintenance(this.#calls);
     this.auth = new Auth(this.#calls);
@@ -73,6 +81,7 @@ export class Client {
 
   /** Ends all calls, streams, watches and lease renewals. Resolves once the client no longer keeps the process alive. Idempotent. */
   async close(): Promise<void> {
-    await Promise.all([this.#calls.close(), this.#keeper.close()]);
+    this.#wire.leases.close();
+    await this.#calls.close();
   }
 }

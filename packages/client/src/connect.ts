@@ -1,9 +1,8 @@
 /** Implements connect(), which returns a Store for a remote cluster. */
 import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import type { ClientOptions } from './arguments/client-options.js';
-import { Client } from './client.js';
+import { Client, wireOf } from './client.js';
 import { WireBackend } from './common/wire-backend.js';
-import { wireOf } from './remote-wire.js';
 
 /** A Store that talks to a remote cluster through a Client. */
 export class ClientStore extends Store {

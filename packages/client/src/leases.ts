@@ -1,17 +1,9 @@
-/** Leases: `client.leases`. */
+/** `client.leases`: the common leases with the client's options and errors. */
 
-import type { TimeToLive } from '@quorate/api';
-import type { Table } from '@quorate/api/arguments/index';
-import { GRPC_CODES, SERVICES } from '@quorate/proto';
-import { checks, optionsOf } from './arguments/kinds.js';
-import { CALL, type CallOptions } from './arguments/options.js';
-import type { Calls } from './calls/calls.js';
-import { ClientError, isPassing } from './common/errors.js';
-import { bufferOf } from './key-value.js';
-import { LEASE_NOT_FOUND, type LeaseDeadlines } from './lease-deadlines.js';
-import type { LeaseKeeper } from './lease-keeper.js';
-import { pause } from './transport/backoff.js';
-import { Cancellation } from './transport/cancellation.js';
+import { Leases as CommonLeases, type LeaseBackend, type TimeToLive } from '@quorate/api';
+import { DIALECT } from './arguments/dialect.js';
+import { checks } from './arguments/kinds.js';
+import type { CallOptions } from './arguments/options.js';
 
 export interface GrantOptions extends CallOptions {
   /** ID of the new lease. Default: the server chooses one. */
@@ -42,108 +34,33 @@ export interface Lease {
   stopKeepAlive(): void;
 }
 
-const METHODS = SERVICES['etcdserverpb.Lease'];
-
-const GRANT: Table<GrantOptions> = { ...CALL, id: checks.leaseId, keepAlive: checks.flag };
-const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: checks.flag };
-
 export class Leases {
-  readonly #calls: Calls;
-  readonly #deadlines: LeaseDeadlines;
-  readonly #keeper: LeaseKeeper;
+  readonly #leases: CommonLeases;
 
-  constructor(calls: Calls, deadlines: LeaseDeadlines, keeper: LeaseKeeper) {
-    this.#calls = calls;
-    this.#deadlines = deadlines;
-    this.#keeper = keeper;
+  constructor(keeper: LeaseBackend) {
+    this.#leases = new CommonLeases(keeper, DIALECT);
   }
 
   /** Requests a lease. If `ttlSeconds` is below the server's minimum TTL, the server grants the minimum. */
   async grant(ttlSeconds: number, options?: GrantOptions): Promise<Lease> {
-    const taken = optionsOf('grant', options, GRANT);
-    const request = { TTL: checks.count('ttlSeconds', ttlSeconds), ID: taken.id };
-    // Count the TTL from the time at which the request was sent. The client's expiry time is then never later than the server's.
-    let askedMs = 0;
-    const response = await this.#calls.call(METHODS.LeaseGrant, request, taken, () => {
-      askedMs = performance.now();
-    });
-    const { ID: id, TTL: ttl } = response;
-    const signal = this.#deadlines.begin(id, askedMs + ttl * 1000);
-    if (taken.keepAlive !== false) this.#keeper.keep(id, ttl * 1000, askedMs);
-    return {
-      id,
-      ttlSeconds: ttl,
-      signal,
-      timeToLive: (ttlOptions) => this.timeToLive(id, ttlOptions),
-      revoke: (revokeOptions) => this.revoke(id, revokeOptions),
-      stopKeepAlive: () => this.#keeper.forget(id),
-    };
+    return await this.#leases.grant(Math.max(1, checks.count('ttlSeconds', ttlSeconds)), options);
   }
 
-  async revoke(id: bigint, options?: CallOptions): Promise<void> {
-    const taken = optionsOf('revoke', options, CALL);
-    const request = { ID: checks.leaseId('id', id) };
-    this.#keeper.forget(id);
-    try {
-      await this.#calls.call(METHODS.LeaseRevoke, request, taken);
-      this.#deadlines.forget(id);
-    } catch (error) {
-      if (error instanceof ClientError && error.etcdName === 'LeaseNotFound') this.#deadlines.forget(id);
-      throw error;
-    }
+  revoke(id: bigint, options?: CallOptions): Promise<void> {
+    return this.#leases.revoke(id, options);
   }
 
-  async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
-    const taken = optionsOf('timeToLive', options, TIME_TO_LIVE);
-    const request = { ID: checks.leaseId('id', id), keys: taken.keys };
-    let askedMs = 0;
-    const response = await this.#calls.call(METHODS.LeaseTimeToLive, request, taken, () => {
-      askedMs = performance.now();
-    });
-    // Another client may have renewed the lease, so extend the local expiry time to match the server's response.
-    if (response.TTL > 0) this.#deadlines.extend(id, askedMs + response.TTL * 1000);
-    return { remainingSeconds: response.TTL, grantedSeconds: response.grantedTTL, keys: response.keys.map(bufferOf) };
+  timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
+    return this.#leases.timeToLive(id, options);
   }
 
   /** Returns the IDs of all leases, ordered by expiry. */
-  async list(options?: CallOptions): Promise<readonly bigint[]> {
-    const { leases } = await this.#calls.call(METHODS.LeaseLeases, {}, optionsOf('list', options, CALL));
-    return leases.map(({ ID }) => ID);
+  list(options?: CallOptions): Promise<readonly bigint[]> {
+    return this.#leases.list(options);
   }
 
   /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
-  async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
-    const taken = optionsOf('keepAliveOnce', options, CALL);
-    const request = { ID: checks.leaseId('id', id) };
-    const endMs = performance.now() + (taken.deadlineMs ?? this.#calls.settings.callTimeoutMs);
-    const cancellation = new Cancellation(this.#calls.closing, taken.signal);
-    const backoff = this.#calls.backoff();
-    for (;;) {
-      try {
-        return await this.#renew(request, { ...taken, deadlineMs: endMs - performance.now() });
-      } catch (error) {
-        if (!(error instanceof ClientError) || !isPassing(error)) throw error;
-        const pauseMs = backoff.nextMs(false);
-        if (pauseMs >= endMs - performance.now()) throw error;
-        await pause(pauseMs, cancellation);
-        if (cancellation.isCanceled) throw error;
-      }
-    }
-  }
-
-  async #renew(request: { readonly ID: bigint }, options: CallOptions): Promise<number> {
-    const stream = await this.#calls.stream(METHODS.LeaseKeepAlive, options);
-    try {
-      const askedMs = performance.now();
-      await stream.send(request);
-      const { value } = await stream.next();
-      if (value === undefined)
-        throw new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not answer the renewal');
-      if (value.TTL > 0) this.#deadlines.extend(request.ID, askedMs + value.TTL * 1000);
-      else this.#deadlines.lose(request.ID, LEASE_NOT_FOUND);
-      return value.TTL;
-    } finally {
-      stream.cancel();
-    }
+  keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
+    return this.#leases.keepAliveOnce(id, options);
   }
 }

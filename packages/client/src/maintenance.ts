@@ -6,7 +6,7 @@ import { checks, memberId, optionsOf } from './arguments/kinds.js';
 import { CALL, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
-import { bufferOf } from './key-value.js';
+import { bufferOf } from './common/results.js';
 
 /** The status of the member that responded. */
 export interface Status {

@@ -1,9 +1,9 @@
 /** Transaction operations from @quorate/api, wrapped to throw ClientErrors. */
 
-import { type Operation, type Operations, putOf as putOfStore, op as storeOp } from '@quorate/api';
+import { type Operation, type Operations, op as storeOp } from '@quorate/api';
 import type { Check } from '@quorate/api/arguments/index';
 import { RequestOp } from '@quorate/proto';
-import { allAsClient, asClient, checks } from './arguments/kinds.js';
+import { allAsClient, checks } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';
 import { invalidRequest } from './common/errors.js';
 import { conditionsOf } from './conditions.js';
@@ -15,9 +15,6 @@ export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, va
   if (!isAny) throw invalidRequest(`${name} is no operation; make it with \`op\``);
   return operation;
 }, 'a list of operations, each made with `op`');
-
-/** Builds a put operation from already validated arguments. */
-export const putOf: typeof putOfStore = asClient(putOfStore);
 
 /** Builds transaction operations. A list of operations must not contain two put operations for the same key. */
 export const op: Operations = {

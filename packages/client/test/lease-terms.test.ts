@@ -13,7 +13,7 @@ import { failure } from './failure.js';
 import { answeringServer, type FakeServer } from './fake-server.js';
 
 const TTL_MS = 1_000;
-/** Interval at which a client checks whether any lease needs renewal. */
+/** Size of the steps in which a test lets time pass. */
 const TICK_MS = 100;
 
 describe('the terms of leases', () => {
@@ -118,7 +118,8 @@ describe('the terms of leases', () => {
     await live(clock, TTL_MS / 2);
     assert.equal(await client.leases.keepAliveOnce(leases.renewed.id), 1);
     await live(clock, 2 * TTL_MS);
-    assert.deepEqual(ends, { unkept: TTL_MS, stopped: TTL_MS, renewed: 1.5 * TTL_MS });
+    // The client leaves 1 % of the time as a margin for the drift of clocks.
+    assert.deepEqual(ends, { unkept: 990, stopped: 990, renewed: TTL_MS / 2 + 990 });
     assert.ok(leases.renewed.signal.reason instanceof ClientError);
   });
 

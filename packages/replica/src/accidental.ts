@@ -2,9 +2,9 @@
 
 /** @internal */
 export { decodeCommand, encodeCommand, putOf, type RangeInSlices, rangeOf } from '@quorate/store';
+/** @internal */
+export { kvThrough } from './embedded/kv-through.js';
 /** `MemberPlace` and `Store` are former names of `MemberAddress` and `StoreReader`. @internal */
 export type { MemberPlace, PutWaiter, Selecting, StoreReader as Store, StoreRights } from './member/interface/api.js';
-/** @internal */
-export { kvThrough } from './member/kv-through.js';
 /** @internal */
 export { type Caller, type ServedDoor, type ServedStore, UserDoor } from './member/user-door.js';

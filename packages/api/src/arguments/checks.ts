@@ -4,6 +4,7 @@
  * A check takes an argument's name and value. It returns the value, or throws an error that gives the name, the value and what is allowed.
  * Lists and objects are returned as copies, so that the caller cannot change them afterwards.
  */
+import { copied, encoded } from '../common/byte-pool.js';
 import { type Bytes, hint, isBytes, isDetached, isObject, isUint8Array, shown, shownType } from './values.js';
 
 export type Check<Value> = (name: string, value: unknown) => Value;
@@ -20,14 +21,15 @@ export type Shape<Fields> = {
 const STORED_MS_MAX = 9e12;
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 const NO_OPTIONS = Object.freeze({});
-const encoder = new TextEncoder();
 
 /** Each package has one instance, because each throws its own class of error. */
 export class Checks {
   readonly #invalid: (message: string) => Error;
+  readonly #emptyKey: (message: string) => Error;
 
-  constructor(invalid: (message: string) => Error) {
+  constructor(invalid: (message: string) => Error, emptyKey: (message: string) => Error = invalid) {
     this.#invalid = invalid;
+    this.#emptyKey = emptyKey;
   }
 
   wrong(name: string, value: unknown, allowed: string): Error {
@@ -131,22 +133,22 @@ export class Checks {
     throw this.#invalid(`${name} is ${shownType(value)}; allowed: a Uint8Array`);
   };
 
-  /** Returns the bytes without copying an array. The caller must encode its request before the application can run again. */
-  readonly sharedBytes: Check<Uint8Array> = (name, value) => {
-    const given = this.textOrBytes(name, value);
-    return typeof given === 'string' ? encoder.encode(given) : given;
-  };
-
-  /** Like sharedBytes, but not empty: etcd has no empty key, and an empty start of a range would mean "from the first key". */
-  readonly sharedKey: Check<Uint8Array> = (name, value) => {
+  /** Like textOrBytes, but not empty: etcd has no empty key, and an empty start of a range would mean "from the first key". */
+  readonly givenKey: Check<Bytes> = (name, value) => {
     if (!isBytes(value)) throw this.wrong(name, value, BYTES);
-    if (value.length === 0) throw this.#invalid(`${name} is empty; allowed: at least one byte`);
-    return this.sharedBytes(name, value);
+    if (value.length === 0) throw this.#emptyKey(`${name} is empty; allowed: at least one byte`);
+    return value;
   };
 
-  readonly bytes: Check<Uint8Array> = copying(this.sharedBytes);
+  /** Returns the bytes without copying an array. The caller must encode its request before the application can run again. */
+  readonly sharedBytes: Check<Uint8Array> = (name, value) => shared(this.textOrBytes(name, value));
 
-  readonly key: Check<Uint8Array> = copying(this.sharedKey);
+  readonly sharedKey: Check<Uint8Array> = (name, value) => shared(this.givenKey(name, value));
+
+  /** Returns a copy, so that the caller can safely change the original afterwards. */
+  readonly bytes: Check<Uint8Array> = (name, value) => ownBytes(this.textOrBytes(name, value));
+
+  readonly key: Check<Uint8Array> = (name, value) => ownBytes(this.givenKey(name, value));
 
   /**
    * Checks the options of the function `owner`. An option that is set to undefined stays in the copy, because selection.ts refuses
@@ -160,10 +162,10 @@ export class Checks {
       throw this.#invalid(`${owner} takes an object of options, not ${shown(given)}; there are ${names}`);
     }
     this.#refuseUnknown(`${owner} has no option`, given, table);
-    for (const [option, check] of Object.entries<Check<unknown>>(table)) {
+    for (const option in table) {
       if (!(option in given)) continue;
       const value = (given as Readonly<Record<string, unknown>>)[option];
-      taken[option] = value === undefined ? undefined : check(option, value);
+      taken[option] = value === undefined ? undefined : table[option](option, value);
     }
     return taken as Options;
   }
@@ -205,10 +207,11 @@ export class Checks {
   }
 }
 
-/** Makes a check return a copy, so that the caller can safely change the original afterwards. */
-function copying(shared: Check<Uint8Array>): Check<Uint8Array> {
-  return (name, value) => {
-    const given = shared(name, value);
-    return given === value ? Uint8Array.from(given) : given;
-  };
+function shared(given: Bytes): Uint8Array {
+  return typeof given === 'string' ? encoded(given) : given;
+}
+
+/** Returns bytes that the caller cannot change afterwards. */
+export function ownBytes(given: Bytes): Uint8Array {
+  return typeof given === 'string' ? encoded(given) : copied(given);
 }

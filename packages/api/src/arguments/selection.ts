@@ -4,6 +4,7 @@
  * Reads and watches default to all keys. Deletes and conditions require an explicit selection; use `{ prefix: '' }` for all keys. A field
  * set to undefined is rejected. Otherwise a typo such as `{ prefix: config.prefx }` would select too many keys.
  */
+import { copied } from '../common/byte-pool.js';
 import { invalid } from '../common/errors.js';
 import type { Table } from './checks.js';
 import { checks } from './kinds.js';
@@ -103,7 +104,9 @@ export function rangeOf(owner: string, options: SelectionOptions, withoutFields:
   const { key, prefix, from, to } = options as { readonly [Name in Field]?: Uint8Array };
   if (key !== undefined || prefix !== undefined) {
     if (named.length > 1) throw invalid(`${owner} takes either a key, a prefix, or from and to`);
-    return key === undefined ? prefixRange(prefix ?? NOTHING) : { key: checks.key('key', key), rangeEnd: NOTHING };
+    return key === undefined
+      ? prefixRange(prefix ?? NOTHING)
+      : { key: checks.sharedKey('key', key), rangeEnd: NOTHING };
   }
   const missing = given.find((field) => (field === 'from' || field === 'to') && options[field] === undefined);
   if (missing !== undefined) {
@@ -112,6 +115,15 @@ export function rangeOf(owner: string, options: SelectionOptions, withoutFields:
   }
   if (to?.length === 0) throw invalid(`${owner}: to is empty; leave it out for no end`);
   return { key: from === undefined || from.length === 0 ? ZERO : from, rangeEnd: to ?? ZERO };
+}
+
+/** Converts the validated options of a read to a key range. No key sorts before an empty `to`, so that range is empty. */
+export function readRangeOf(owner: string, options: SelectionOptions): KeyRange {
+  if (options.to?.length !== 0) return rangeOf(owner, options, 'every key');
+  const { key } = rangeOf(owner, { ...options, to: ZERO }, 'every key');
+  // A range that ends at its start is empty, except at the zero byte, which as an end means "no end".
+  const bound = key.length === 1 && key[0] === 0 ? Uint8Array.of(1) : key;
+  return { key: bound, rangeEnd: bound };
 }
 
 /** Converts a single key or a key selection to a key range. */
@@ -129,8 +141,7 @@ export function prefixRange(prefix: Uint8Array): KeyRange {
   // below 0xff and drop the bytes after it.
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return prefix.length === 0 ? EVERY_KEY : { key: prefix, rangeEnd: ZERO };
-  // Copy with Uint8Array.from(). The prefix may be a Buffer, whose slice() does not copy.
-  const end = Uint8Array.from(prefix.subarray(0, last + 1));
+  const end = copied(prefix.subarray(0, last + 1));
   end[last] = (end[last] ?? 0) + 1;
   return { key: prefix, rangeEnd: end };
 }

@@ -1,7 +1,7 @@
 /** Ends calls at their deadline or when their signal is aborted. */
 import type { Clock } from './clock.js';
 import { type Outcome, StoreError } from './errors.js';
-import { linked } from './signals.js';
+import { onAbort } from './signals.js';
 
 /** A call's timeout and abort signal. */
 export interface Bounds {
@@ -20,34 +20,45 @@ export function budget(clock: Clock, { deadlineMs, signal }: Bounds): () => Boun
   });
 }
 
+/** StoreError, or a subclass whose constructor takes the codes of bounded(). */
+type BoundsError = new (
+  code: 'timeout' | 'cancelled',
+  outcome: Outcome,
+  message: string,
+  options?: ErrorOptions,
+) => StoreError;
+
 /**
- * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled.
+ * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing.
  *
  * The timeout or abort error includes `outcome`, which tells the caller whether the request may have been applied.
  */
-export async function bounded<Result>(
+export function bounded<Result>(
   clock: Clock,
   { deadlineMs = Infinity, signal }: Bounds,
   outcome: Outcome,
   work: () => Promise<Result>,
+  Failure: BoundsError = StoreError,
 ): Promise<Result> {
-  if (deadlineMs === Infinity && signal === undefined) return await work();
-  const ends = linked(signal);
-  const late = (known: Outcome): StoreError => new StoreError('timeout', known, `no response within ${deadlineMs} ms`);
+  if (deadlineMs === Infinity && signal === undefined) return work();
+  const late = (known: Outcome): StoreError => new Failure('timeout', known, `no response within ${deadlineMs} ms`);
   const ended = (known: Outcome): StoreError =>
-    ends.signal.reason instanceof StoreError && signal?.aborted !== true
-      ? ends.signal.reason
-      : new StoreError('cancelled', known, 'the caller has ended this call', { cause: ends.signal.reason });
-  if (ends.signal.aborted) throw ended('rejected');
-  if (deadlineMs <= 0) throw late('rejected');
-  const stopTimer = deadlineMs === Infinity ? () => {} : clock.after(deadlineMs, () => ends.abort(late(outcome)));
-  try {
-    return await new Promise((resolve, reject) => {
-      ends.signal.addEventListener('abort', () => reject(ended(outcome)), { once: true });
-      work().then(resolve, reject);
-    });
-  } finally {
-    stopTimer();
-    ends.end();
-  }
+    new Failure('cancelled', known, 'the caller has ended this call', { cause: signal?.reason });
+  if (signal?.aborted === true) return Promise.reject(ended('rejected'));
+  if (deadlineMs <= 0) return Promise.reject(late('rejected'));
+  return new Promise((resolve, reject) => {
+    let stopTimer: (() => void) | undefined;
+    let stopListening: (() => void) | undefined;
+    const end = <Value>(settle: (value: Value) => void, value: Value): void => {
+      stopTimer?.();
+      stopListening?.();
+      settle(value);
+    };
+    if (deadlineMs !== Infinity) stopTimer = clock.after(deadlineMs, () => end(reject, late(outcome)));
+    if (signal !== undefined) stopListening = onAbort(signal, () => end(reject, ended(outcome)));
+    work().then(
+      (result) => end(resolve, result),
+      (error: unknown) => end(reject, error),
+    );
+  });
 }

@@ -79,6 +79,8 @@ export class StoreError extends Error {
   readonly code: AnyErrorCode;
   /** Whether the request was applied. */
   readonly outcome: Outcome;
+  /** Oldest available revision. Set only when a watch failed because the revisions that it needs were compacted. */
+  declare readonly compactRevision: number | undefined;
 
   constructor(code: AnyErrorCode, outcome: Outcome, message: string, options?: ErrorOptions) {
     super(message, options);

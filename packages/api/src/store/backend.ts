@@ -1,11 +1,13 @@
 /**
  * The interface that a Store is built on, implemented by an embedded member, a network client or a test store.
  *
- * Requests are etcd messages whose arguments are already validated and copied. Failures are StoreErrors.
+ * Requests are etcd messages whose arguments are already validated and copied. Failures are StoreErrors. The options of a call are the
+ * caller's validated options, and may have more fields than their type names.
  */
 import type { Compare, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
 import type { KeyRange } from '../arguments/selection.js';
+import type { Bytes } from '../arguments/values.js';
 import type { Clock } from '../common/clock.js';
 
 /** A key with its value, at one revision. */
@@ -81,24 +83,16 @@ export interface WatchBatch {
   readonly events: readonly WatchEvent[];
 }
 
-/**
- * The events of a watch, which can be iterated only once.
- * The watch resumes after a lost connection without missing or repeating events.
- */
-export interface Watch extends AsyncIterable<WatchEvent> {
-  /** The next revision that the watch will report, or 0 until the watch has begun. */
-  readonly nextRevision: number;
-  /** Yields events in batches, each with its revision. */
-  batches(): AsyncGenerator<WatchBatch, void, undefined>;
-  [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined>;
-}
-
 export interface WatchSettings {
+  /** First revision to report, or 0 for the revision after the present one. */
   readonly startRevision: number;
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  readonly signal: AbortSignal | undefined;
+  /** Makes the watch wait for its turn in a lock's queue, as `holders_max` of WatchCreateRequest describes. Only recipes set it. */
+  readonly holdersMax?: number;
+  /** Aborted whenever the watch ends. */
+  readonly signal: AbortSignal;
 }
 
 export interface TimeToLive {
@@ -116,6 +110,8 @@ export interface GrantedLease {
   /** Aborted when the lease is lost. If the lease expires, the signal is aborted before the store deletes the lease. */
   readonly signal: AbortSignal;
   stopKeepAlive(): void;
+  /** Undoes stopKeepAlive(). Returns false, and does nothing, if the lease has ended or its next renewal is already due. */
+  resumeKeepAlive(): boolean;
 }
 
 export interface LeaseBackend {
@@ -131,7 +127,41 @@ export interface LeaseBackend {
   keepAliveOnce(id: bigint, call: CallOptions): Promise<number>;
 }
 
-export interface Backend {
+export interface PutResult {
+  readonly revision: number;
+  /** True if the write created the key. */
+  readonly created: boolean;
+  /** The previous key-value pair, if the `previous` option was set and the key existed. */
+  readonly previous?: KeyValue | undefined;
+}
+
+export interface DeleteResult {
+  readonly revision: number;
+  /** Number of keys deleted. A range deletion reports 0 if it is skipped because its `once` id was already used. */
+  readonly deleted: number;
+  /** The deleted key-value pairs. Empty unless the `previous` option was set. */
+  readonly previous: readonly KeyValue[];
+}
+
+/**
+ * Cheaper ways to do what range() and txn() can do, for a backend that has them. `get` and `put` receive the caller's own keys and values,
+ * and must copy or encode them before returning.
+ */
+export interface FastPaths {
+  get?(
+    key: Bytes,
+    options: CallOptions & { readonly revision?: number; readonly consistency?: 'linearizable' | 'serializable' },
+  ): Promise<KeyValue | undefined>;
+  /** Returns undefined, and does nothing, if the put needs txn(). */
+  put?(
+    key: Bytes,
+    value: Bytes,
+    options: CallOptions & { readonly lease?: bigint; readonly ttlMs?: number },
+  ): Promise<PutResult> | undefined;
+  delete?(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult>;
+}
+
+export interface Backend extends FastPaths {
   readonly clock: Clock;
   /** Name that identifies this process to other processes. */
   readonly name: string;
@@ -143,5 +173,9 @@ export interface Backend {
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult>;
   txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult>;
   compact(revision: number, call: CallOptions): Promise<void>;
-  watch(range: KeyRange, settings: WatchSettings): Watch;
+  /**
+   * Yields an empty batch once the watch has begun, and then every change once, also across lost connections. When `settings.signal` is
+   * aborted, the generator must end and free its resources, even if nobody reads it any more.
+   */
+  watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined>;
 }

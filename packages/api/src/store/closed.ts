@@ -9,6 +9,7 @@ import type { Backend } from './backend.js';
  */
 export function withClosedErrors(backend: Backend): Backend {
   const { clock, name, closed, leases } = backend;
+  const remove = backend.delete?.bind(backend);
   const mapped = <Result>({ signal }: CallOptions, result: Promise<Result>): Promise<Result> =>
     result.catch((error: unknown) => {
       const isCancelled = error instanceof StoreError && error.kind === 'cancelled';
@@ -30,5 +31,9 @@ export function withClosedErrors(backend: Backend): Backend {
     txn: (request, call) => mapped(call, backend.txn(request, call)),
     compact: (revision, call) => mapped(call, backend.compact(revision, call)),
     watch: (range, settings) => backend.watch(range, settings),
+    // Only an embedded member has these two, and its close() cancels no call.
+    ...(backend.get && { get: backend.get.bind(backend) }),
+    ...(backend.put && { put: backend.put.bind(backend) }),
+    ...(remove && { delete: (range, call) => mapped(call, remove(range, call)) }),
   };
 }

@@ -3,9 +3,10 @@ import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Check, Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
-import type { KeyValue } from './backend.js';
 import { PUT, type PutSettings, type UpdateSettings } from './operations.js';
 import { GUARDS, type Guards } from './writes.js';
+
+export type { DeleteResult, PutResult } from './backend.js';
 
 export interface ReadOptions extends CallOptions {
   /**
@@ -52,14 +53,6 @@ export type PutOptions = Omit<AllPutOptions, 'ttlMs' | 'lease' | 'keepLease'> &
     | (Pick<AllPutOptions, 'keepLease'> & { readonly ttlMs?: undefined; readonly lease?: 0n })
   );
 
-export interface PutResult {
-  readonly revision: number;
-  /** True if the write created the key. */
-  readonly created: boolean;
-  /** The previous key-value pair, if the `previous` option was set and the key existed. */
-  readonly previous?: KeyValue | undefined;
-}
-
 export interface SetResult {
   /** Whether the value was written. */
   readonly succeeded: boolean;
@@ -69,14 +62,6 @@ export interface SetResult {
 export interface DeleteOptions extends CallOptions, Guards {
   /** Whether to return the deleted pairs. Default: false. */
   readonly previous?: boolean;
-}
-
-export interface DeleteResult {
-  readonly revision: number;
-  /** Number of keys deleted. A range deletion reports 0 if it is skipped because its `once` id was already used. */
-  readonly deleted: number;
-  /** The deleted key-value pairs. Empty unless the `previous` option was set. */
-  readonly previous?: readonly KeyValue[];
 }
 
 /** Options of `append` and `merge`. */

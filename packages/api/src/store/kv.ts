@@ -1,32 +1,32 @@
-/** Keys and values: `store.kv`. */
-import type { MessageInit, RangeRequest } from '@quorate/proto';
-import { CALL, type CallOptions, callOf } from '../arguments/call-options.js';
+/** Keys and values: `store.kv` of every store, and the code behind `client.kv`. */
+import { CALL, type CallOptions } from '../arguments/call-options.js';
+import { ownBytes } from '../arguments/checks.js';
+import { COMMON, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
 import {
   type KeyRange,
   type KeySelection,
   rangeOf,
-  SELECTION,
+  rangeOfKeys,
+  readRangeOf,
   type Selecting,
   type SelectionOptions,
 } from '../arguments/selection.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
-import type { Backend, Condition, KeyValue, RangeResult } from './backend.js';
+import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
 import {
   type AllPutOptions,
   DELETE,
   DELETE_RANGE,
   type DeleteOptions,
-  type DeleteResult,
   GET,
   type GetOptions,
   INCREMENT,
   type IncrementOptions,
   PUT_OPTIONS,
   type PutOptions,
-  type PutResult,
   RANGE,
   type RangeOptions,
   SCAN,
@@ -36,9 +36,9 @@ import {
   UPDATE,
   type UpdateOptions,
 } from './kv-options.js';
-import { type JsonPatch, op, type PutSettings, putOf, when } from './operations.js';
+import { checkLifetime, type JsonPatch, op, putOf, when } from './operations.js';
 import { Txn } from './txn.js';
-import type { GuardedResult, Writes } from './writes.js';
+import type { GuardedResult, Guards, Writer } from './writes.js';
 
 const PAGE_KEYS_DEFAULT = 1_000;
 /** Number of keys to request for the first page, before the size of the values is known. */
@@ -55,74 +55,65 @@ const DELETED = 'deleted';
 /** The key-value API of a store. Every failed call rejects with a StoreError. */
 export class Kv {
   readonly #backend: Backend;
-  readonly #writes: Writes;
+  readonly #writes: Writer;
+  readonly #dialect: Dialect;
   readonly #counters: Counters;
 
   /** Created by a Store. */
-  constructor(backend: Backend, writes: Writes) {
+  constructor(backend: Backend, writes: Writer, dialect: Dialect = COMMON) {
     this.#backend = backend;
     this.#writes = writes;
+    this.#dialect = dialect;
     this.#counters = new Counters(writes);
   }
 
-  /** Reads one key. Resolves with undefined if the key does not exist. */
+  /** Reads one key. Resolves with undefined if the key does not exist, as the empty key never does. */
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
-    const taken = checks.optionsOf('get', options, GET);
-    const { keyValues } = await this.#backend.range({ key: checks.key('key', key), ...readOf(taken) }, callOf(taken));
-    return keyValues[0];
+    const taken = this.#dialect.options('get', options, GET);
+    if (this.#dialect.check(checks.textOrBytes, 'key', key).length === 0) return undefined;
+    if (this.#backend.get !== undefined) return await this.#backend.get(key, taken);
+    const request = { key: ownBytes(key), revision: taken.revision, serializable: isSerializable(taken) };
+    return (await this.#backend.range(request, taken)).keyValues[0];
   }
 
   /** Reads a range in one response. Reads every key if no range is given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
-    const taken = checks.optionsOf<RangeOptions>('range', options, RANGE);
-    const { limit, keysOnly, countOnly, sort: order } = taken;
-    const sorted = order && {
-      sortTarget: SORT_TARGETS[order.by],
-      sortOrder: order.descending === true ? ('DESCEND' as const) : ('ASCEND' as const),
-    };
-    const range = rangeOf('range', selectionOf(taken), 'every key');
-    return await this.#backend.range(
-      { ...range, ...readOf(taken), limit, keysOnly, countOnly, ...sorted },
-      callOf(taken),
-    );
+    const taken = this.#dialect.options<RangeOptions>('range', options, RANGE);
+    return await this.#read(this.#dialect.check(readRangeOf, 'range', taken), taken);
   }
 
   /** Reads a range of any size in pages, all at one revision. Reads every key if no range is given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
-    const taken = checks.optionsOf<ScanOptions>('scan', options, SCAN);
-    return this.#pages(rangeOf('scan', selectionOf(taken), 'every key'), taken);
+    const taken = this.#dialect.options<ScanOptions>('scan', options, SCAN);
+    return this.#pages(this.#dialect.check(readRangeOf, 'scan', taken), taken);
   }
 
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
-    const taken = checks.optionsOf('put', options, PUT_OPTIONS);
-    const name = checks.key('key', key);
-    const result = await this.#put(name, value, taken, []);
-    if (result.first !== undefined) {
-      return { revision: result.revision, created: result.first.note === CREATED, previous: undefined };
-    }
-    const [before, put] = result.results;
-    return {
-      revision: result.revision,
-      created: before?.kind === 'range' && before.count === 0,
-      previous: put?.kind === 'put' ? put.previous : undefined,
-    };
+    const taken = this.#checkPut('put', key, value, options);
+    const isPlain = !isGuarded(taken) && taken.keepLease !== true && taken.previous !== true;
+    const direct = isPlain ? this.#backend.put?.(key, value, taken) : undefined;
+    if (direct !== undefined) return await direct;
+    const { revision, results, first } = await this.#put(ownBytes(key), value, taken, []);
+    if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
+    const [before, put] = results;
+    const created = before?.kind === 'range' && before.count === 0;
+    return { revision, created, previous: put?.kind === 'put' ? put.previous : undefined };
   }
 
   /** Writes a value only if the key does not exist. `created` is true if the value was written. */
   async create(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
-    const taken = checks.optionsOf('create', options, PUT_OPTIONS);
-    const name = checks.key('key', key);
-    const { succeeded, revision } = await this.#put(name, value, taken, [when.absent(name)]);
-    return { revision, created: succeeded, previous: undefined };
+    const taken = this.#checkPut('create', key, value, options);
+    const { succeeded, revision } = await this.#put(ownBytes(key), value, taken, [when.absent(key)]);
+    return { revision, created: succeeded };
   }
 
   /** Writes a value only if the key's modRevision equals `expectedModRevision`. Pass 0 to require that the key does not exist. */
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
-    const taken = checks.optionsOf('compareAndSet', options, PUT_OPTIONS);
-    const name = checks.key('key', key);
-    const expected = when.modRevision(name, '=', checks.count('expectedModRevision', expectedModRevision));
-    const { succeeded, revision } = await this.#put(name, value, taken, [expected]);
+    const taken = this.#checkPut('compareAndSet', key, value, options);
+    this.#dialect.check(checks.count, 'expectedModRevision', expectedModRevision);
+    const expected = when.modRevision(key, '=', expectedModRevision);
+    const { succeeded, revision } = await this.#put(ownBytes(key), value, taken, [expected]);
     return { succeeded, revision };
   }
 
@@ -150,59 +141,70 @@ export class Kv {
 
   /** Deletes one key. */
   async delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
-    const taken = checks.optionsOf('delete', options, DELETE);
-    return await this.#delete(rangeOf('delete', { key: checks.key('key', key) }, 'refused'), taken);
+    const taken = this.#dialect.options('delete', options, DELETE);
+    return await this.#delete(rangeOfKeys('delete', this.#dialect.check(writtenKey, 'key', key)), taken);
   }
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
   async deleteRange<Given extends Selecting<Given, KeySelection & DeleteOptions>>(
     options: Given,
   ): Promise<DeleteResult> {
-    const taken = checks.optionsOf('deleteRange', options, DELETE_RANGE);
-    return await this.#delete(rangeOf('deleteRange', selectionOf(taken), 'refused'), taken);
+    const taken = this.#dialect.options('deleteRange', options, DELETE_RANGE);
+    return await this.#delete(this.#dialect.check(deletedRangeOf, 'deleteRange', taken), taken);
   }
 
   /** Starts a transaction, which commit() sends. */
   txn(): Txn {
-    return new Txn(this.#writes);
+    return new Txn(this.#writes, this.#dialect);
   }
 
   /**
    * Discards history before `revision`. An already compacted revision is not an error, because automatic compaction may have come first.
    */
   async compact(revision: number, options?: CallOptions): Promise<void> {
-    const before = checks.count('revision', revision);
+    const before = this.#dialect.check(checks.count, 'revision', revision);
     try {
-      await this.#backend.compact(before, checks.optionsOf('compact', options, CALL));
+      await this.#backend.compact(before, this.#dialect.options('compact', options, CALL));
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
     }
   }
 
-  async #put(
-    name: Uint8Array,
-    value: unknown,
-    { ttlMs, lease, keepLease, previous, ...guards }: AllPutOptions,
-    compare: readonly Condition[],
-  ): Promise<GuardedResult> {
-    const put = putOf(name, checks.bytes('value', value), { ttlMs, lease, keepLease, previous } as PutSettings);
-    // Use a count-only read to find out whether the key existed, without transferring its old value.
-    const counted = { requestRange: { key: name, countOnly: true } };
-    const success = compare.length === 0 ? [counted, put] : [put];
-    const note = { text: CREATED, when: when.absent(name) };
-    return await this.#writes.run({ compare, success, failure: [], note }, guards);
+  #read({ key, rangeEnd }: KeyRange, options: RangeOptions): Promise<RangeResult> {
+    const { revision, limit, keysOnly, countOnly, sort } = options;
+    const sortTarget = sort && SORT_TARGETS[sort.by];
+    const sortOrder = sort && (sort.descending === true ? 'DESCEND' : 'ASCEND');
+    const serializable = isSerializable(options);
+    return this.#backend.range(
+      { key, rangeEnd, revision, serializable, limit, keysOnly, countOnly, sortTarget, sortOrder },
+      options,
+    );
   }
 
-  async #delete(range: KeyRange, { previous, ...guards }: DeleteOptions): Promise<DeleteResult> {
-    const operation = { requestDeleteRange: { ...range, prevKv: previous } };
-    const note = { text: DELETED, when: { ...range, target: 'CREATE', result: 'GREATER', createRevision: 0 } } as const;
-    const transaction = {
-      compare: [],
-      success: [operation],
-      failure: [],
-      ...(range.rangeEnd.length === 0 && { note }),
-    };
-    const { revision, results, first } = await this.#writes.run(transaction, guards);
+  /** Checks the arguments of a put, and returns its options. */
+  #checkPut(owner: string, key: unknown, value: unknown, options: unknown): AllPutOptions {
+    const taken = this.#dialect.options(owner, options, PUT_OPTIONS);
+    this.#dialect.check(writtenKey, 'key', key);
+    this.#dialect.check(checks.textOrBytes, 'value', value);
+    this.#dialect.check(checkLifetime, taken, undefined);
+    return taken;
+  }
+
+  #put(key: Uint8Array, value: Bytes, options: AllPutOptions, compare: readonly Condition[]): Promise<GuardedResult> {
+    const put = putOf(key, ownBytes(value), options);
+    // Use a count-only read to find out whether the key existed, without transferring its old value.
+    const success = compare.length === 0 ? [{ requestRange: { key, countOnly: true } }, put] : [put];
+    const note = options.once === undefined ? undefined : { text: CREATED, when: when.absent(key) };
+    return this.#writes.run({ compare, success, failure: [], note }, options);
+  }
+
+  async #delete(range: KeyRange, options: DeleteOptions): Promise<DeleteResult> {
+    if (this.#backend.delete !== undefined && !isGuarded(options)) return await this.#backend.delete(range, options);
+    const { key, rangeEnd } = range;
+    const success = [{ requestDeleteRange: { key, rangeEnd, prevKv: options.previous } }];
+    const note =
+      options.once !== undefined && rangeEnd.length === 0 ? { text: DELETED, when: when.exists(key) } : undefined;
+    const { revision, results, first } = await this.#writes.run({ compare: [], success, failure: [], note }, options);
     const [deletion] = results;
     if (deletion?.kind !== 'delete') return { revision, deleted: first?.note === DELETED ? 1 : 0, previous: [] };
     return { revision, deleted: deletion.deleted, previous: deletion.previous };
@@ -214,10 +216,9 @@ export class Kv {
     let revision = options.revision ?? 0;
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
     for (;;) {
-      const request = { ...readOf(options), key: first, rangeEnd, revision, limit, keysOnly };
       let page: RangeResult;
       try {
-        page = await this.#backend.range(request, callOf(options));
+        page = await this.#read({ key: first, rangeEnd }, { ...options, revision, limit });
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
         if (limit === 1 || !(error instanceof StoreError) || error.code !== 'busy') throw error;
@@ -236,14 +237,19 @@ export class Kv {
   }
 }
 
-function readOf({ revision, consistency }: GetOptions): MessageInit<RangeRequest> {
-  return { revision, serializable: consistency === 'serializable' };
+/** Checks a key. The error gives only the type of a wrong key, which may be a value that was passed in the wrong place. */
+function writtenKey(name: string, key: unknown): Bytes {
+  return checks.givenKey(name, checks.textOrBytes(name, key));
 }
 
-/**
- * Extracts the options that select keys: `key`, `prefix`, `from` and `to`. An option that is explicitly undefined is kept, so that later
- * validation can tell it from an absent option.
- */
-function selectionOf(options: SelectionOptions): SelectionOptions {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => name in SELECTION)) as SelectionOptions;
+function isSerializable({ consistency }: GetOptions): boolean {
+  return consistency === 'serializable';
+}
+
+function isGuarded({ fence, once }: Guards): boolean {
+  return fence !== undefined || once !== undefined;
+}
+
+function deletedRangeOf(owner: string, options: SelectionOptions): KeyRange {
+  return rangeOf(owner, options, 'refused');
 }

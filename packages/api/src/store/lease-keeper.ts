@@ -1,14 +1,15 @@
 /**
- * Keeps this process's leases alive by renewing each after a third of its TTL.
+ * Keeps this process's leases alive by renewing each after a third of its TTL. Every backend has this keeper above its lease calls.
  *
  * Each lease has an abort signal that fires before the store can expire the lease. The signal's deadline is just under one TTL, counted
  * from when the last successful grant or renewal request was sent. A timer alone would fire late after a process pause, so reading
  * `signal.aborted` also checks the deadline.
  */
+import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { punctual } from '../common/signals.js';
-import type { GrantedLease } from './backend.js';
+import type { GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
 
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
 const RENEWALS_PER_TTL = 3;
@@ -19,144 +20,226 @@ const REPEATS_PER_TTL = 20;
  */
 const COUNTED = 0.99;
 
-export interface LeaseTimes {
-  readonly id: bigint;
-  readonly ttlSeconds: number;
-  /** Time at which the lease was requested. */
-  readonly askedMs: number;
+/** The reasons for which a lease is lost, with their messages. */
+const LOSSES = {
+  expired: 'the lease was not renewed for its whole time',
+  missing: 'the store no longer has the lease',
+} as const;
+
+type Loss = keyof typeof LOSSES;
+
+type Granted = Pick<GrantedLease, 'id' | 'ttlSeconds'>;
+
+/** A store's requests about leases. */
+export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
+  /** Grants a lease. May call `onSend` before each attempt, so that the time spent connecting does not count against the lease. */
+  grant(ttlSeconds: number, id: bigint, call: CallOptions, onSend: () => void): Promise<Granted>;
+  /** Renews a lease in the background, and may give up after `patienceMs`. Default: keepAliveOnce(). */
+  renew?(id: bigint, patienceMs: number): Promise<number>;
+  /** Called when no lease is left to renew. */
+  idle?(): void;
+  /** Makes the abort reason of a lost lease. Default: a StoreError `lock-lost`. */
+  lossOf?(loss: Loss, options: ErrorOptions): StoreError;
 }
 
-/** Renews a lease. Resolves with its new TTL in seconds, or 0 if the lease does not exist. */
-export type Renew = (id: bigint) => Promise<number>;
+/** One lease of this process. Times are those of `Clock.nowMs()`. */
+interface Kept {
+  readonly id: bigint;
+  readonly ttlMs: number;
+  readonly lost: AbortController;
+  endsMs: number;
+  /** Time at which the grant or the last successful renewal was requested. */
+  askedMs: number;
+  /** Error of the last renewal, if it failed. */
+  problem: unknown;
+  stopEndTimer?: () => void;
+  stopRenewalTimer?: () => void;
+}
 
-export class LeaseKeeper {
+export class LeaseKeeper implements LeaseBackend {
   readonly #clock: Clock;
-  readonly #renew: Renew;
-  readonly #kept = new Map<bigint, KeptLease>();
+  readonly #calls: LeaseCalls;
+  readonly #kept = new Map<bigint, Kept>();
+  readonly #renewed = new Set<Kept>();
+  /** A time before which no lease expires. */
+  #firstEndMs = Infinity;
+  #lostCount = 0;
+  #hasLeases = false;
+  #isClosed = false;
 
-  constructor(clock: Clock, renew: Renew) {
+  constructor(clock: Clock, calls: LeaseCalls) {
     this.#clock = clock;
-    this.#renew = renew;
+    this.#calls = calls;
   }
 
-  begin(times: LeaseTimes, keepAlive: boolean): GrantedLease {
-    const lease = new KeptLease(times, this.#clock, this.#renew, () => this.#kept.delete(times.id));
-    this.#kept.set(times.id, lease);
-    if (keepAlive) lease.keepAlive();
-    return lease;
+  /** Whether this process has ever been granted a lease. */
+  get hasLeases(): boolean {
+    return this.#hasLeases;
   }
 
-  /** Renews a lease once. `renew` resolves with the remaining TTL in seconds, or 0 if the lease has ended. */
-  async renewOnce(id: bigint, renew: () => Promise<number>): Promise<number> {
-    const askedMs = this.#clock.nowMs();
-    const seconds = await renew();
-    if (seconds > 0) this.#kept.get(id)?.extend(askedMs, seconds);
+  async grant(ttlSeconds: number, options: Parameters<LeaseBackend['grant']>[1]): Promise<GrantedLease> {
+    let askedMs = this.#clock.nowMs();
+    const granted = await this.#calls.grant(ttlSeconds, options.id, options, () => {
+      askedMs = this.#clock.nowMs();
+    });
+    const lease = this.#begin(granted, askedMs);
+    if (options.keepAlive) this.#startRenewing(lease);
+    const { signal } = lease.lost;
+    punctual(signal, () => this.#checkTime(lease));
+    return {
+      id: lease.id,
+      ttlSeconds: granted.ttlSeconds,
+      signal,
+      stopKeepAlive: () => this.#stopRenewing(lease),
+      resumeKeepAlive: () => this.#clock.nowMs() < dueMsOf(lease) && this.#startRenewing(lease),
+    };
+  }
+
+  /** Revokes a lease without aborting its signal. If the request fails, the signal is aborted when the lease expires. */
+  async revoke(id: bigint, call: CallOptions): Promise<void> {
+    const lease = this.#kept.get(id);
+    if (lease !== undefined) this.#stopRenewing(lease);
+    try {
+      await this.#calls.revoke(id, call);
+      this.#forget(lease);
+    } catch (error) {
+      if (error instanceof StoreError && error.code === 'lease-not-found') this.#forget(lease);
+      throw error;
+    }
+  }
+
+  async timeToLive(id: bigint, options: CallOptions & { readonly keys: boolean }): Promise<TimeToLive> {
+    const [lease, askedMs] = [this.#kept.get(id), this.#clock.nowMs()];
+    const found = await this.#calls.timeToLive(id, options);
+    // Another process may have renewed the lease.
+    if (lease !== undefined && found.remainingSeconds > 0) this.#answered(lease, askedMs, found.remainingSeconds);
+    return found;
+  }
+
+  list(call: CallOptions): Promise<readonly bigint[]> {
+    return this.#calls.list(call);
+  }
+
+  async keepAliveOnce(id: bigint, call: CallOptions): Promise<number> {
+    const [lease, askedMs] = [this.#kept.get(id), this.#clock.nowMs()];
+    const seconds = await this.#calls.keepAliveOnce(id, call);
+    if (lease !== undefined) this.#answered(lease, askedMs, seconds);
     return seconds;
   }
 
-  stopKeepAlive(id: bigint): void {
-    this.#kept.get(id)?.stopKeepAlive();
-  }
-
-  /** Stops tracking a lease that this process has revoked. The lease's signal is not aborted. */
-  forget(id: bigint): void {
-    this.#kept.get(id)?.forget();
+  /** Aborts the signal of each expired lease, without waiting for its timer. Returns the number of leases that were ever lost. */
+  endExpired(): number {
+    if (this.#firstEndMs === Infinity || this.#clock.nowMs() < this.#firstEndMs) return this.#lostCount;
+    let firstEndMs = Infinity;
+    for (const lease of this.#kept.values()) {
+      this.#checkTime(lease);
+      if (this.#has(lease)) firstEndMs = Math.min(firstEndMs, lease.endsMs);
+    }
+    this.#firstEndMs = firstEndMs;
+    return this.#lostCount;
   }
 
   /** Stops all renewals. Each lease's abort signal still fires when that lease ends. */
   close(): void {
-    for (const lease of this.#kept.values()) lease.stopKeepAlive();
+    this.#isClosed = true;
+    for (const lease of this.#renewed) this.#stopRenewing(lease);
+  }
+
+  #begin({ id, ttlSeconds }: Granted, askedMs: number): Kept {
+    const older = this.#kept.get(id);
+    if (older !== undefined) this.#lose(older, 'missing');
+    const ttlMs = ttlSeconds * 1000;
+    const endsMs = askedMs + ttlMs * COUNTED;
+    const lease = { id, ttlMs, lost: new AbortController(), endsMs, askedMs, problem: undefined };
+    this.#kept.set(id, lease);
+    this.#hasLeases = true;
+    this.#firstEndMs = Math.min(this.#firstEndMs, lease.endsMs);
+    this.#watchTime(lease);
+    return lease;
+  }
+
+  #has(lease: Kept): boolean {
+    return this.#kept.get(lease.id) === lease;
+  }
+
+  #startRenewing(lease: Kept): boolean {
+    if (this.#isClosed || !this.#has(lease)) return false;
+    this.#renewed.add(lease);
+    this.#renewAt(lease, dueMsOf(lease));
+    return true;
+  }
+
+  #renewAt(lease: Kept, dueMs: number): void {
+    lease.stopRenewalTimer?.();
+    const delayMs = Math.max(0, dueMs - this.#clock.nowMs());
+    lease.stopRenewalTimer = this.#clock.after(delayMs, () => void this.#renew(lease));
+  }
+
+  async #renew(lease: Kept): Promise<void> {
+    // A lease that ended while this process was paused must not be renewed.
+    this.#checkTime(lease);
+    if (!this.#renewed.has(lease)) return;
+    const askedMs = this.#clock.nowMs();
+    const intervalMs = lease.ttlMs / RENEWALS_PER_TTL;
+    let dueMs: number;
+    try {
+      const seconds = await (this.#calls.renew?.(lease.id, intervalMs) ?? this.#calls.keepAliveOnce(lease.id, {}));
+      // A revocation that overtook this renewal is no loss.
+      if (seconds > 0 || this.#renewed.has(lease)) this.#answered(lease, askedMs, seconds);
+      lease.askedMs = askedMs;
+      dueMs = dueMsOf(lease);
+    } catch (error) {
+      // The renewal failed, perhaps for lack of a leader. Retry at short intervals until the lease expires.
+      lease.problem = error;
+      dueMs = this.#clock.nowMs() + lease.ttlMs / REPEATS_PER_TTL;
+    }
+    if (this.#renewed.has(lease)) this.#renewAt(lease, dueMs);
+  }
+
+  /** Takes note of the seconds that the lease had left at some time after `askedMs`. */
+  #answered(lease: Kept, askedMs: number, seconds: number): void {
+    lease.problem = undefined;
+    if (seconds <= 0) this.#lose(lease, 'missing');
+    else lease.endsMs = Math.max(lease.endsMs, askedMs + seconds * 1000 * COUNTED);
+  }
+
+  #stopRenewing(lease: Kept): void {
+    lease.stopRenewalTimer?.();
+    if (this.#renewed.delete(lease) && this.#renewed.size === 0) this.#calls.idle?.();
+  }
+
+  #watchTime(lease: Kept): void {
+    const check = (): void => {
+      this.#checkTime(lease);
+      if (this.#has(lease)) this.#watchTime(lease);
+    };
+    lease.stopEndTimer = this.#clock.after(Math.max(0, lease.endsMs - this.#clock.nowMs()), check, true);
+  }
+
+  #checkTime(lease: Kept): void {
+    if (this.#clock.nowMs() >= lease.endsMs) this.#lose(lease, 'expired');
+  }
+
+  #forget(lease: Kept | undefined): void {
+    if (lease === undefined || !this.#has(lease)) return;
+    this.#kept.delete(lease.id);
+    lease.stopEndTimer?.();
+    this.#stopRenewing(lease);
+  }
+
+  #lose(lease: Kept, loss: Loss): void {
+    if (!this.#has(lease)) return;
+    // Count first, because an abort listener may send a request, which calls endExpired().
+    this.#lostCount += 1;
+    this.#forget(lease);
+    const options = lease.problem === undefined ? {} : { cause: lease.problem };
+    lease.lost.abort(
+      this.#calls.lossOf?.(loss, options) ?? new StoreError('lock-lost', 'rejected', LOSSES[loss], options),
+    );
   }
 }
 
-class KeptLease implements GrantedLease {
-  readonly id: bigint;
-  readonly ttlSeconds: number;
-  readonly signal: AbortSignal;
-  readonly #clock: Clock;
-  readonly #renew: Renew;
-  readonly #ended: () => void;
-  readonly #lost = new AbortController();
-  #endsMs: number;
-  #isOver = false;
-  #stopTimer: () => void = () => {};
-  #stopRenewal: () => void = () => {};
-
-  constructor({ id, ttlSeconds, askedMs }: LeaseTimes, clock: Clock, renew: Renew, ended: () => void) {
-    this.id = id;
-    this.ttlSeconds = ttlSeconds;
-    this.#clock = clock;
-    this.#renew = renew;
-    this.#ended = ended;
-    this.#endsMs = askedMs + ttlSeconds * 1000 * COUNTED;
-    this.signal = this.#lost.signal;
-    punctual(this.signal, () => this.#checkTime());
-    this.#watchTime();
-  }
-
-  keepAlive(): void {
-    this.#renewAfter((this.ttlSeconds * 1000) / RENEWALS_PER_TTL);
-  }
-
-  stopKeepAlive(): void {
-    this.#stopRenewal();
-    this.#stopRenewal = () => {};
-  }
-
-  extend(askedMs: number, seconds: number): void {
-    this.#endsMs = Math.max(this.#endsMs, askedMs + seconds * 1000 * COUNTED);
-  }
-
-  forget(): void {
-    this.stopKeepAlive();
-    this.#stopTimer();
-    this.#isOver = true;
-    this.#ended();
-  }
-
-  #renewAfter(delayMs: number): void {
-    const stop = this.#clock.after(delayMs, () => void this.#renewOnce());
-    this.#stopRenewal = stop;
-  }
-
-  async #renewOnce(): Promise<void> {
-    let isStopped = false;
-    this.#stopRenewal = () => {
-      isStopped = true;
-    };
-    // A lease that ended while this process was paused must not be renewed.
-    this.#checkTime();
-    if (this.#isOver) return;
-    const askedMs = this.#clock.nowMs();
-    const ttlMs = this.ttlSeconds * 1000;
-    let delayMs = ttlMs / RENEWALS_PER_TTL;
-    try {
-      const seconds = await this.#renew(this.id);
-      if (seconds <= 0) this.#lose('the store no longer has the lease');
-      else this.extend(askedMs, seconds);
-    } catch {
-      // The renewal failed, perhaps for lack of a leader. Retry at short intervals until the lease expires.
-      delayMs = ttlMs / REPEATS_PER_TTL;
-    }
-    if (!isStopped && !this.#isOver) this.#renewAfter(delayMs);
-  }
-
-  #watchTime(): void {
-    const check = (): void => {
-      this.#checkTime();
-      if (!this.#isOver) this.#watchTime();
-    };
-    this.#stopTimer = this.#clock.after(Math.max(0, this.#endsMs - this.#clock.nowMs()), check, true);
-  }
-
-  #checkTime(): void {
-    if (!this.#isOver && this.#clock.nowMs() >= this.#endsMs)
-      this.#lose('the lease was not renewed for its whole time');
-  }
-
-  #lose(message: string): void {
-    if (this.#isOver) return;
-    this.forget();
-    this.#lost.abort(new StoreError('lock-lost', 'rejected', message));
-  }
+/** Returns the time of a lease's next regular renewal. */
+function dueMsOf({ askedMs, ttlMs }: Kept): number {
+  return askedMs + ttlMs / RENEWALS_PER_TTL;
 }

@@ -1,6 +1,7 @@
 /** Leases: `store.leases`. */
-import { CALL, type CallOptions, callOf } from '../arguments/call-options.js';
+import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
+import { COMMON, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
 import { invalid, StoreError } from '../common/errors.js';
 import type { LeaseBackend, TimeToLive } from './backend.js';
@@ -43,10 +44,12 @@ const seconds = checks.integer(1);
 
 export class Leases {
   readonly #backend: LeaseBackend;
+  readonly #dialect: Dialect;
 
   /** Created by a Store. */
-  constructor(backend: LeaseBackend) {
+  constructor(backend: LeaseBackend, dialect: Dialect = COMMON) {
     this.#backend = backend;
+    this.#dialect = dialect;
   }
 
   /** Asks for a lease: `grant({ ttlMs: 10_000 })`, or `grant(10)` in seconds. */
@@ -54,12 +57,12 @@ export class Leases {
     time: number | (GrantOptions & { readonly ttlMs: number }),
     options?: Omit<GrantOptions, 'ttlMs'>,
   ): Promise<Lease> {
-    const taken = checks.optionsOf('grant', typeof time === 'number' ? options : time, GRANT);
+    const taken = this.#dialect.options('grant', typeof time === 'number' ? options : time, GRANT);
     const { ttlMs, id = 0n, keepAlive = true } = taken;
     if (typeof time === 'number' && ttlMs !== undefined) throw invalid('grant takes either seconds or ttlMs');
     if (typeof time !== 'number' && ttlMs === undefined) throw invalid('grant needs ttlMs, the time to live');
     const ttlSeconds = typeof time === 'number' ? seconds('ttlSeconds', time) : Math.ceil((ttlMs ?? 0) / 1000);
-    const granted = await this.#backend.grant(ttlSeconds, { ...callOf(taken), id, keepAlive });
+    const granted = await this.#backend.grant(ttlSeconds, { ...taken, id, keepAlive });
     const revoke = (call?: CallOptions): Promise<void> => this.revoke(granted.id, call);
     return {
       id: granted.id,
@@ -93,25 +96,28 @@ export class Leases {
 
   /** Ends a lease, which deletes its keys. */
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
-    await this.#backend.revoke(checks.leaseId('id', id), checks.optionsOf('revoke', options, CALL));
+    await this.#backend.revoke(
+      this.#dialect.check(checks.leaseId, 'id', id),
+      this.#dialect.options('revoke', options, CALL),
+    );
   }
 
   /** Returns a lease's remaining time. */
   async timeToLive(id: bigint, options?: TimeToLiveOptions): Promise<TimeToLive> {
-    const { keys = false, ...call } = checks.optionsOf('timeToLive', options, TIME_TO_LIVE);
-    return await this.#backend.timeToLive(checks.leaseId('id', id), { ...call, keys });
+    const { keys = false, ...call } = this.#dialect.options('timeToLive', options, TIME_TO_LIVE);
+    return await this.#backend.timeToLive(this.#dialect.check(checks.leaseId, 'id', id), { ...call, keys });
   }
 
   /** Returns the IDs of all leases. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
-    return await this.#backend.list(checks.optionsOf('list', options, CALL));
+    return await this.#backend.list(this.#dialect.options('list', options, CALL));
   }
 
   /** Renews a lease once. Returns its new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     return await this.#backend.keepAliveOnce(
-      checks.leaseId('id', id),
-      checks.optionsOf('keepAliveOnce', options, CALL),
+      this.#dialect.check(checks.leaseId, 'id', id),
+      this.#dialect.options('keepAliveOnce', options, CALL),
     );
   }
 }

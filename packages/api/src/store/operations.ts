@@ -4,8 +4,8 @@ import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import {
   type Known,
-  rangeOf,
   rangeOfKeys,
+  readRangeOf,
   SELECTION,
   type Selecting,
   type SelectingKeys,
@@ -25,7 +25,8 @@ const comparisonOf = checks.oneOf<Comparison>('=', '!=', '<', '>');
 type Target = Pick<Condition, 'target' | 'version' | 'createRevision' | 'modRevision' | 'value' | 'lease'>;
 
 function condition(keys: unknown, comparison: unknown, target: Target): Condition {
-  return { ...rangeOfKeys('a condition', keys), result: RESULTS[comparisonOf('comparison', comparison)], ...target };
+  const { key, rangeEnd } = rangeOfKeys('a condition', keys);
+  return Object.assign({ key, rangeEnd, result: RESULTS[comparisonOf('comparison', comparison)] }, target);
 }
 
 /** Makes a condition for one key, or for each key of a selection. */
@@ -60,8 +61,8 @@ export const when: Conditions = {
     condition(keys, comparison, { target: 'MOD', modRevision: checks.count('modRevision', modRevision) }),
   lease: (keys, comparison, lease) =>
     condition(keys, comparison, { target: 'LEASE', lease: checks.leaseId('lease', lease) }),
-  exists: (one) => condition(checks.key('key', one), '>', { target: 'CREATE', createRevision: 0 }),
-  absent: (one) => condition(checks.key('key', one), '=', { target: 'CREATE', createRevision: 0 }),
+  exists: (one) => condition(checks.givenKey('key', one), '>', { target: 'CREATE', createRevision: 0 }),
+  absent: (one) => condition(checks.givenKey('key', one), '=', { target: 'CREATE', createRevision: 0 }),
 };
 
 export interface PutSettings {
@@ -155,8 +156,10 @@ export interface Operations {
 export const op: Operations = {
   get: (one) => ({ requestRange: { key: checks.key('key', one) } }),
   range: (given) => {
-    const { limit, revision, keysOnly, countOnly, ...keys } = checks.optionsOf('range', given, RANGE);
-    return { requestRange: { ...rangeOf('range', keys, 'every key'), limit, revision, keysOnly, countOnly } };
+    const taken = checks.optionsOf('range', given, RANGE);
+    const { key, rangeEnd } = readRangeOf('range', taken);
+    const { limit, revision, keysOnly, countOnly } = taken;
+    return { requestRange: { key, rangeEnd, limit, revision, keysOnly, countOnly } };
   },
   put: (one, value, given) =>
     putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
@@ -165,7 +168,8 @@ export const op: Operations = {
   merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), given),
   delete: (keys, given) => {
     const { previous } = checks.optionsOf('delete', given, DELETE);
-    return { requestDeleteRange: { ...rangeOfKeys('delete', keys), prevKv: previous } };
+    const { key, rangeEnd } = rangeOfKeys('delete', keys);
+    return { requestDeleteRange: { key, rangeEnd, prevKv: previous } };
   },
   txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
 };
@@ -174,11 +178,18 @@ export const op: Operations = {
 export function putOf(
   name: Uint8Array,
   value: Uint8Array,
-  { lease, keepLease, previous, ttlMs }: PutSettings,
+  settings: PutSettings,
 ): { readonly requestPut: MessageInit<PutRequest> } {
+  const { lease, keepLease, previous, ttlMs } = settings;
   if (ttlMs === undefined) return { requestPut: { key: name, value, lease, ignoreLease: keepLease, prevKv: previous } };
-  if (lease !== undefined || keepLease === true) throw invalid('a put has either ttlMs, or a lease');
+  checkLifetime(settings);
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
+}
+
+export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
+  if (ttlMs !== undefined && (lease !== undefined || keepLease === true)) {
+    throw invalid('a put has either ttlMs, or a lease');
+  }
 }
 
 /**

@@ -1,9 +1,11 @@
 /** Transactions: operations that run in one revision, depending on conditions. */
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
+import { COMMON, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
+import { isUint8Array } from '../arguments/values.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
-import { GUARDS, type Guards, type Writes } from './writes.js';
+import { GUARDS, type Guards, type Writer } from './writes.js';
 
 export interface CommitOptions extends CallOptions, Guards {}
 
@@ -16,20 +18,22 @@ const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'request
  * several times. Only commit() sends the transaction.
  */
 export class Txn {
-  readonly #writes: Writes;
+  readonly #writes: Writer;
+  readonly #dialect: Dialect;
   readonly #compare: Condition[] = [];
   readonly #success: Operation[] = [];
   readonly #failure: Operation[] = [];
 
   /** Created by Store.txn(). */
-  constructor(writes: Writes) {
+  constructor(writes: Writer, dialect: Dialect = COMMON) {
     this.#writes = writes;
+    this.#dialect = dialect;
   }
 
   /** Adds conditions. */
   when(...conditions: readonly Condition[]): this {
     for (const condition of conditions) {
-      if (!(condition?.key instanceof Uint8Array)) throw checks.wrong('a condition', condition, 'one made with `when`');
+      if (!isUint8Array(condition?.key)) throw checks.wrong('a condition', condition, 'one made with `when`');
     }
     this.#compare.push(...conditions);
     return this;
@@ -53,10 +57,10 @@ export class Txn {
    * its id, unless `otherwise()` writes.
    */
   async commit(options?: CommitOptions): Promise<TxnResult> {
-    const taken = checks.optionsOf('commit', options, COMMIT);
+    const taken = this.#dialect.options('commit', options, COMMIT);
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };
     const { revision, succeeded, results, first } = await this.#writes.run(transaction, taken);
-    return { revision, succeeded, results, ...(first !== undefined && { repeated: true }) };
+    return first === undefined ? { revision, succeeded, results } : { revision, succeeded, results, repeated: true };
   }
 }
 

@@ -1,12 +1,14 @@
 /** Watches: `store.watch()`. */
 import { CALL } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
+import { COMMON, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
-import { rangeOf, SELECTION, type SelectionOptions } from '../arguments/selection.js';
+import { type KeyRange, rangeOf, SELECTION, type SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
-import type { Clock } from '../common/clock.js';
+import { invalid } from '../common/errors.js';
 import { leaving } from '../common/generators.js';
-import type { Backend, Watch, WatchBatch, WatchEvent } from './backend.js';
+import { onAbort } from '../common/signals.js';
+import type { Backend, WatchBatch, WatchEvent } from './backend.js';
 
 /** If no key, prefix or range is given, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
@@ -22,7 +24,7 @@ export interface WatchOptions extends SelectionOptions {
   readonly signal?: AbortSignal;
 }
 
-export const WATCH: Table<WatchOptions> = {
+const WATCH: Table<WatchOptions> = {
   ...SELECTION,
   startRevision: checks.count,
   previous: checks.flag,
@@ -41,29 +43,37 @@ const STORE_WATCH: Table<StoreWatchOptions> = { ...WATCH, ...CALL };
 
 type Batches = AsyncGenerator<WatchBatch, void, undefined>;
 
+/** The reason with which a watch aborts its backend's signal. Without a reason, each abort would build an error with a stack. */
+const ENDED = 'the watch has ended';
+
 /**
  * The events of `store.watch()`, which can be iterated only once. The watch ends when you leave the loop, call close(), or leave the scope
- * of an `await using` declaration.
+ * of an `await using` declaration. It resumes after a lost connection without missing or repeating events.
  */
-export class StoreWatch implements Watch, AsyncDisposable {
-  readonly #watch: Watch;
-  readonly #clock: Clock;
-  readonly #deadlineMs: number;
-  #source: Batches | undefined;
+export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
+  readonly #backend: Pick<Backend, 'clock' | 'closed' | 'watch'>;
+  readonly #dialect: Dialect;
+  readonly #options: StoreWatchOptions;
+  readonly #range: KeyRange;
+  readonly #ended = new AbortController();
+  /** Functions that unsubscribe from the caller's signal and the store's. */
+  #stops: readonly (() => void)[] = [];
+  #nextRevision: number;
+  #isIterated = false;
   #isClosed = false;
 
   /** Created by Store.watch(). */
-  constructor(backend: Backend, options: unknown) {
-    const { deadlineMs = Infinity, ...taken } = checks.optionsOf('watch', options, STORE_WATCH);
-    const { startRevision = 0, previous = false, noPut = false, noDelete = false, signal, ...keys } = taken;
-    const range = rangeOf('watch', keys, 'every key');
-    this.#watch = backend.watch(range, { startRevision, previous, noPut, noDelete, signal });
-    this.#clock = backend.clock;
-    this.#deadlineMs = deadlineMs;
+  constructor(backend: Pick<Backend, 'clock' | 'closed' | 'watch'>, options: unknown, dialect: Dialect = COMMON) {
+    this.#backend = backend;
+    this.#dialect = dialect;
+    this.#options = dialect.options('watch', options, STORE_WATCH);
+    this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
+    this.#nextRevision = this.#options.startRevision ?? 0;
   }
 
+  /** The next revision that the watch will report. Without a `startRevision`, it is 0 until the watch has begun. */
   get nextRevision(): number {
-    return this.#watch.nextRevision;
+    return this.#nextRevision;
   }
 
   /** Yields the events in batches of whole revisions, instead of one by one. Use either this method or the iteration of single events. */
@@ -76,39 +86,60 @@ export class StoreWatch implements Watch, AsyncDisposable {
   }
 
   /** Ends the watch, and any loop that is waiting for its events. Safe to call twice. */
-  async close(): Promise<void> {
+  close(): Promise<void> {
     this.#isClosed = true;
-    await this.#source?.return();
+    this.#end();
+    return Promise.resolve();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
-    this.#source = this.#watch.batches();
-    return leaving(this.#read(this.#source, itemsOf), () => void this.close());
+  #end(): void {
+    for (const stop of this.#stops) stop();
+    this.#ended.abort(ENDED);
   }
 
-  async *#read<Item>(
-    source: Batches,
-    itemsOf: (batch: WatchBatch) => readonly Item[],
-  ): AsyncGenerator<Item, void, undefined> {
-    if (this.#isClosed) return;
-    let next: IteratorResult<WatchBatch, void> | undefined;
+  #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
+    // A second loop would miss the events that the first loop has buffered.
+    if (this.#isIterated) {
+      throw this.#dialect.errorOf(invalid('a watch can be iterated once; make another one, from nextRevision on'));
+    }
+    this.#isIterated = true;
+    return leaving(this.#read(itemsOf), () => void this.close());
+  }
+
+  async *#read<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
+    const { clock, closed } = this.#backend;
+    const {
+      startRevision = 0,
+      previous = false,
+      noPut = false,
+      noDelete = false,
+      deadlineMs = Infinity,
+    } = this.#options;
+    const { signal } = this.#ended;
+    this.#stops = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
     try {
-      next = await bounded(this.#clock, { deadlineMs: this.#deadlineMs }, 'rejected', () => source.next());
-      for (; next.done !== true; next = await source.next()) {
+      if (signal.aborted) return;
+      const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal };
+      const source = this.#backend.watch(this.#range, settings);
+      let next = await bounded(clock, { deadlineMs }, 'rejected', () => source.next());
+      for (; next.done !== true && !signal.aborted; next = await source.next()) {
+        this.#nextRevision = next.value.revision + 1;
+        // An abort lets the loop finish its batch, so that a new watch from `nextRevision` misses nothing.
         for (const item of itemsOf(next.value)) {
           if (this.#isClosed) return;
           yield item;
         }
       }
     } finally {
-      const closed = this.close();
-      // Wait for close() only if the watch was established. Otherwise the backend may still be connecting, and the wait would delay the
-      // caller's timeout error.
-      if (next !== undefined) await closed;
+      this.#end();
     }
   }
+}
+
+function watchedRangeOf(owner: string, options: SelectionOptions): KeyRange {
+  return rangeOf(owner, options, 'every key');
 }

@@ -4,7 +4,7 @@
  * A fenced write requires that the lock's key still has its original create revision. That condition fails after the lock is lost. An
  * idempotent write requires that no marker key exists for its `once` id, and creates that marker key in the same transaction.
  */
-import { type CallOptions, callOf } from '../arguments/call-options.js';
+import type { CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
@@ -42,11 +42,7 @@ const FENCE: Table<Fence> = { key: checks.bytes, revision: checks.integer(1) };
 export const GUARDS: Table<Guards> = {
   fence: (option, value) => {
     const { key, revision } = (value ?? {}) as Partial<Fence>;
-    const taken = checks.optionsOf(option, { key, revision }, FENCE);
-    return {
-      key: FENCE.key(`${option}.key`, taken.key),
-      revision: FENCE.revision(`${option}.revision`, taken.revision),
-    };
+    return { key: FENCE.key(`${option}.key`, key), revision: FENCE.revision(`${option}.revision`, revision) };
   },
   once: checks.name,
 };
@@ -61,7 +57,7 @@ export interface Transaction {
    * - `text`: the string to save, or an operation that computes the value to save.
    * - `when`: an optional condition. If the condition is false, no result is saved.
    */
-  readonly note?: { readonly text: string | Operation; readonly when?: Condition };
+  readonly note?: { readonly text: string | Operation; readonly when?: Condition } | undefined;
 }
 
 /** The saved result of an earlier write, returned when a write with the same `once` id is repeated. */
@@ -82,7 +78,12 @@ const REMEMBERED_MS = 600_000;
 /** The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise. */
 const [TRUE, FALSE] = ['1', '0'];
 
-export class Writes {
+/** Sends a transaction with its guards. */
+export interface Writer {
+  run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult>;
+}
+
+export class Writes implements Writer {
   readonly #backend: Backend;
   readonly #updates: Updates;
   readonly #memory: Memory;
@@ -94,21 +95,19 @@ export class Writes {
     this.#memory = new Memory(leases, backend.clock, REMEMBERED_MS);
   }
 
-  async run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
+  run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
     const { fence, once } = options;
     const { compare, success, failure } = transaction;
     if (once !== undefined) {
       const left = budget(this.#backend.clock, options);
-      return await this.#markers.use(once, [...success, ...failure], (markers) =>
+      return this.#markers.use(once, [...success, ...failure], (markers) =>
         this.#memory.use(left, (lease) => this.#once(transaction, { markers, lease, fence }, left)),
       );
     }
-    if (fence === undefined) return await this.#updates.txn({ compare, success, failure }, callOf(options));
-    const { revision, results } = await this.#updates.txn(
-      { compare: fenceOf(fence), success: [op.txn(compare, success, failure)], failure: [] },
-      callOf(options),
-    );
-    return innerOf(results, revision) ?? lockLost();
+    if (fence === undefined) return this.#updates.txn({ compare, success, failure }, options);
+    return this.#updates
+      .txn({ compare: fenceOf(fence), success: [op.txn(compare, success, failure)], failure: [] }, options)
+      .then(({ revision, results }) => innerOf(results, revision) ?? lockLost());
   }
 
   /** Returns the revision at which the operations were applied with this `once` id, or undefined if they were not applied. */

@@ -3,7 +3,7 @@
  * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
 
-import { type Check, hint } from '@quorate/api/arguments/index';
+import type { Check } from '@quorate/api/arguments/index';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
@@ -14,18 +14,22 @@ interface Field {
   readonly bigint?: true;
 }
 
-/** Caches the fields of each message type, indexed by property name. A type is added on first use. */
-const fieldsByMessage = new Map<string, Readonly<Record<string, Field>>>();
+/** Checks a value that is nested `depth` messages deep. */
+type FieldCheck = (name: string, value: unknown, depth: number) => unknown;
 
-function fieldsOf(message: string): Readonly<Record<string, Field>> | undefined {
+/** The checks of each message type's fields, by property name. A type is added on first use. */
+const fieldsByMessage = new Map<string, ReadonlyMap<string, FieldCheck>>();
+
+function fieldsOf(message: string): ReadonlyMap<string, FieldCheck> | undefined {
   const known = fieldsByMessage.get(message);
+  if (known !== undefined) return known;
   const table = (MESSAGES as Readonly<Record<string, Readonly<Record<string, Field>>>>)[message];
-  if (known !== undefined || table === undefined) return known;
-  const fields = Object.fromEntries(
+  if (table === undefined) return undefined;
+  const fields = new Map(
     // Convert field names to camelCase, as @quorate/proto does. For example, `range_end` becomes `rangeEnd`, and `peerURLs` is unchanged.
     Object.entries(table).map(([name, field]) => [
       name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase()),
-      field,
+      field.repeated === true ? listCheckOf(checkOf(field)) : checkOf(field),
     ]),
   );
   fieldsByMessage.set(message, fields);
@@ -51,16 +55,19 @@ const SCALARS: Readonly<Record<string, Check<unknown>>> = {
   },
 };
 
-function checkValue(name: string, value: unknown, { type, bigint }: Field, depth: number): void {
-  const scalar = SCALARS[type];
-  if (scalar !== undefined) scalar(name, value);
-  else if (type in MESSAGES) checkMessage(name, value, type, depth + 1);
-  else if (type in ENUMS) {
-    const names = Object.keys((ENUMS as Readonly<Record<string, object>>)[type] ?? {});
-    const isKnown = Number.isInteger(value) || names.includes(value as string);
-    if (!isKnown)
-      throw checks.wrong(name, value, `${names.join(', ')}${typeof value === 'string' ? hint(value, names) : ''}`);
-  } else (bigint === true ? bigInteger : integer)(name, value);
+function checkOf({ type, bigint }: Field): FieldCheck {
+  if (type in MESSAGES) return (name, value, depth) => checkMessage(name, value, type, depth + 1);
+  if (!(type in ENUMS)) return SCALARS[type] ?? (bigint === true ? bigInteger : integer);
+  const names = Object.keys((ENUMS as Readonly<Record<string, object>>)[type] ?? {});
+  const named = checks.oneOf(...names);
+  return (name, value) => Number.isInteger(value) || named(name, value);
+}
+
+function listCheckOf(check: FieldCheck): FieldCheck {
+  return (name, value, depth) => {
+    if (!Array.isArray(value)) throw checks.wrong(name, value, 'a list');
+    for (let at = 0; at < value.length; at += 1) check(name && `${name}[${at}]`, value[at], depth);
+  };
 }
 
 /** Throws a ClientError that names the invalid field. `message` is the full type name; types outside etcd's API are not checked. */
@@ -71,21 +78,19 @@ export function checkMessage(name: string, given: unknown, message: string, dept
   if (typeof given !== 'object' || given === null || Array.isArray(given))
     throw checks.wrong(name, given, `one ${message}`);
   for (const property in given) {
-    const field = fields[property];
-    if (field === undefined) {
-      const { message: problem } = checks.unknownName(
-        `${name}: ${message} has no field`,
-        property,
-        Object.keys(fields),
-      );
-      throw invalidRequest(problem);
-    }
+    const check = fields.get(property);
+    if (check === undefined) throw checks.unknownName(`${name}: ${message} has no field`, property, [...fields.keys()]);
     const value = (given as Readonly<Record<string, unknown>>)[property];
-    if (value === undefined) continue;
-    const path = `${name}.${property}`;
-    if (field.repeated !== true) checkValue(path, value, field, depth);
-    else if (!Array.isArray(value)) throw checks.wrong(path, value, 'a list');
-    else for (const [index, element] of value.entries()) checkValue(`${path}[${index}]`, element, field, depth);
+    if (value !== undefined) check(name && `${name}.${property}`, value, depth);
+  }
+}
+
+/** Like checkMessage(), but builds the names of the fields only once it has found a fault. */
+export function checkRequest(given: unknown, message: string): void {
+  try {
+    checkMessage('', given, message);
+  } catch {
+    checkMessage('request', given, message);
   }
 }
 

@@ -1,19 +1,8 @@
 /** A watch over the JSON gateway. After a disconnect it resumes after the last complete revision. */
 
-import {
-  type KeyRange,
-  type KeyValue,
-  leaving,
-  linked,
-  octets,
-  onAbort,
-  type Watch,
-  type WatchBatch,
-  type WatchEvent,
-  type WatchSettings,
-} from '@quorate/api';
-import { type WatchResponse, type KeyValue as WireKeyValue } from '@quorate/proto';
-import { invalidRequest } from '../common/errors.js';
+import { type KeyRange, onAbort, type WatchBatch, type WatchSettings } from '@quorate/api';
+import type { WatchResponse } from '@quorate/proto';
+import { createRequestOf, eventsOf } from '../common/watch-messages.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
 /**
@@ -24,60 +13,17 @@ const UNREAD_BYTES_MAX = 1024 * 1024;
 /** Estimated size of an event in bytes, excluding its key and values. */
 const EVENT_BYTES = 200;
 
-export function keyValueOf({ key, value, ...numbers }: WireKeyValue): KeyValue {
-  const { createRevision, modRevision, version, lease } = numbers;
-  return { key: octets(key), value: octets(value), createRevision, modRevision, version, lease };
-}
-
-export class HttpWatch implements Watch {
-  readonly #watches: HttpWatches;
-  readonly #range: KeyRange;
-  readonly #settings: WatchSettings;
-  readonly #closed: AbortSignal;
-  readonly #left = new AbortController();
-  #nextRevision: number;
-  #isIterated = false;
-
-  constructor(watches: HttpWatches, range: KeyRange, settings: WatchSettings, closed: AbortSignal) {
-    this.#watches = watches;
-    this.#range = range;
-    this.#settings = settings;
-    this.#closed = closed;
-    this.#nextRevision = settings.startRevision;
-  }
-
-  get nextRevision(): number {
-    return this.#nextRevision;
-  }
-
-  [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined> {
-    return leaving(eventsOf(this.batches()), () => this.#left.abort());
-  }
-
-  batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    if (this.#isIterated) throw invalidRequest('a watch can be iterated once; make another one, from nextRevision on');
-    this.#isIterated = true;
-    return leaving(this.#batches(), () => this.#left.abort());
-  }
-
-  async *#batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    const ends = linked(this.#settings.signal, this.#closed, this.#left.signal);
-    const inbox = new Inbox(this.#watches, this.#range, this.#settings);
-    const stop = onAbort(ends.signal, () => inbox.leave());
-    try {
-      while (!ends.signal.aborted) {
-        const batch = inbox.take();
-        if (batch === undefined) await inbox.wait();
-        else {
-          this.#nextRevision = batch.revision + 1;
-          yield batch;
-        }
-      }
-    } finally {
-      inbox.leave();
-      stop();
-      ends.end();
-    }
+export async function* watchOf(
+  watches: HttpWatches,
+  range: KeyRange,
+  settings: WatchSettings,
+): AsyncGenerator<WatchBatch, void, undefined> {
+  const inbox = new Inbox(watches, range, settings);
+  onAbort(settings.signal, () => inbox.leave());
+  while (!settings.signal.aborted) {
+    const batch = inbox.take();
+    if (batch === undefined) await inbox.wait();
+    else yield batch;
   }
 }
 
@@ -126,9 +72,7 @@ class Inbox implements Subscriber {
   }
 
   request(): ReturnType<Subscriber['request']> {
-    const { previous, noPut, noDelete } = this.#settings;
-    const filters = [...(noPut ? (['NOPUT'] as const) : []), ...(noDelete ? (['NODELETE'] as const) : [])];
-    return { ...this.#range, startRevision: this.#nextRevision, prevKv: previous, filters, progressNotify: true };
+    return createRequestOf(this.#range, this.#settings, this.#nextRevision);
   }
 
   startAt(revision: number): void {
@@ -141,7 +85,7 @@ class Inbox implements Subscriber {
     if (created ? this.#isCreated : revision < this.#nextRevision) return;
     this.#isCreated = true;
     if (!created || this.#nextRevision === 0) this.#nextRevision = revision + 1;
-    const batch = { revision: this.#nextRevision - 1, events: events.flatMap(eventOf) };
+    const batch = { revision: this.#nextRevision - 1, events: eventsOf(events) };
     this.#unread.push(batch);
     this.#unreadBytes += bytesOf(batch);
     // Pause the watch only if several batches are unread. A single large batch does not mean that the reader is slow.
@@ -155,23 +99,10 @@ class Inbox implements Subscriber {
   }
 }
 
-function eventOf({ type, kv, prevKv }: WatchResponse['events'][number]): WatchEvent | [] {
-  if (kv === undefined) return [];
-  return {
-    type: type === 'DELETE' ? 'delete' : 'put',
-    keyValue: keyValueOf(kv),
-    previous: prevKv && keyValueOf(prevKv),
-  };
-}
-
 function bytesOf({ events }: WatchBatch): number {
   let bytes = 0;
   for (const { keyValue, previous } of events) {
     bytes += EVENT_BYTES + keyValue.key.length + keyValue.value.length + (previous?.value.length ?? 0);
   }
   return bytes;
-}
-
-async function* eventsOf(batches: AsyncIterable<WatchBatch>): AsyncGenerator<WatchEvent, void, undefined> {
-  for await (const { events } of batches) yield* events;
 }

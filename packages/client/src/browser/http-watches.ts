@@ -9,16 +9,9 @@
  */
 
 import { StoreError, systemClock } from '@quorate/api';
-import {
-  ETCD_ERRORS,
-  etcdErrorNameOf,
-  GRPC_CODES,
-  type MessageInit,
-  SERVICES,
-  type WatchCreateRequest,
-  type WatchResponse,
-} from '@quorate/proto';
+import { type MessageInit, SERVICES, type WatchCreateRequest, type WatchResponse } from '@quorate/proto';
 import { ClientError, isPassing } from '../common/errors.js';
+import { cancellationOf } from '../common/watch-messages.js';
 import type { HttpCalls } from './http-calls.js';
 
 /** Pause in milliseconds before reconnecting. It doubles up to PAUSE_MS_MAX. */
@@ -237,16 +230,4 @@ export class HttpWatches {
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)
     );
   }
-}
-
-/** Returns the error for a watch that the server refused or canceled. */
-function cancellationOf({ compactRevision, cancelReason }: WatchResponse): ClientError {
-  if (compactRevision > 0) {
-    const message = 'etcdserver: mvcc: required revision has been compacted';
-    return new ClientError(GRPC_CODES.OUT_OF_RANGE, 'invalid', message, { compactRevision });
-  }
-  const reason = cancelReason.replace(/^rpc error: code = \w+ desc = /, '') || 'etcdserver: watch canceled';
-  const name = etcdErrorNameOf(reason);
-  if (name === undefined) return new ClientError(GRPC_CODES.INVALID_ARGUMENT, 'invalid', reason);
-  return new ClientError(ETCD_ERRORS[name].grpcCode, 'rejected', reason);
 }

@@ -3,13 +3,12 @@
  * options are unavailable. Cross-origin pages must be allowed by the server's `cors` option.
  */
 
-import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
+import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
-import { WireBackend } from '../common/wire-backend.js';
+import { leaseCallsOf, WireBackend } from '../common/wire-backend.js';
 import { HttpCalls, type HttpOptions } from './http-calls.js';
-import { HttpLeases } from './http-leases.js';
-import { HttpWatch, keyValueOf } from './http-watch.js';
+import { watchOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
 export { op, StoreError, when } from '@quorate/api';
@@ -20,18 +19,21 @@ export type { HttpOptions } from './http-calls.js';
 export class BrowserStore extends Store {
   readonly #backend: WireBackend;
   readonly #calls: HttpCalls;
-  readonly #leases: HttpLeases;
+  readonly #leases: LeaseKeeper;
 
   /** Created by connect(). */
   constructor(calls: HttpCalls) {
-    const leases = new HttpLeases(calls);
+    const leases = new LeaseKeeper(systemClock, {
+      ...leaseCallsOf(calls),
+      keepAliveOnce: async (id, call) =>
+        (await calls.call(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { ID: id }, call)).TTL,
+    });
     const watches = new HttpWatches(calls);
     const backend = new WireBackend({
       name: `browser/${crypto.randomUUID()}`,
       leases,
       call: (method, request, options) => calls.call(method, request, options),
-      watch: (range, settings, closed) => new HttpWatch(watches, range, settings, closed),
-      keyValueOf,
+      watch: (range, settings) => watchOf(watches, range, settings),
     });
     super(backend);
     this.#backend = backend;

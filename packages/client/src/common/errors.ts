@@ -19,7 +19,7 @@ export class ClientError extends StoreError {
   /** Endpoint that the request was sent to, or undefined if the request was never sent. */
   readonly endpoint: string | undefined;
   /** Oldest available revision. Set only when a watch failed because its start revision was compacted. */
-  readonly compactRevision: number | undefined;
+  override readonly compactRevision: number | undefined;
 
   constructor(grpcCode: number, outcome: Outcome, message: string, details: ClientErrorDetails = {}) {
     const etcdName = etcdErrorNameOf(message);
@@ -81,6 +81,7 @@ const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
 
 function codeOf(grpcCode: number, etcdName: EtcdErrorName | undefined, message: string): AnyErrorCode {
   if (TOO_LARGE.test(message)) return 'request-too-large';
+  if (message.endsWith(' is empty; allowed: at least one byte')) return 'key-empty';
   if (ANSWER_TOO_LARGE.test(message)) return 'answer-too-large';
   return (etcdName && CODES_BY_NAME[etcdName]) ?? CODES[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'];
 }

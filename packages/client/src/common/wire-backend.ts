@@ -1,63 +1,47 @@
-/**
- * A Store backend built on etcd's API. The Node.js and browser clients each pass in a `Wire` object, which makes the network calls and
- * renews leases.
- */
+/** A backend built on etcd's API. The Node.js and browser clients each pass in a `Wire`, which makes the network calls. */
 
 import {
   type Backend,
   type CallOptions,
   type Clock,
+  type DeleteResult,
   type KeyRange,
-  type KeyValue,
   type LeaseBackend,
+  type LeaseCalls,
   type RangeResult,
   STORE_CLOSED,
   systemClock,
   type TxnResult,
-  type Watch,
+  type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import {
-  type MessageInit,
-  type Method,
-  type RangeRequest,
-  SERVICES,
-  type TxnRequest,
-  type KeyValue as WireKeyValue,
-} from '@quorate/proto';
-import { txnResultOf } from './txn-result.js';
+import { type MessageInit, type Method, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
+import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
+const LEASE = SERVICES['etcdserverpb.Lease'];
 
-export interface Wire {
-  /** Name that identifies this process to other processes. */
-  readonly name: string;
-  readonly leases: LeaseBackend;
+export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch'> {
+  /** Makes a unary call. May call `onSend` before each attempt. */
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
     options: CallOptions,
+    onSend?: () => void,
   ): Promise<Response>;
-  /** Starts a watch. The `closed` signal is aborted when the store closes. */
-  watch(range: KeyRange, settings: WatchSettings, closed: AbortSignal): Watch;
-  keyValueOf(wire: WireKeyValue): KeyValue;
 }
 
 export class WireBackend implements Backend {
   readonly clock: Clock = systemClock;
+  readonly name: string;
+  readonly leases: LeaseBackend;
   readonly #wire: Wire;
   readonly #closed = new AbortController();
 
   constructor(wire: Wire) {
+    this.name = wire.name;
+    this.leases = wire.leases;
     this.#wire = wire;
-  }
-
-  get name(): string {
-    return this.#wire.name;
-  }
-
-  get leases(): LeaseBackend {
-    return this.#wire.leases;
   }
 
   get closed(): AbortSignal {
@@ -74,19 +58,47 @@ export class WireBackend implements Backend {
 
   async range(request: MessageInit<RangeRequest>, options: CallOptions): Promise<RangeResult> {
     const { header, kvs, more, count } = await this.#wire.call(KV.Range, request, options);
-    const keyValues = kvs.map((found) => this.#wire.keyValueOf(found));
-    return { revision: header?.revision ?? 0, keyValues, more, count };
+    return { revision: header?.revision ?? 0, keyValues: kvs.map(keyValueOf), more, count };
   }
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
-    return txnResultOf(await this.#wire.call(KV.Txn, request, options), (found) => this.#wire.keyValueOf(found));
+    return txnResultOf(await this.#wire.call(KV.Txn, request, options));
+  }
+
+  async delete(
+    { key, rangeEnd }: KeyRange,
+    options: CallOptions & { readonly previous?: boolean },
+  ): Promise<DeleteResult> {
+    const request = { key, rangeEnd, prevKv: options.previous };
+    const { header, deleted, prevKvs } = await this.#wire.call(KV.DeleteRange, request, options);
+    return { revision: header?.revision ?? 0, deleted, previous: prevKvs.map(keyValueOf) };
   }
 
   async compact(revision: number, options: CallOptions): Promise<void> {
     await this.#wire.call(KV.Compact, { revision }, options);
   }
 
-  watch(range: KeyRange, settings: WatchSettings): Watch {
-    return this.#wire.watch(range, settings, this.closed);
+  watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
+    return this.#wire.watch(range, settings);
   }
+}
+
+/** Returns the lease requests that are unary calls, which are all but the renewals. */
+export function leaseCallsOf(wire: Pick<Wire, 'call'>): Omit<LeaseCalls, 'keepAliveOnce'> {
+  return {
+    async grant(ttlSeconds, id, call, onSend) {
+      const { ID, TTL } = await wire.call(LEASE.LeaseGrant, { TTL: ttlSeconds, ID: id }, call, onSend);
+      return { id: ID, ttlSeconds: TTL };
+    },
+    async revoke(id, call) {
+      await wire.call(LEASE.LeaseRevoke, { ID: id }, call);
+    },
+    async timeToLive(id, call) {
+      const { TTL, grantedTTL, keys } = await wire.call(LEASE.LeaseTimeToLive, { ID: id, keys: call.keys }, call);
+      return { remainingSeconds: TTL, grantedSeconds: grantedTTL, keys: keys.map(bufferOf) };
+    },
+    async list(call) {
+      return (await wire.call(LEASE.LeaseLeases, {}, call)).leases.map(({ ID }) => ID);
+    },
+  };
 }

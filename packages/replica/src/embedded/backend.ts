@@ -1,35 +1,50 @@
-/** Implements the Backend of @quorate/api on top of an in-process member. */
+/** Implements the Backend of @quorate/api on top of a member's door. */
 import { hostname } from 'node:os';
 import {
   type Backend,
+  type Bytes,
   bounded,
   type CallOptions,
   type Clock,
-  type GrantedLease,
+  type DeleteResult,
+  type GetOptions,
   type KeyRange,
-  type LeaseBackend,
+  type KeyValue,
   LeaseKeeper,
-  type OperationResult,
+  type Outcome,
+  type PutResult,
   type RangeResult,
   STORE_CLOSED,
   StoreError,
-  type TimeToLive,
   type TxnResult,
-  type Watch,
+  type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
-import type { Command, Response, Store } from '@quorate/store';
+import {
+  type Command,
+  isReadOnly,
+  type LongAnswer,
+  NO_LEASE,
+  putOf,
+  type Response,
+  rangeOf,
+  type Store,
+  StoreCodecError,
+  type TxnOperation,
+} from '@quorate/store';
 import type { Result } from '../core/common/failure.js';
-import type { Consistency, Member, MemberDoor } from '../member/interface/api.js';
+import { invalidArgument } from '../member/arguments/kinds.js';
+import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
-import { inSlices, storeError } from '../member/key-value.js';
-import { ownerDoor } from '../member/owner-door.js';
+import { expected, storeError, toKey } from '../member/key-value.js';
 import type { ServedDoor } from '../member/user-door.js';
-import { longResultOf } from './long-results.js';
-import { randomLeaseId } from './put-updates.js';
-import { rangeOperation, resultOf, txnOperation } from './requests.js';
-import { MemberWatch } from './watch.js';
+import { FairShare } from './fair-share.js';
+import { leaseCallsOf } from './leases.js';
+import { inSlices, longResultOf } from './long-results.js';
+import { randomLeaseId, updateOf } from './put-updates.js';
+import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
+import { watchOf } from './watch.js';
 
 export interface MemberBackendOptions {
   readonly clock: Clock;
@@ -39,26 +54,42 @@ export interface MemberBackendOptions {
   readonly random?: () => number;
   /** Generates lease ids. Default: random ids. */
   readonly newLeaseId?: () => bigint;
+  /** Whether the order of responses must not depend on real time, as in a test store. Default: false. */
+  readonly isSimulated?: boolean;
 }
+
+/** The options of a write. `limits` comes from the dialect of MemberKv. */
+type WriteOptions = CallOptions & { readonly limits?: Limits };
+
+/** First cluster version in which a put can have a time to live. */
+const TTL_VERSION = 3;
 
 export class MemberBackend implements Backend {
   readonly clock: Clock;
   readonly name: string;
-  readonly leases: MemberLeases;
+  readonly leases: LeaseKeeper;
   readonly random: () => number;
+  /** Number of gets and ranges, for the metrics. */
+  readonly reads: { total: number };
   readonly #door: ServedDoor;
   readonly #newLeaseId: () => bigint;
+  readonly #fairShare: FairShare | undefined;
   readonly #closed = new AbortController();
 
-  constructor(member: Pick<Member, 'door'>, options: MemberBackendOptions) {
+  constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
     const { clock, name = `${hostname()}/${process.pid}`, random = Math.random, newLeaseId = randomLeaseId } = options;
     this.clock = clock;
     this.name = name;
     this.random = random;
-    this.#door = ownerDoor(member.door);
+    this.reads = reads;
+    this.#door = door;
     this.#newLeaseId = newLeaseId;
-    this.leases = new MemberLeases(this, this.#door, newLeaseId);
-    this.#door.onStop(() => this.end());
+    this.#fairShare = options.isSimulated === true ? undefined : new FairShare();
+    const owner = {
+      write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, accepted),
+      catchUp: (call: CallOptions) => this.#catchUp('linearizable', call),
+    };
+    this.leases = new LeaseKeeper(clock, leaseCallsOf(owner, door, newLeaseId));
   }
 
   get closed(): AbortSignal {
@@ -66,141 +97,173 @@ export class MemberBackend implements Backend {
   }
 
   end(): void {
-    if (this.#closed.signal.aborted) return;
     this.leases.close();
     this.#closed.abort(STORE_CLOSED);
   }
 
-  async range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
-    const operation = rangeOperation(request);
-    await this.read(request.serializable === true ? 'serializable' : 'linearizable', call);
-    return await bounded(this.clock, call, 'rejected', async () => {
-      // The cast is safe: inSlices() only walks a range, which every ServedStore can.
-      const read = await inSlices(this.#door.store() as Store, operation);
-      return read as RangeResult;
+  async get(key: Bytes, options: GetOptions): Promise<KeyValue | undefined> {
+    const at = toKey('key', key);
+    const { revision, consistency = 'linearizable' } = options;
+    await this.#catchUp(consistency, options);
+    this.reads.total += 1;
+    const store = this.#door.store();
+    const found =
+      revision === undefined
+        ? store.get(at)
+        : expected(store.range(rangeOf(at, undefined, { revision })), 'range').keyValues[0];
+    return found && keyValueOf(found);
+  }
+
+  range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
+    return this.#bounded(call, 'rejected', async () => {
+      const operation = rangeOperation(request);
+      await this.#catchUp(request.serializable === true ? 'serializable' : 'linearizable', {});
+      this.reads.total += 1;
+      return await inSlices(this.#door.store(), operation, call.signal);
     });
   }
 
-  async txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult> {
-    const command = { operation: txnOperation(request, this.#newLeaseId), limits: undefined };
-    const [response, result] = await bounded(this.clock, call, 'unknown', () => this.#transact(command));
-    if (response.kind === 'error') throw refusal(response);
-    if (response.kind !== 'txn')
-      throw new Error(`assertion failed: a transaction was answered with a ${response.kind}`);
-    const results = result?.kind === 'txn' ? result.results : response.responses.map(resultOf);
-    return { revision: response.revision, succeeded: response.succeeded, results };
+  put(
+    key: Bytes,
+    value: Bytes,
+    options: WriteOptions & { readonly lease?: bigint; readonly ttlMs?: number },
+  ): Promise<PutResult> | undefined {
+    const { lease = NO_LEASE, ttlMs } = options;
+    // The store behind rights() is the member's own, whichever door this is.
+    if (ttlMs !== undefined && (this.#door.rights() as Store).clusterVersion < TTL_VERSION) return undefined;
+    const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
+    const bytes = typeof value === 'string' ? Buffer.from(value) : value;
+    return this.#write(
+      putOf(toKey('key', key), bytes, { lease, returnPrevious: true, ...update }),
+      options,
+      putResultOf,
+    );
   }
 
-  /** Resolves with the response, and with the complete result if the response lacks the key-values of large reads. */
-  #transact(command: Command): Promise<[Response, OperationResult?]> {
-    return new Promise((resolve, reject) => {
-      this.#door.execute(
-        command,
-        (result) => (result.ok ? resolve([result.value]) : reject(toError(result))),
-        (answer, resultsMax) =>
-          void longResultOf(answer, resultsMax).then((result) => resolve([answer.response, result]), reject),
-      );
+  delete(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult> {
+    const [key, rangeEnd] = [keyOf(range.key), rangeEndOf(range.rangeEnd)];
+    const operation = { kind: 'delete', key, rangeEnd, returnPrevious: options.previous === true } as const;
+    return this.#write(operation, options, deleteResultOf, async (answer, resultsMax) => {
+      const { revision, deleted } = expected(answer.response, 'delete');
+      const result = await longResultOf(answer, resultsMax);
+      return { revision, deleted, previous: result.kind === 'delete' ? result.previous : [] };
     });
+  }
+
+  async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
+    const operation = txnOperation(request, this.#newLeaseId);
+    if (isReadOnly(operation)) return await this.#bounded(call, 'rejected', () => this.#query(operation));
+    return await this.#write(operation, call, txnResultOf, longTxnResultOf);
   }
 
   async compact(revision: number, call: CallOptions): Promise<void> {
-    await this.execute({ kind: 'compact', revision }, call);
+    await this.#write({ kind: 'compact', revision }, call, accepted);
   }
 
-  watch(range: KeyRange, settings: WatchSettings): Watch {
-    return new MemberWatch(this.#door, range, settings);
+  watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
+    return watchOf(this.#door, range, settings);
   }
 
-  /** Resolves once the local store is up to date enough for a read with the requested consistency. */
-  read(consistency: Consistency, call: CallOptions): Promise<void> {
-    return bounded(this.clock, call, 'rejected', () => settled((done) => this.#door.read(consistency, done)));
-  }
-
-  /** Executes an operation. Throws if the store rejects it. */
-  async execute(operation: Command['operation'], call: CallOptions): Promise<Exclude<Response, { kind: 'error' }>> {
-    const response = await bounded(this.clock, call, 'unknown', () =>
-      settled<Response>((done) => this.#door.execute({ operation, limits: undefined }, done)),
+  /**
+   * Executes a command. `convert` runs in the member's callback, while the response's bytes are still valid. If `convertLong` is given, a
+   * large response goes there instead, without its key-values.
+   */
+  execute<Value>(
+    command: Command,
+    call: CallOptions,
+    convert: (response: Response) => Value,
+    convertLong?: (answer: LongAnswer, resultsMax: number) => Promise<Value>,
+  ): Promise<Value> {
+    return this.#bounded(call, 'unknown', () =>
+      this.#ask(convert, (done, resolve) => {
+        try {
+          this.#door.execute(command, done, convertLong && ((answer, most) => resolve(convertLong(answer, most))));
+        } catch (error) {
+          // A command cannot be encoded if, for example, its transactions are nested too deeply.
+          throw error instanceof StoreCodecError
+            ? invalidArgument(`this is no command: ${error.message}`, error)
+            : error;
+        }
+      }),
     );
-    if (response.kind === 'error') throw refusal(response);
-    return response;
+  }
+
+  #write<Value>(
+    operation: Command['operation'],
+    options: WriteOptions,
+    convert: (response: Response) => Value,
+    convertLong?: (answer: LongAnswer, resultsMax: number) => Promise<Value>,
+  ): Promise<Value> {
+    return this.execute({ operation, limits: options.limits }, options, convert, convertLong);
+  }
+
+  /** Runs a transaction that only reads, without a log entry. */
+  async #query(operation: TxnOperation): Promise<TxnResult> {
+    await this.#catchUp('linearizable', {});
+    const answer = this.#door.store().longQuery(operation);
+    return 'walks' in answer ? await longTxnResultOf(answer, Infinity) : txnResultOf(answer);
+  }
+
+  /** Resolves once the local store is up to date enough for a read with this consistency. */
+  #catchUp(consistency: Consistency, call: CallOptions): Promise<undefined> {
+    return this.#bounded(call, 'rejected', () => this.#ask(nothing, (done) => this.#door.read(consistency, done)));
+  }
+
+  #bounded<Value>(call: CallOptions, outcome: Outcome, work: () => Promise<Value>): Promise<Value> {
+    return bounded(this.clock, call, outcome, work, QuorateError);
+  }
+
+  /** Turns one request to the door into a promise. */
+  #ask<Answer, Value>(
+    convert: (answer: Answer) => Value,
+    begin: (done: (result: Result<Answer>) => void, resolve: (value: Promise<Value>) => void) => void,
+  ): Promise<Value> {
+    let isAnswered = false;
+    const answered = new Promise<Value>((resolve, reject) => {
+      begin((result) => {
+        isAnswered = true;
+        try {
+          if (result.ok) resolve(convert(result.value));
+          else reject(toError(result));
+        } catch (error) {
+          reject(error);
+        }
+      }, resolve);
+    });
+    // A loop of calls that are answered at once would never let the event loop run.
+    const fairShare = isAnswered ? this.#fairShare : undefined;
+    return fairShare === undefined ? answered : answered.then((value) => fairShare.turn().then(() => value));
   }
 }
 
-class MemberLeases implements LeaseBackend {
-  readonly #backend: MemberBackend;
-  readonly #door: MemberDoor;
-  readonly #keeper: LeaseKeeper;
-  readonly #newLeaseId: () => bigint;
-
-  constructor(backend: MemberBackend, door: MemberDoor, newLeaseId: () => bigint) {
-    this.#backend = backend;
-    this.#newLeaseId = newLeaseId;
-    this.#door = door;
-    this.#keeper = new LeaseKeeper(backend.clock, (id) => this.#renew(id, {}));
-  }
-
-  async grant(
-    ttlSeconds: number,
-    { id, keepAlive, ...call }: CallOptions & { readonly id: bigint; readonly keepAlive: boolean },
-  ): Promise<GrantedLease> {
-    const lease = id === 0n ? this.#newLeaseId() : id;
-    const askedMs = this.#backend.clock.nowMs();
-    // The leader fills in `timeMs` when it proposes the command.
-    await this.#backend.execute({ kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 }, call);
-    return this.#keeper.begin({ id: lease, ttlSeconds, askedMs }, keepAlive);
-  }
-
-  async revoke(id: bigint, call: CallOptions): Promise<void> {
-    this.#keeper.stopKeepAlive(id);
-    await this.#backend.execute({ kind: 'lease-revoke', lease: id }, call);
-    this.#keeper.forget(id);
-  }
-
-  async timeToLive(id: bigint, { keys, ...call }: CallOptions & { readonly keys: boolean }): Promise<TimeToLive> {
-    await this.#backend.read('linearizable', call);
-    const store = this.#door.store();
-    const lease = store.lease(id);
-    const leftMs = lease === undefined ? 0 : lease.deadlineMs - this.#door.timeMs();
-    // Report an expired lease as missing, even if the store has not deleted it yet.
-    if (lease === undefined || leftMs <= 0) return { remainingSeconds: -1, grantedSeconds: 0, keys: [] };
-    const attached = keys ? store.leaseKeys(id).map((key) => Buffer.from(key, 'latin1')) : [];
-    return { remainingSeconds: Math.floor(leftMs / 1000), grantedSeconds: lease.ttlSeconds, keys: attached };
-  }
-
-  async list(call: CallOptions): Promise<readonly bigint[]> {
-    await this.#backend.read('linearizable', call);
-    return this.#door
-      .store()
-      .leases()
-      .map(({ lease }) => lease);
-  }
-
-  keepAliveOnce(id: bigint, call: CallOptions): Promise<number> {
-    return this.#keeper.renewOnce(id, () => this.#renew(id, call));
-  }
-
-  close(): void {
-    this.#keeper.close();
-  }
-
-  async #renew(id: bigint, call: CallOptions): Promise<number> {
-    try {
-      const response = await this.#backend.execute({ kind: 'lease-renew', lease: id, timeMs: 0 }, call);
-      return response.kind === 'lease' ? response.ttlSeconds : 0;
-    } catch (error) {
-      if (error instanceof StoreError && error.code === 'lease-not-found') return 0;
-      throw error;
-    }
-  }
+function nothing(): undefined {
+  return undefined;
 }
 
-function settled<Value>(begin: (done: (result: Result<Value>) => void) => void): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    begin((result) => (result.ok ? resolve(result.value) : reject(toError(result))));
-  });
-}
-
-function refusal(response: Extract<Response, { kind: 'error' }>): StoreError {
+/** Returns the response, and throws if it is a refusal. */
+function accepted(response: Response): Response {
+  if (response.kind !== 'error') return response;
   const error = storeError(response);
-  return response.code === 'lease-not-found' ? new StoreError('lease-not-found', 'rejected', error.message) : error;
+  throw response.code === 'lease-not-found' ? new StoreError('lease-not-found', 'rejected', error.message) : error;
+}
+
+function putResultOf(response: Response): PutResult {
+  const { revision, previous } = expected(accepted(response), 'put');
+  return { revision, created: previous === undefined };
+}
+
+function deleteResultOf(response: Response): DeleteResult {
+  const { revision, deleted, previous } = expected(response, 'delete');
+  return { revision, deleted, previous: previous.map(keyValueOf) };
+}
+
+function txnResultOf(response: Response): TxnResult {
+  const { revision, succeeded, responses } = expected(accepted(response), 'txn');
+  return { revision, succeeded, results: responses.map(resultOf) };
+}
+
+async function longTxnResultOf(answer: LongAnswer, resultsMax: number): Promise<TxnResult> {
+  const { revision, succeeded } = expected(answer.response, 'txn');
+  const result = await longResultOf(answer, resultsMax);
+  return { revision, succeeded, results: result.kind === 'txn' ? result.results : [] };
 }

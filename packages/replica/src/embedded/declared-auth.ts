@@ -7,7 +7,7 @@ import { isPassword } from '../adapters/system/passwords.js';
 import type { AuthOptions, AuthRole, AuthUser } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
 import { invalidArgument } from '../member/arguments/kinds.js';
-import { type Member, QuorateError } from '../member/interface/api.js';
+import { type BareMember, QuorateError } from '../member/interface/api.js';
 import { toKey } from '../member/key-value.js';
 import { MemberAuth, rangeOf } from './member-auth.js';
 
@@ -34,7 +34,7 @@ export function checkRanges({ roles = [] }: AuthOptions): void {
  * Applies the declared users and roles. Waits for a quorum indefinitely, unless the member stops.
  * Waits at most `versionWaitMs` for the cluster to reach a version that supports authentication.
  */
-export function declareAuth(member: Member, options: AuthOptions, versionWaitMs: number): Promise<void> {
+export function declareAuth(member: BareMember, options: AuthOptions, versionWaitMs: number): Promise<void> {
   const { rootPassword, roles = [], users = [] } = options;
   const root = { name: 'root', password: rootPassword, roles: ['root'] };
   return persist(member, versionWaitMs, () => apply(member, roles, [root, ...users]));
@@ -44,7 +44,7 @@ export function declareAuth(member: Member, options: AuthOptions, versionWaitMs:
  * Adds root and enables authentication, unless it is enabled already: a password that root has changed since then stays. Without a
  * password, root logs in with a certificate.
  */
-export function declareRoot(member: Member, password: string | undefined, versionWaitMs: number): Promise<void> {
+export function declareRoot(member: BareMember, password: string | undefined, versionWaitMs: number): Promise<void> {
   const root = { name: 'root', ...(password !== undefined && { password }), roles: ['root'] };
   return persist(member, versionWaitMs, async () => {
     if (!(await new MemberAuth(member).status()).enabled) await apply(member, [], [root]);
@@ -52,7 +52,7 @@ export function declareRoot(member: Member, password: string | undefined, versio
 }
 
 /** Repeats `attempt` until it succeeds, or fails for a lasting reason. */
-async function persist(member: Member, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
+async function persist(member: BareMember, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
   await member.ready();
   const deadlineMs = performance.now() + versionWaitMs;
   let refusal: QuorateError | undefined;
@@ -73,7 +73,7 @@ async function persist(member: Member, versionWaitMs: number, attempt: () => Pro
   }
 }
 
-async function apply(member: Member, roles: readonly AuthRole[], declared: readonly AuthUser[]): Promise<void> {
+async function apply(member: BareMember, roles: readonly AuthRole[], declared: readonly AuthUser[]): Promise<void> {
   const auth = new MemberAuth(member);
   // Check the declared passwords against the existing users before any write, so that a rejected `auth` option changes nothing.
   await auth.status();
@@ -117,7 +117,7 @@ async function addMissing(
   }
 }
 
-async function updatePassword(member: Member, auth: MemberAuth, { name, password }: AuthUser): Promise<void> {
+async function updatePassword(member: BareMember, auth: MemberAuth, { name, password }: AuthUser): Promise<void> {
   if (password === undefined) return;
   if (!(await isPassword(password, changeableHashOf(member, name)))) await auth.changePassword(name, password);
 }
@@ -126,7 +126,7 @@ async function updatePassword(member: Member, auth: MemberAuth, { name, password
  * Returns the hash of a password that may have to be changed, or undefined for an unknown user. Throws if the user was added without a
  * password, because a password cannot be added later.
  */
-function changeableHashOf(member: Member, name: string): string | undefined {
+function changeableHashOf(member: BareMember, name: string): string | undefined {
   const hash = directDoor(member.door).rights().auth.users.get(toKey('name', name))?.passwordHash;
   if (hash === '') {
     throw invalidArgument(`auth: the user ${name} was added without a password and cannot get one: delete it first`);

@@ -1,16 +1,7 @@
-/**
- * The `kv` API of an in-process member. A call that uses only basic options goes directly to the member, which is faster, and throws the
- * member's own errors. A call with any other option, such as `sort` or `ttlMs`, goes through the generic Kv class of @quorate/api.
- */
+/** The `kv` of an in-process member: the common Kv with the member's error class, the option `limits`, and execute(). */
 import {
-  type Backend,
   type Bytes,
-  bounded,
   type CallOptions,
-  type DeleteOptions,
-  type DeleteResult,
-  type GetOptions,
-  type KeyValue,
   Kv,
   type PutOptions,
   type PutResult,
@@ -18,15 +9,22 @@ import {
   type RangeResult,
   type Selecting,
   type SetResult,
-  type Writes,
+  type Writer,
 } from '@quorate/api';
+import { CALL } from '@quorate/api/arguments/call-options';
+import { Dialect } from '@quorate/api/arguments/index';
 import type { Command, Response } from '@quorate/store';
-import type {
-  Limits,
-  Kv as MemberKvCalls,
-  Selecting as MemberSelecting,
-  WriteOptions,
+import { LIMITS } from '../member/arguments/calls.js';
+import { commandOf } from '../member/arguments/commands.js';
+import { copyOfResponse } from '../member/arguments/copies.js';
+import { checks, invalidArgument } from '../member/arguments/kinds.js';
+import {
+  type ErrorCode,
+  type Limits,
+  type Selecting as MemberSelecting,
+  QuorateError,
 } from '../member/interface/api.js';
+import type { MemberBackend } from './backend.js';
 
 /** Options for put() on an in-process member. */
 export type MemberPutOptions = PutOptions & {
@@ -37,30 +35,26 @@ export type MemberPutOptions = PutOptions & {
   readonly limits?: Limits;
 };
 
-/** Options that require the generic Kv implementation. Calls without them take the fast path. */
-const NEW_OPTIONS = {
-  range: ['key', 'countOnly', 'sort'],
-  put: ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'],
-  delete: ['fence', 'once', 'previous'],
-} as const;
+const PUTS: ReadonlySet<string> = new Set(['put', 'create', 'compareAndSet']);
+const WITHOUT_LIMITS = ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'] as const;
 
-function hasAny(names: readonly string[], options: unknown): boolean {
-  return typeof options === 'object' && options !== null && names.some((name) => Object.hasOwn(options, name));
-}
+const DIALECT = new Dialect(
+  ({ code, outcome, message }) => new QuorateError(code as ErrorCode, outcome, message),
+  (owner, table) => (PUTS.has(owner) ? { ...table, limits: checks.foreignRecord(LIMITS) } : table),
+);
 
 /** The `kv` of an embedded member. It has every method of a store's `kv`, and its writes also take `limits`. */
 export class MemberKv extends Kv {
-  readonly #calls: MemberKvCalls;
-  readonly #backend: Backend;
+  readonly #backend: MemberBackend;
 
-  constructor(calls: MemberKvCalls, backend: Backend, writes: Writes) {
-    super(backend, writes);
-    this.#calls = calls;
+  constructor(backend: MemberBackend, writes: Writer) {
+    super(backend, writes, DIALECT);
     this.#backend = backend;
   }
 
-  override get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
-    return this.#within(options, 'rejected', (given) => this.#calls.get(key, given) as Promise<KeyValue | undefined>);
+  /** Returns the backend of a member's `kv`, or undefined for any other object. @internal */
+  static backendOf(kv: object): MemberBackend | undefined {
+    return #backend in kv ? kv.#backend : undefined;
   }
 
   // The first overload repeats the signature of `Member.kv.range()`. Without that overload, TypeScript would reject a call to range() on a
@@ -68,18 +62,15 @@ export class MemberKv extends Kv {
   override range<Given extends MemberSelecting<Given>>(options?: Given): Promise<RangeResult>;
   override range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult>;
   override range(options?: RangeOptions): Promise<RangeResult> {
-    if (hasAny(NEW_OPTIONS.range, options)) return super.range(options);
-    return this.#within(options, 'rejected', (given) => this.#calls.range(given as object) as Promise<RangeResult>);
+    return super.range(options);
   }
 
   override put(key: Bytes, value: Bytes, options?: MemberPutOptions): Promise<PutResult> {
-    if (hasAny(NEW_OPTIONS.put, options)) return super.put(key, value, options);
-    return this.#within(options, 'unknown', (given) => this.#calls.put(key, value, given as WriteOptions));
+    return conflictIn(options) ?? super.put(key, value, options);
   }
 
   override create(key: Bytes, value: Bytes, options?: MemberPutOptions): Promise<PutResult> {
-    if (hasAny(NEW_OPTIONS.put, options)) return super.create(key, value, options);
-    return this.#within(options, 'unknown', (given) => this.#calls.create(key, value, given as WriteOptions));
+    return conflictIn(options) ?? super.create(key, value, options);
   }
 
   override compareAndSet(
@@ -88,35 +79,17 @@ export class MemberKv extends Kv {
     value: Bytes,
     options?: MemberPutOptions,
   ): Promise<SetResult> {
-    if (hasAny(NEW_OPTIONS.put, options)) return super.compareAndSet(key, expectedModRevision, value, options);
-    return this.#within(options, 'unknown', (given) =>
-      this.#calls.compareAndSet(key, expectedModRevision, value, given as WriteOptions),
-    );
-  }
-
-  override delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
-    if (hasAny(NEW_OPTIONS.delete, options)) return super.delete(key, options);
-    return this.#within(options, 'unknown', (given) => this.#calls.delete(key, given));
-  }
-
-  override compact(revision: number, options?: CallOptions): Promise<void> {
-    return this.#within(options, 'unknown', (given) => this.#calls.compact(revision, given));
+    return conflictIn(options) ?? super.compareAndSet(key, expectedModRevision, value, options);
   }
 
   /** Executes a command of the store, such as a transaction or the grant of a lease. */
-  execute(command: Command, options?: CallOptions): Promise<Response> {
-    return this.#within(options, 'unknown', (given) => this.#calls.execute(command, given));
+  async execute(command: Command, options?: CallOptions): Promise<Response> {
+    return await this.#backend.execute(commandOf(command), DIALECT.options('execute', options, CALL), copyOfResponse);
   }
+}
 
-  /** Runs `call` and enforces the `deadlineMs` option, which the member's own kv API does not support. */
-  #within<Options extends CallOptions, Result>(
-    options: Options | undefined,
-    outcome: 'rejected' | 'unknown',
-    call: (options: Options | undefined) => Promise<Result>,
-  ): Promise<Result> {
-    if (options?.deadlineMs === undefined) return call(options);
-    const { deadlineMs, signal, ...rest } = options;
-    const bounds = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
-    return bounded(this.#backend.clock, bounds, outcome, () => call(rest as Options));
-  }
+/** Returns a rejection if `limits` comes with an option that may need further keys or requests, to which the limits would not apply. */
+function conflictIn(options: MemberPutOptions | undefined): Promise<never> | undefined {
+  const other = options?.limits === undefined ? undefined : WITHOUT_LIMITS.find((name) => options[name] !== undefined);
+  return other === undefined ? undefined : Promise.reject(invalidArgument(`a put has either limits, or ${other}`));
 }

@@ -1,10 +1,47 @@
-/** Reads the postponed results of a transaction in slices, and converts them for the application. */
-import type { KeyValue, OperationResult } from '@quorate/api';
-import { type LongAnswer, nextSlice, type RangeWalk, type Response } from '@quorate/store';
+/** Reads ranges and the postponed results of transactions in slices, and converts them for the application. */
+import type { KeyValue, OperationResult, RangeResult } from '@quorate/api';
+import {
+  FEW_STEPS,
+  type LongAnswer,
+  nextSlice,
+  type RangeOperation,
+  type RangeWalk,
+  type Response,
+  SLICE_STEPS,
+} from '@quorate/store';
 import { tooManyResults } from '../core/common/failure.js';
+import { QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
+import { storeError } from '../member/key-value.js';
 import { slicedWork } from '../member/sliced-work.js';
+import type { ServedStore } from '../member/user-door.js';
 import { keyValueOf, resultOf } from './requests.js';
+
+/** Reads a range in slices, yielding to other work in between. Stops early if the signal is aborted. */
+export async function inSlices(
+  store: ServedStore,
+  operation: RangeOperation,
+  signal?: AbortSignal,
+): Promise<RangeResult> {
+  const { revision } = store;
+  const walk = store.walkRange(operation);
+  if ('kind' in walk) throw storeError(walk);
+  const keyValues = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS).map(keyValueOf);
+  if (!walk.isDone) {
+    walk.keep();
+    try {
+      await slicedWork.run(() => {
+        signal?.throwIfAborted();
+        if (walk.isGivenUp) throw new QuorateError('busy', 'rejected', 'too many slow reads are under way');
+        for (const found of nextSlice(walk)) keyValues.push(keyValueOf(found));
+        return !walk.isDone;
+      });
+    } finally {
+      walk.release();
+    }
+  }
+  return { revision, more: walk.more, count: walk.count, keyValues };
+}
 
 /**
  * Call this in the turn that gave the response. Rejects if the walks return more than `resultsMax` key-values, which would fill the heap.

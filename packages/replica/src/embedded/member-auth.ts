@@ -5,12 +5,12 @@ import { hashPassword, PasswordsBusyError } from '../adapters/system/passwords.j
 import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
-import { type Kv, type Member, QuorateError } from '../member/interface/api.js';
+import { type BareMember, type Kv, QuorateError } from '../member/interface/api.js';
 import { settler } from '../member/interface/member-errors.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
-import { kvThrough } from '../member/kv-through.js';
 import { ownerDoor } from '../member/owner-door.js';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
+import { kvThrough } from './kv-through.js';
 
 const TOKEN_KEY_BYTES = 32;
 
@@ -25,9 +25,9 @@ const access = checks.oneOf<PermissionType>('read', 'write', 'readwrite');
 
 /** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
 export class MemberAuth {
-  readonly #member: Member;
+  readonly #member: BareMember;
 
-  constructor(member: Member) {
+  constructor(member: BareMember) {
     this.#member = member;
   }
 

@@ -1,11 +1,12 @@
 /** Exposes an in-process member through the generic Store interface. */
-import { type Backend, STORE_CLOSED, Store, systemClock, type Writes } from '@quorate/api';
+import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
-import type { Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
+import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
 import { until } from '../member/interface/cancellation.js';
 import { openError } from '../member/interface/member-errors.js';
 import { open as openMember } from '../member/member.js';
+import { ownerDoor } from '../member/owner-door.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
@@ -24,13 +25,14 @@ export class MemberStore extends Store implements Member {
   readonly door: MemberDoor;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself. */
   readonly stopped: Promise<Error | undefined>;
-  readonly #member: Member;
+  readonly #member: BareMember;
   readonly #backend: MemberBackend;
 
   /** Use open() to create a MemberStore. */
-  constructor(member: Member, options: MemberBackendOptions) {
-    const backend = new MemberBackend(member, options);
-    super(backend, (calls: Backend, writes: Writes) => new MemberKv(member.kv, calls, writes));
+  constructor(member: BareMember, options: MemberBackendOptions) {
+    const backend = new MemberBackend(ownerDoor(member.door), options);
+    super(backend, (_, writes) => new MemberKv(backend, writes));
+    member.door.onStop(() => backend.end());
     this.#member = member;
     this.#backend = backend;
     this.cluster = member.cluster;
@@ -41,7 +43,7 @@ export class MemberStore extends Store implements Member {
 
   /** Counters and gauges; cheap to read. */
   metrics(): MemberMetrics {
-    return this.#member.metrics();
+    return { ...this.#member.metrics(), ranges: this.#backend.reads.total };
   }
 
   /** Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. */

@@ -10,10 +10,15 @@ const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
   MERGE: 'merge',
 };
 
+/** Random numbers for lease ids. One call to the generator costs as much for 256 of them as for one. */
+const drawn = new BigUint64Array(256);
+let drawnLeft = 0;
+
 /** A random positive int64. */
 export function randomLeaseId(): LeaseId {
-  const [drawn = 0n] = crypto.getRandomValues(new BigUint64Array(1));
-  return (drawn >> 1n) | 1n;
+  if (drawnLeft === 0) drawnLeft = crypto.getRandomValues(drawn).length;
+  drawnLeft -= 1;
+  return ((drawn[drawnLeft] as bigint) >> 1n) | 1n;
 }
 
 /**

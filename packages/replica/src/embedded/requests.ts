@@ -15,13 +15,16 @@ import {
   type KeyValue as StoredKeyValue,
   type TxnOperation,
 } from '@quorate/store';
+import { checks } from '../member/arguments/kinds.js';
 import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './etcd-names.js';
 import { updateOf } from './put-updates.js';
 
 const NOTHING = new Uint8Array(0);
 
 export function keyOf(bytes: Uint8Array = NOTHING): Key {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1');
+  // Only an operation that was built by hand can have anything else.
+  const { buffer, byteOffset, byteLength } = checks.uint8Array('a key', bytes);
+  return Buffer.from(buffer, byteOffset, byteLength).toString('latin1');
 }
 
 export function rangeEndOf(bytes: Uint8Array = NOTHING): Key | undefined {
@@ -71,20 +74,21 @@ function operationOf(
 }
 
 function compareOf(message: MessageInit<CompareMessage>): Compare {
-  const { key, rangeEnd, result = 'EQUAL', target = 'VERSION' } = message;
-  const base = { key: keyOf(key), rangeEnd: rangeEndOf(rangeEnd), result: COMPARE_RESULTS[result] ?? 'equal' };
-  switch (target) {
+  const [key, rangeEnd] = [keyOf(message.key), rangeEndOf(message.rangeEnd)];
+  const result = COMPARE_RESULTS[message.result ?? 'EQUAL'] ?? 'equal';
+  switch (message.target) {
     case 'VALUE':
-      return { ...base, target: 'value', operand: message.value ?? NOTHING };
+      return { key, rangeEnd, result, target: 'value', operand: message.value ?? NOTHING };
     case 'LEASE':
-      return { ...base, target: 'lease', operand: message.lease ?? NO_LEASE };
+      return { key, rangeEnd, result, target: 'lease', operand: message.lease ?? NO_LEASE };
     case 'CREATE':
-      return { ...base, target: 'create', operand: message.createRevision ?? 0 };
+      return { key, rangeEnd, result, target: 'create', operand: message.createRevision ?? 0 };
     case 'MOD':
-      return { ...base, target: 'mod', operand: message.modRevision ?? 0 };
+      return { key, rangeEnd, result, target: 'mod', operand: message.modRevision ?? 0 };
     case 'VERSION':
+    case undefined:
     default:
-      return { ...base, target: 'version', operand: message.version ?? 0 };
+      return { key, rangeEnd, result, target: 'version', operand: message.version ?? 0 };
   }
 }
 

@@ -11,18 +11,16 @@ import {
   type GrantedLease,
   type KeyRange,
   type LeaseBackend,
-  leaving,
   type RangeResult,
   StoreError,
   type TimeToLive,
   type TxnResult,
-  type Watch,
   type WatchBatch,
-  type WatchEvent,
   type WatchSettings,
 } from '@quorate/api';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { Member } from '../member/interface/api.js';
+import { ownerDoor } from '../member/owner-door.js';
 import { MemberBackend } from './backend.js';
 
 export interface TestNetwork {
@@ -87,7 +85,13 @@ export class TestProcess implements Backend {
       },
     };
     const newLeaseId = (): bigint => BigInt(Math.floor(random() * Number.MAX_SAFE_INTEGER)) | 1n;
-    this.#backend = new MemberBackend(member, { clock: this.clock, name, random, newLeaseId });
+    this.#backend = new MemberBackend(ownerDoor(member.door), {
+      clock: this.clock,
+      name,
+      random,
+      newLeaseId,
+      isSimulated: true,
+    });
     this.leases = new TestLeases(this.#backend.leases, (isWrite, call, work) => this.#call(isWrite, call, work));
   }
 
@@ -133,12 +137,12 @@ export class TestProcess implements Backend {
     return this.#call(true, call, () => this.#backend.compact(revision, {}));
   }
 
-  watch(range: KeyRange, settings: WatchSettings): Watch {
-    const watch = this.#backend.watch(range, settings);
-    return new TestWatch(watch, async () => {
+  async *watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
+    for await (const batch of this.#backend.watch(range, settings)) {
       await this.#travel();
       await this.#awake;
-    });
+      yield batch;
+    }
   }
 
   /** Simulates a call's round trip to the store, with delay and loss. */
@@ -204,40 +208,5 @@ class TestLeases implements LeaseBackend {
 
   keepAliveOnce(id: bigint, call: CallOptions): Promise<number> {
     return this.#call(false, call, () => this.#leases.keepAliveOnce(id, {}));
-  }
-}
-
-/** A watch that delivers its batches with simulated network delay. */
-class TestWatch implements Watch {
-  readonly #watch: Watch;
-  readonly #arrival: () => Promise<void>;
-
-  constructor(watch: Watch, arrival: () => Promise<void>) {
-    this.#watch = watch;
-    this.#arrival = arrival;
-  }
-
-  get nextRevision(): number {
-    return this.#watch.nextRevision;
-  }
-
-  batches(): AsyncGenerator<WatchBatch, void, undefined> {
-    const batches = this.#watch.batches();
-    const arrival = this.#arrival;
-    async function* arriving(): AsyncGenerator<WatchBatch, void, undefined> {
-      for await (const batch of batches) {
-        await arrival();
-        yield batch;
-      }
-    }
-    return leaving(arriving(), () => void batches.return());
-  }
-
-  [Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void, undefined> {
-    const batches = this.batches();
-    async function* each(): AsyncGenerator<WatchEvent, void, undefined> {
-      for await (const { events } of batches) yield* events;
-    }
-    return leaving(each(), () => void batches.return());
   }
 }

@@ -15,11 +15,9 @@ export interface MetricsSources {
   readonly roundTrips: RoundTrips;
   /** Network statistics, or undefined if the member opens no port. */
   readonly network: TcpNetworkStats | undefined;
-  /** Number of reads made through `member.kv`. */
-  readonly ranges: number;
 }
 
-export function memberMetrics({ replica, disk, times, roundTrips, network, ranges }: MetricsSources): MemberMetrics {
+export function memberMetrics({ replica, disk, times, roundTrips, network }: MetricsSources): MemberMetrics {
   const { counters, raft, state, requests, reads, wal, snapshots, watches, turns } = replica;
   const { watchers, slowWatchers, pendingWatchers, eventsDelivered } = watches.stats;
   const peers = network?.peers ?? [];
@@ -39,7 +37,7 @@ export function memberMetrics({ replica, disk, times, roundTrips, network, range
     proposalsFailed: requests.failedTotal,
     readIndexesFailed: reads.failedTotal,
     heartbeatSendFailures: peers.reduce((sum, peer) => sum + sendFailures(peer), 0),
-    ranges,
+    ranges: 0,
     watchers,
     slowWatchers,
     watchersPending: pendingWatchers,

@@ -15,7 +15,7 @@ import { CheckedMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { faultsTo } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
-import type { Member } from './interface/api.js';
+import type { BareMember } from './interface/api.js';
 import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
@@ -32,7 +32,7 @@ import { start } from './start/start.js';
 export async function open(
   options: OpenOptions,
   { mayAttach = false }: { readonly mayAttach?: boolean } = {},
-): Promise<Member> {
+): Promise<BareMember> {
   const settings = memberSettings(options);
   const folder = await OpenDirectory.claim(settings.dir, mayAttach);
   try {
@@ -45,7 +45,7 @@ export async function open(
 }
 
 /** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
-async function openSecured(folder: OpenDirectory, settings: MemberSettings): Promise<Member> {
+async function openSecured(folder: OpenDirectory, settings: MemberSettings): Promise<BareMember> {
   const trace = guardedTrace(settings.trace, settings.onFault);
   const { transport, close } = await peerTransport(settings, trace);
   try {
@@ -63,7 +63,7 @@ async function openIn(
   settings: MemberSettings,
   transport: Transport,
   trace: Tracer,
-): Promise<Member> {
+): Promise<BareMember> {
   const { name, peer, clientAddress = '', cluster, forceNewCluster = false, onFault, segmentBytes } = settings;
   const listen = peer && (await withPort(peer.listen));
   const alsoListen = peer?.alsoListen ?? [];

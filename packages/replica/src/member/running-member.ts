@@ -1,6 +1,5 @@
 /** A running member. Wires the replica, network and data directory to the public API. */
 
-import { type Command, type Response, type Store, StoreCodecError } from '@quorate/store';
 import { nodeLoop } from '../adapters/system/event-loop.js';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { systemCalendar, systemClock, systemRandom } from '../adapters/system/system.js';
@@ -15,14 +14,11 @@ import type { Network, PeerAddress, Tracer } from '../seams/index.js';
 import { VERSIONS } from '../wire/versions.js';
 import type { MemberSettings } from './arguments/options.js';
 import { ReplicaDoor } from './door.js';
-import { FairShare } from './fair-share.js';
-import { type Consistency, type Member, type MemberDoor, type MemberMetrics, QuorateError } from './interface/api.js';
+import { type BareMember, type MemberMetrics, QuorateError } from './interface/api.js';
 import { haltError, settler } from './interface/member-errors.js';
-import { StoreKv, type StoreOwner } from './key-value.js';
 import { MemberCluster } from './member-cluster.js';
 import { memberMetrics } from './member-metrics.js';
 import type { MemberTimes } from './member-times.js';
-import { ownerDoor } from './owner-door.js';
 import { PeerFinder } from './peer-finder.js';
 import { RoundTrips } from './round-trips.js';
 import type { OpenDirectory } from './start/open-directory.js';
@@ -60,20 +56,17 @@ export interface RunningOptions extends MemberSettings {
 /** A no-op network for a single-member cluster. */
 const noNetwork: Network = { setPeers: () => {}, send: () => {}, flush: () => {} };
 
-export class RunningMember implements Member, StoreOwner {
-  readonly kv: StoreKv;
+export class RunningMember implements BareMember {
   readonly cluster: MemberCluster;
   readonly door: ReplicaDoor;
   readonly stopped: Promise<Error | undefined>;
   readonly #options: RunningOptions;
-  readonly #owner: MemberDoor;
   readonly #folder: OpenDirectory;
   readonly #network: TcpNetwork | undefined;
   readonly #driver: Driver;
   readonly #times: MemberTimes;
   readonly #roundTrips: RoundTrips;
   readonly #peerFinder: PeerFinder;
-  readonly #fairShare = new FairShare();
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
@@ -109,8 +102,6 @@ export class RunningMember implements Member, StoreOwner {
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
     this.door = new ReplicaDoor(replica, options);
-    this.#owner = ownerDoor(this.door);
-    this.kv = new StoreKv(this);
     this.cluster = new MemberCluster(replica, options);
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
@@ -142,43 +133,13 @@ export class RunningMember implements Member, StoreOwner {
     throw member.#haltError;
   }
 
-  store(): Store {
-    return this.#driver.replica.state.store;
-  }
-
-  execute(command: Command): Promise<Response> {
-    return new Promise((resolve, reject) => {
-      try {
-        this.#owner.execute(command, settler(resolve, reject));
-      } catch (error) {
-        // A command cannot be encoded if, for example, its transactions are nested too deeply.
-        if (!(error instanceof StoreCodecError)) throw error;
-        throw new QuorateError('invalid-argument', 'invalid', `this is no command: ${error.message}`, { cause: error });
-      }
-    });
-  }
-
-  async readable(consistency: Consistency): Promise<void> {
-    const { replica } = this.#driver;
-    if (consistency === 'serializable') {
-      replica.reads.serializableTotal += 1;
-      await this.#fairShare.turn();
-      return;
-    }
-    await new Promise<void>((resolve, reject) => {
-      replica.read(settler(resolve, reject));
-    });
-  }
-
   async ready(): Promise<void> {
     for (;;) {
-      const ended = await Promise.race([
-        this.readable('linearizable').then(() => 'ready' as const, asOutcome),
-        this.stopped,
-      ]);
+      const read = new Promise((resolve, reject) => this.#driver.replica.read(settler(resolve, reject)));
+      const ended = await Promise.race([read.then(() => 'ready' as const, asOutcome), this.stopped]);
       if (ended === 'ready') return;
       if (ended !== 'again') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
-      // Sleep before retrying. Without a leader, readable() rejects immediately, so a loop that never sleeps would keep the election timer
+      // Sleep before retrying. Without a leader, a read fails immediately, so a loop that never sleeps would keep the election timer
       // from firing.
       await sleep(this.#options.tickMs);
     }
@@ -191,7 +152,6 @@ export class RunningMember implements Member, StoreOwner {
       times: this.#times,
       roundTrips: this.#roundTrips,
       network: this.#network?.stats(),
-      ranges: this.kv.rangesTotal,
     });
   }
 

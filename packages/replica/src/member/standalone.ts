@@ -1,11 +1,11 @@
 /** The store alone, without Raft, log or network, for debugging. All data is lost when it closes. */
 
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { type Applied, type Command, decodeCommand, type Response, Store, SYSTEM, WatchHub } from '@quorate/store';
+import { type Applied, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { systemClock } from '../adapters/system/system.js';
-import { type Result, stopping, success } from '../core/common/failure.js';
-import { EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/common/limits.js';
+import { commandTooLarge, type Result, stopping, success } from '../core/common/failure.js';
+import { COMMAND_BYTES_MAX, EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/common/limits.js';
 import { Directory } from '../core/members/directory.js';
 import type { LongListener } from '../core/requests/requests.js';
 import { count, type ReplicaCounters, zeroCounters } from '../core/state/counters.js';
@@ -13,17 +13,15 @@ import { VERSIONS } from '../wire/versions.js';
 import { checks } from './arguments/kinds.js';
 import { CheckedMember } from './arguments/member.js';
 import { backupOf, faultsTo } from './door.js';
-import { FairShare } from './fair-share.js';
 import {
+  type BareMember,
   type Cluster,
   type Consistency,
-  type Member,
   type MemberDoor,
   type MemberMetrics,
   type MemberStatus,
   QuorateError,
 } from './interface/api.js';
-import { StoreKv, type StoreOwner } from './key-value.js';
 import { ownerDoor } from './owner-door.js';
 import type { ServedDoor } from './user-door.js';
 
@@ -41,7 +39,7 @@ const standaloneOptions = checks.optionalRecord<StandaloneOptions>({
 });
 
 /** Opens a store in memory: a member without Raft, log and network. */
-export function openStandalone(options?: StandaloneOptions): Member {
+export function openStandalone(options?: StandaloneOptions): BareMember {
   const { name = 'default', clientAddress = '', onFault } = standaloneOptions(options);
   const member = new Standalone(name, clientAddress, faultsTo(onFault));
   return new CheckedMember(member, ownerDoor(member.door));
@@ -53,8 +51,7 @@ const IDS = { clusterId: MEMBER_ID, memberId: MEMBER_ID } as const;
 const EXPIRY_INTERVAL_MS = 500;
 
 /** An in-memory member. `testNowMs` is a test's clock for lease expiry. */
-export class Standalone implements Member, StoreOwner {
-  readonly kv: StoreKv = new StoreKv(this);
+export class Standalone implements BareMember {
   readonly cluster: Cluster;
   readonly stopped: Promise<Error | undefined>;
   readonly door: MemberDoor;
@@ -63,7 +60,7 @@ export class Standalone implements Member, StoreOwner {
   readonly #counters: ReplicaCounters = zeroCounters();
   readonly #nowMs: () => number;
   readonly #startMs: number;
-  readonly #fairShare = new FairShare();
+  readonly #commandBytesMax: number;
   readonly #expiry: NodeJS.Timeout;
   readonly #stopListeners = new Set<() => void>();
   #hasStopped = false;
@@ -74,6 +71,8 @@ export class Standalone implements Member, StoreOwner {
   constructor(name: string, clientAddress: string, faulted: (error: unknown) => void, testNowMs?: () => number) {
     this.#nowMs = testNowMs ?? (() => systemClock.nowMs());
     this.#startMs = this.#nowMs();
+    // A test must fail where a real member would. Otherwise nothing limits a write, because there is no log.
+    this.#commandBytesMax = testNowMs === undefined ? Infinity : COMMAND_BYTES_MAX;
     this.stopped = new Promise((resolve) => {
       this.#settleStopped = resolve;
     });
@@ -90,16 +89,6 @@ export class Standalone implements Member, StoreOwner {
     return this.#store;
   }
 
-  async execute({ operation, limits }: Command): Promise<Response> {
-    const response = this.#apply({ operation, limits, author: SYSTEM });
-    await this.#fairShare.turn();
-    return response;
-  }
-
-  readable(): Promise<void> {
-    return this.#fairShare.turn();
-  }
-
   ready(): Promise<void> {
     return Promise.resolve();
   }
@@ -114,7 +103,7 @@ export class Standalone implements Member, StoreOwner {
       readIndexesFailed: 0,
       heartbeatSendFailures: 0,
       ...this.#counters,
-      ranges: this.kv.rangesTotal,
+      ranges: 0,
       watchers,
       slowWatchers,
       watchersPending: pendingWatchers,
@@ -214,8 +203,10 @@ export class Standalone implements Member, StoreOwner {
         raftTerm: 0,
       },
       execute: (command, done, long) => this.#execute(command, done, long),
-      put: (command, waiter) =>
-        this.#execute(decodeCommand(nodePlatform, command), (result) => waiter.done(result), waiter.long),
+      put: (command, waiter) => {
+        if (command.length > this.#commandBytesMax) waiter.done(commandTooLarge(command.length, this.#commandBytesMax));
+        else this.#execute(decodeCommand(nodePlatform, command), (result) => waiter.done(result), waiter.long);
+      },
       read: (_: Consistency, done: (result: Result<undefined>) => void) => answer(done, () => undefined),
       store: () => store,
       rights: () => store,

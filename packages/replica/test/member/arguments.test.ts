@@ -58,10 +58,11 @@ after(async () => {
 describe('options of calls', () => {
   it('with a misspelt name are refused, with a suggestion', async () => {
     const misspelt: readonly (readonly [string, (kv: Kv) => Promise<unknown>])[] = [
-      ["there is no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
-      ["there is no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
-      ["there is no option 'ttl'; there are signal, limits", (kv) => kv.put('a', 'b', as({ ttl: 60 }))],
-      ["there is no option 'Signal'; did you mean signal?", (kv) => kv.delete('a', as({ Signal: 1 }))],
+      ["get has no option 'revison'; did you mean revision?", (kv) => kv.get('a', as({ revison: 1 }))],
+      ["range has no option 'limits'; did you mean limit?", (kv) => kv.range(as({ limits: 1 }))],
+      ["put has no option 'ttlms'; did you mean ttlMs?", (kv) => kv.put('a', 'b', as({ ttlms: 60 }))],
+      ['a put has either limits, or once', (kv) => kv.put('a', 'b', as({ limits: {}, once: 'a' }))],
+      ["delete has no option 'Signal'; did you mean signal?", (kv) => kv.delete('a', as({ Signal: 1 }))],
     ];
     for (const [message, call] of misspelt) {
       await assert.rejects(call(member.kv), { ...INVALID, message });

@@ -101,8 +101,8 @@ describe('a cluster of one', () => {
       assert.deepEqual(await kv.create('a', 'd'), { revision: 3, created: false });
       assert.deepEqual(await kv.compareAndSet('a', 2, 'd'), { succeeded: false, revision: 3 });
       assert.deepEqual(await kv.compareAndSet('a', 3, 'd'), { succeeded: true, revision: 4 });
-      assert.deepEqual(await kv.delete('a'), { revision: 5, deleted: 1 });
-      assert.deepEqual(await kv.delete('a'), { revision: 5, deleted: 0 });
+      assert.deepEqual(await kv.delete('a'), { revision: 5, deleted: 1, previous: [] });
+      assert.deepEqual(await kv.delete('a'), { revision: 5, deleted: 0, previous: [] });
       assert.equal(await kv.get('a'), undefined);
     });
   });

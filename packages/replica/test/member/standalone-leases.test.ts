@@ -12,7 +12,8 @@ test('one search ends all leases that are due', async (t) => {
   const member = new Standalone('a', '', assert.ifError, () => nowMs);
   t.after(() => member.close());
   for (let lease = 1n; lease <= LEASES; lease++) {
-    await member.execute({ operation: { kind: 'lease-grant', lease, ttlSeconds: 1, timeMs: 0 }, limits: undefined });
+    const operation = { kind: 'lease-grant', lease, ttlSeconds: 1, timeMs: 0 } as const;
+    member.door.execute({ operation, limits: undefined }, ({ ok }) => assert.ok(ok));
   }
   assert.equal(member.store().leaseCount, LEASES);
   nowMs = 2_000;

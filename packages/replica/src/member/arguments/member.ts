@@ -1,5 +1,5 @@
 /** The Member wrapper returned to applications, which validates their arguments. */
-import type { Cluster, Kv, Member, MemberDoor, MemberMetrics } from '../interface/api.js';
+import type { BareMember, Cluster, MemberDoor, MemberMetrics } from '../interface/api.js';
 import { CheckedCluster } from './cluster.js';
 import { CheckedDoor } from './door.js';
 import { checks } from './kinds.js';
@@ -14,18 +14,15 @@ export const closeOptions: (given?: CloseOptions) => CloseOptions = checks.optio
   ),
 });
 
-export class CheckedMember implements Member {
-  /** Needs no validating wrapper, because StoreKv already validates its arguments. */
-  readonly kv: Kv;
+export class CheckedMember implements BareMember {
   readonly cluster: Cluster;
   readonly door: MemberDoor;
   readonly stopped: Promise<Error | undefined>;
-  readonly #member: Member;
+  readonly #member: BareMember;
 
   /** `owner` is the member's door for the process that owns the member. */
-  constructor(member: Member, owner: MemberDoor) {
+  constructor(member: BareMember, owner: MemberDoor) {
     this.#member = member;
-    this.kv = member.kv;
     this.cluster = new CheckedCluster(member.cluster);
     this.door = new CheckedDoor(owner, member.door);
     this.stopped = member.stopped;

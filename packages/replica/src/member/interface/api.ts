@@ -427,6 +427,9 @@ export interface Member {
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }
 
+/** A member without the `kv` that a MemberStore builds on its door. `metrics().ranges` counts that `kv`'s reads, and is 0 here. */
+export type BareMember = Omit<Member, 'kv'>;
+
 export interface MemberMetrics {
   readonly leaderChanges: number;
   readonly proposalsCommitted: number;

@@ -1,0 +1,56 @@
+/**
+ * A facade's differences from the common interface: the class of its errors, and the options that it adds or lacks. With a dialect, `Client`
+ * and an embedded member use the same Kv, Txn, watch and leases as every other store.
+ */
+import { StoreError } from '../common/errors.js';
+import type { Check, Table } from './checks.js';
+import { checks } from './kinds.js';
+
+type AnyTable = Readonly<Record<string, Check<unknown>>>;
+
+export class Dialect {
+  /** Converts the error of a check to the facade's class. */
+  readonly errorOf: (error: StoreError) => StoreError;
+  readonly #tableOf: (owner: string, table: AnyTable) => AnyTable;
+  readonly #tables = new Map<string, AnyTable>();
+
+  /** `tableOf` returns the facade's options of the method `owner`, given the common ones. It is called once for each method. */
+  constructor(errorOf: (error: StoreError) => StoreError, tableOf: (owner: string, table: AnyTable) => AnyTable) {
+    this.errorOf = errorOf;
+    this.#tableOf = tableOf;
+  }
+
+  /** Calls a function that checks its arguments. */
+  check<One, Other, Value>(check: (one: One, other: Other) => Value, one: One, other: Other): Value {
+    try {
+      return check(one, other);
+    } catch (error) {
+      throw this.#own(error);
+    }
+  }
+
+  /** Checks options and returns a copy. The copy includes the facade's own options, which thus reach its backend. */
+  options<Options extends object>(owner: string, given: unknown, common: Table<Options>): Options {
+    if (given === undefined) return {} as Options;
+    let table = this.#tables.get(owner);
+    if (table === undefined) {
+      table = this.#tableOf(owner, common);
+      this.#tables.set(owner, table);
+    }
+    try {
+      return checks.optionsOf(owner, given, table as Table<Options>);
+    } catch (error) {
+      throw this.#own(error);
+    }
+  }
+
+  #own(error: unknown): unknown {
+    return error instanceof StoreError ? this.errorOf(error) : error;
+  }
+}
+
+/** The common interface itself. */
+export const COMMON: Dialect = new Dialect(
+  (error) => error,
+  (_, table) => table,
+);

@@ -1,0 +1,15 @@
+/** The client's dialect of the common Kv, Txn, watch and leases. */
+import { Dialect } from '@quorate/api/arguments/index';
+import { ClientError, invalidRequest } from '../common/errors.js';
+import { checks } from './kinds.js';
+import { CALL } from './options.js';
+
+/** Checks throw ClientErrors. Calls take `metadata` and `endpoint`, but not the options that only a store has. */
+export const DIALECT: Dialect = new Dialect(
+  (error) => (error instanceof ClientError ? error : invalidRequest(error.message, error.cause)),
+  (owner, { fence: _fence, once: _once, deadlineMs: _deadlineMs, ...table }) => {
+    if (owner === 'watch') return { ...table, requireLeader: checks.flag };
+    const { ttlMs: _ttlMs, ...withoutTtl } = table;
+    return { ...CALL, ...(owner === 'grant' ? withoutTtl : table) };
+  },
+);

@@ -1,0 +1,54 @@
+/** The calls, watches and leases of one client over gRPC. The Client and the store that connect() builds on it share them. */
+import { hostname } from 'node:os';
+import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSettings } from '@quorate/api';
+import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
+import type { ClientConfig } from './arguments/client-options.js';
+import type { CallOptions } from './arguments/options.js';
+import { checkRequest } from './arguments/request.js';
+import { Calls } from './calls/calls.js';
+import { ClientError } from './common/errors.js';
+import { leaseCallsOf, type Wire } from './common/wire-backend.js';
+import { Renewals } from './renewals.js';
+import { WatchStreams } from './watch.js';
+
+const TXN = SERVICES['etcdserverpb.KV'].Txn;
+
+/** The messages of a lost lease's abort reason. */
+const LOSSES = {
+  expired: 'the lease has not been renewed for its whole time to live',
+  missing: 'etcdserver: requested lease not found',
+} as const;
+
+export class GrpcWire implements Wire {
+  readonly name: string = `${hostname()}/${process.pid}`;
+  readonly calls: Calls;
+  readonly leases: LeaseKeeper;
+  readonly #renewals: Renewals;
+
+  constructor(config: ClientConfig) {
+    this.leases = new LeaseKeeper(systemClock, {
+      ...leaseCallsOf(this),
+      keepAliveOnce: (id, call) => this.#renewals.once(id, call),
+      renew: (id, patienceMs) => this.#renewals.shared(id, patienceMs),
+      idle: () => this.#renewals.end(),
+      lossOf: (loss, options) => new ClientError(GRPC_CODES.NOT_FOUND, 'rejected', LOSSES[loss], options),
+    });
+    this.calls = new Calls(config, this.leases);
+    this.#renewals = new Renewals(this.calls);
+  }
+
+  call<Request, Response>(
+    method: Method<Request, Response, 'unary'>,
+    request: MessageInit<Request>,
+    options: CallOptions,
+    onSend?: () => void,
+  ): Promise<Response> {
+    // Only a transaction can contain messages that the application has built by hand.
+    if (method.path === TXN.path) checkRequest(request, TXN.request.name);
+    return this.calls.call(method, request, options, onSend);
+  }
+
+  watch(range: KeyRange, settings: WatchSettings): AsyncGenerator<WatchBatch, void, undefined> {
+    return new WatchStreams(this.calls, range, settings).batches();
+  }
+}
