@@ -17,7 +17,7 @@ export function queue(setting: Setting): Crew {
       const work = store.queue<number>('work', { retryAfterMs: 1_000, attempts: 1_000 });
       while (added < jobs) {
         const id = String(added);
-        await work.add(added, { id, delayMs: setting.random() < 0.5 ? 0 : 2_000 });
+        await work.add(added, { id, priority: added % 3, delayMs: setting.random() < 0.5 ? 0 : 2_000 });
         added = Math.max(added, Number(id) + 1);
       }
       const stopping = new AbortController();
@@ -45,6 +45,10 @@ export function queue(setting: Setting): Crew {
         // Each job must be either queued or recorded as done, but not both. Even a finished job may still be queued: its process may have
         // died before recording the job as done.
         require(left.has(name) !== ended.has(name), 'queue', () => `job ${name} is both done and waiting, or neither`);
+      }
+      for (const { name } of entriesOf(state, 'work/.queue/')) {
+        const isOwned = name.startsWith('workers/') || left.has(name.slice(name.lastIndexOf('/') + 1));
+        require(isOwned, 'queue', () => `the mark ${name} has outlived its job`);
       }
     },
   };
