@@ -10,27 +10,30 @@ export interface EncodedEvents {
   readonly bytes: number;
 }
 
-/** Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one encoding. */
-const ENCODED = new WeakMap<readonly WatchEvent[], { plain?: EncodedEvents; previous?: EncodedEvents }>();
+/** What an event carries: its key without the value, its key and value, or also the previous key and value. */
+export type Detail = 'keys' | 'plain' | 'previous';
 
-export function encodedEvents(events: readonly WatchEvent[], withPrevious: boolean): EncodedEvents {
+/** Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one encoding. */
+const ENCODED = new WeakMap<readonly WatchEvent[], Partial<Record<Detail, EncodedEvents>>>();
+
+export function encodedEvents(events: readonly WatchEvent[], detail: Detail): EncodedEvents {
   let encoded = ENCODED.get(events);
   if (encoded === undefined) {
     encoded = {};
     ENCODED.set(events, encoded);
   }
-  return (encoded[withPrevious ? 'previous' : 'plain'] ??= joined(encode(events, withPrevious)));
+  return (encoded[detail] ??= joined(encode(events, detail)));
 }
 
 /** Encodes the events as a list of buffers. Large values reference the store's memory instead of being copied. */
-function encode(events: readonly WatchEvent[], withPrevious: boolean): readonly Uint8Array[] {
-  const message = { events: events.map((event) => eventMessage(event, withPrevious)) };
+function encode(events: readonly WatchEvent[], detail: Detail): readonly Uint8Array[] {
+  const message = { events: events.map((event) => eventMessage(event, detail)) };
   const isLarge = events.some(
     ({ keyValue, previous }) =>
       keyValue.value.length >= REFERENCED_BYTES_MIN ||
-      (withPrevious && previous !== undefined && previous.value.length >= REFERENCED_BYTES_MIN),
+      (detail === 'previous' && previous !== undefined && previous.value.length >= REFERENCED_BYTES_MIN),
   );
-  if (!isLarge) return [WatchResponse.encode(message)];
+  if (!isLarge || detail === 'keys') return [WatchResponse.encode(message)];
   const parts = new Writer(undefined, REFERENCED_BYTES_MIN);
   WatchResponse.encodeInto(parts, message);
   return parts.takeParts();
@@ -48,8 +51,8 @@ function joined(parts: readonly Uint8Array[]): EncodedEvents {
 }
 
 /** Encodes several batches of events and concatenates the results. */
-export function encodedBatches(batches: readonly (readonly WatchEvent[])[], withPrevious: boolean): EncodedEvents {
-  return joined(batches.flatMap((events) => encodedEvents(events, withPrevious).parts));
+export function encodedBatches(batches: readonly (readonly WatchEvent[])[], detail: Detail): EncodedEvents {
+  return joined(batches.flatMap((events) => encodedEvents(events, detail).parts));
 }
 
 /** Returns the total size of the events' keys and values, in bytes. */
@@ -72,10 +75,10 @@ export function revisionsOf(events: readonly WatchEvent[]): number {
   return revisions;
 }
 
-function eventMessage(event: WatchEvent, withPrevious: boolean): Event {
+function eventMessage(event: WatchEvent, detail: Detail): Event {
   const kv =
     event.type === 'put'
-      ? keyValueMessage(event.keyValue)
+      ? keyValueMessage(detail === 'keys' ? { ...event.keyValue, value: NO_BYTES } : event.keyValue)
       : // A delete event carries only the key and the revision [E21].
         {
           key: keyBytes(event.keyValue.key),
@@ -89,7 +92,9 @@ function eventMessage(event: WatchEvent, withPrevious: boolean): Event {
     type: event.type === 'put' ? 'PUT' : 'DELETE',
     kv,
     prevKv:
-      withPrevious && event.previous !== undefined && !isCreation(event) ? keyValueMessage(event.previous) : undefined,
+      detail === 'previous' && event.previous !== undefined && !isCreation(event)
+        ? keyValueMessage(event.previous)
+        : undefined,
   };
 }
 
@@ -111,15 +116,15 @@ export class SlicedEncoding {
   /** The messages so far. Every message but the last is a fragment. */
   readonly messages: EncodedSlice[][] = [[]];
   readonly #events: readonly WatchEvent[];
-  readonly #withPrevious: boolean;
+  readonly #detail: Detail;
   readonly #bytesMax: number;
   #encoded = 0;
   /** Size of the last message. */
   #bytes = 0;
 
-  constructor(events: readonly WatchEvent[], withPrevious: boolean, bytesMax: number) {
+  constructor(events: readonly WatchEvent[], detail: Detail, bytesMax: number) {
     this.#events = events;
-    this.#withPrevious = withPrevious;
+    this.#detail = detail;
     this.#bytesMax = bytesMax;
   }
 
@@ -128,7 +133,7 @@ export class SlicedEncoding {
     const events = this.#events.slice(this.#encoded, this.#encoded + SLICE_EVENTS);
     if (events.length === 0) return false;
     this.#encoded += events.length;
-    const parts = encode(events, this.#withPrevious);
+    const parts = encode(events, this.#detail);
     if (this.#bytes + lengthOf(parts) <= this.#bytesMax) this.#add(parts);
     else this.#split(events);
     return true;
@@ -138,7 +143,7 @@ export class SlicedEncoding {
     let parts: Uint8Array[] = [];
     let bytes = this.#bytes;
     for (const event of events) {
-      const next = encode([event], this.#withPrevious);
+      const next = encode([event], this.#detail);
       if (bytes > 0 && bytes + lengthOf(next) > this.#bytesMax) {
         this.#add(parts);
         this.messages.push([]);
@@ -164,10 +169,10 @@ export class SlicedEncoding {
 const SLICED = new WeakMap<readonly WatchEvent[], Map<string, SlicedEncoding>>();
 
 /** Returns the shared encoding of a large batch. The encoding may be unfinished. */
-export function slicedEncoding(events: readonly WatchEvent[], withPrevious: boolean, bytesMax: number): SlicedEncoding {
+export function slicedEncoding(events: readonly WatchEvent[], detail: Detail, bytesMax: number): SlicedEncoding {
   const encodings = SLICED.get(events) ?? new Map<string, SlicedEncoding>();
-  const settings = `${withPrevious} ${bytesMax}`;
-  const encoding = encodings.get(settings) ?? new SlicedEncoding(events, withPrevious, bytesMax);
+  const settings = `${detail} ${bytesMax}`;
+  const encoding = encodings.get(settings) ?? new SlicedEncoding(events, detail, bytesMax);
   SLICED.set(events, encodings.set(settings, encoding));
   return encoding;
 }

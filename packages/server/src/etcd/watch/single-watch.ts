@@ -14,6 +14,7 @@ import type { EtcdOwner } from '../common/owner.js';
 import type { Duplex, RpcFailure } from '../common/service.js';
 import {
   bytesOf,
+  type Detail,
   type EncodedEvents,
   encodedBatches,
   encodedEvents,
@@ -59,6 +60,13 @@ interface Gathered {
   through: number;
 }
 
+/** How a watch's events are sent. */
+interface Delivery {
+  readonly mayFragment: boolean;
+  readonly wantsProgress: boolean;
+  readonly keysOnly: boolean;
+}
+
 export class SingleWatch implements WatchSink {
   readonly id: number;
   readonly watcher: Watcher;
@@ -69,7 +77,7 @@ export class SingleWatch implements WatchSink {
   readonly #stream: Duplex<WatchRequest, WatchResponse>;
   readonly #etcd: EtcdOwner;
   readonly #owner: WatchOwner;
-  readonly #wantsPrevious: boolean;
+  readonly #detail: Detail;
   readonly #mayFragment: boolean;
   readonly #range: KeyRange;
   /** The users and roles as they were at this watch's last permission check. */
@@ -79,14 +87,14 @@ export class SingleWatch implements WatchSink {
     owner: WatchOwner,
     id: number,
     options: WatchOptions,
-    { mayFragment, wantsProgress }: { readonly mayFragment: boolean; readonly wantsProgress: boolean },
+    { mayFragment, wantsProgress, keysOnly }: Delivery,
   ) {
     this.id = id;
     this.wantsProgress = wantsProgress;
     this.#stream = owner.stream;
     this.#etcd = owner.etcd;
     this.#owner = owner;
-    this.#wantsPrevious = options.previous;
+    this.#detail = keysOnly ? 'keys' : options.previous ? 'previous' : 'plain';
     this.#mayFragment = mayFragment;
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
     this.#judgedBy = owner.etcd.door.rights().auth;
@@ -117,7 +125,7 @@ export class SingleWatch implements WatchSink {
 
   #slicedEncoding(events: readonly WatchEvent[]): SlicedEncoding {
     const bytesMax = this.#mayFragment ? this.#etcd.settings.requestBytesMax : Number.POSITIVE_INFINITY;
-    return slicedEncoding(events, this.#wantsPrevious, bytesMax);
+    return slicedEncoding(events, this.#detail, bytesMax);
   }
 
   events(events: readonly WatchEvent[], revision: number): boolean {
@@ -128,7 +136,7 @@ export class SingleWatch implements WatchSink {
       return true;
     }
     try {
-      this.#send(events, encodedEvents(events, this.#wantsPrevious), revision);
+      this.#send(events, encodedEvents(events, this.#detail), revision);
     } catch (error) {
       encodingFailed(error, this.#owner);
     }
@@ -212,7 +220,7 @@ export class SingleWatch implements WatchSink {
     this.#gathered = undefined;
     const { batches } = gathered;
     try {
-      this.#send(batches.flat(), encodedBatches(batches, this.#wantsPrevious), revision);
+      this.#send(batches.flat(), encodedBatches(batches, this.#detail), revision);
     } catch (error) {
       // The events could not be encoded. End the stream, so that the client does not miss them silently.
       encodingFailed(error, this.#owner);
@@ -226,7 +234,7 @@ export class SingleWatch implements WatchSink {
       this.#stream.sendEncoded(parts, this.#head(revision, false));
       return;
     }
-    const encoding = new SlicedEncoding(events, this.#wantsPrevious, requestBytesMax);
+    const encoding = new SlicedEncoding(events, this.#detail, requestBytesMax);
     while (encoding.step());
     const fragments = encoding.messages;
     for (const [i, fragment] of fragments.entries()) {

@@ -98,7 +98,7 @@ export class WatchStream implements WatchOwner {
     }
     const id = watchId === 0 ? this.#freeId() : watchId;
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
-    const { prevKv, fragment, progressNotify } = request;
+    const { prevKv, fragment, progressNotify, keysOnly } = request;
     // Confirm the new watch before sending any of its events, even if the stream is full.
     this.#send({ watchId: id, created: true });
     if (this.#isClosed) return;
@@ -111,7 +111,11 @@ export class WatchStream implements WatchOwner {
       noDelete: request.filters.includes('NODELETE'),
       holdersMax: safeInteger(request.holdersMax),
     };
-    const watch = new SingleWatch(this, id, options, { mayFragment: fragment, wantsProgress: progressNotify });
+    const watch = new SingleWatch(this, id, options, {
+      mayFragment: fragment,
+      wantsProgress: progressNotify,
+      keysOnly,
+    });
     this.#watches.set(id, watch);
     if (progressNotify) this.#scheduleProgress();
   }

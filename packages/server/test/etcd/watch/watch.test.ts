@@ -247,6 +247,21 @@ test('a deletion has only key and revision, and the previous pair if it was aske
   watching.stream.cancel();
 });
 
+test('a watch with keys_only gets no values, beside a watch that gets them', async (t) => {
+  const server = await runEtcd(t);
+  const [bare, full] = [new Watching(server), new Watching(server)];
+  bare.create({ key: bytes('a'), prevKv: true, keysOnly: true });
+  full.create({ key: bytes('a') });
+  await Promise.all([bare.next(), full.next()]);
+  for (const [index, value] of ['one', 'x'.repeat(100_000)].entries()) {
+    await put(server, 'a', value);
+    const [event] = (await bare.next()).events;
+    assert.deepEqual([text(event?.kv?.value), event?.kv?.version, event?.prevKv], ['', index + 1, undefined]);
+    assert.equal(text((await full.next()).events[0]?.kv?.value), value);
+  }
+  for (const { stream } of [bare, full]) stream.cancel();
+});
+
 test('large responses come in fragments to those who can put them together', async (t) => {
   const server = await runEtcd(t, { requestBytesMax: 20_000 });
   const value = 'x'.repeat(9_000);
