@@ -40,7 +40,13 @@ export interface StoreKind {
 const PASSWORD = 'a good password';
 const OWN_KEYS = ['app/'];
 /** The prefixes that a user of `app/` needs at etcd, where the records of recipes inherit no permissions. */
-const OWN_KEYS_AT_ETCD = ['app/', 'quorate/once/app/', 'quorate/limits/app/', 'quorate/schedules/app/'];
+const OWN_KEYS_AT_ETCD = [
+  'app/',
+  'quorate/once/app/',
+  'quorate/limits/app/',
+  'quorate/schedules/app/',
+  'quorate/queues/app/',
+];
 
 /** Collects the steps that undo a setup, and runs them in reverse order. */
 class CleanUp {

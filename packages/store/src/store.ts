@@ -54,6 +54,7 @@ import {
   type StoreErrorCode,
   type StoreEvent,
   type TxnOperation,
+  usesReserve,
   type WriteLimits,
 } from './model/types.js';
 import { EarlierCounts } from './read/earlier-counts.js';
@@ -388,7 +389,7 @@ export class Store {
     const control = this.#control;
     if (control.alarms.length === 0) return undefined;
     if (control.hasAlarm('corrupt')) return 'corrupt';
-    return control.hasAlarm('no-space') && mayPut(operation) ? 'no-space' : undefined;
+    return control.hasAlarm('no-space') && mayPut(operation) && !usesReserve(operation) ? 'no-space' : undefined;
   }
 
   /**
@@ -407,7 +408,7 @@ export class Store {
     if (control.hasAlarm('corrupt')) return refused('corrupt');
     switch (operation.kind) {
       case 'lease-grant':
-        return control.hasAlarm('no-space')
+        return control.hasAlarm('no-space') && !usesReserve(operation)
           ? refused('no-space')
           : this.#leaseResponse(control.grant(operation, author));
       case 'lease-revoke': {

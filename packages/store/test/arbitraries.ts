@@ -185,6 +185,7 @@ export const anyControl: fc.Arbitrary<LeaseOperation | AlarmOperation> = fc.oneo
     arbitrary: record({ lease: anyLease, ttlSeconds: anyTtl, timeMs: anyTime }).map((fields) => ({
       kind: 'lease-grant' as const,
       ...fields,
+      ...(fields.timeMs % 3 === 0 && { useReserve: true as const }),
     })),
   },
   {

@@ -21,7 +21,7 @@ import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { asCodecError, ByteWriter, FieldReader, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
 import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import type { Command, WriteLimits } from '../model/types.js';
+import { type Command, usesReserve, type WriteLimits } from '../model/types.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth.js';
 import {
   COMMAND_FORMAT_VERSION,
@@ -56,12 +56,15 @@ const FOURTH_VERSION = 4;
 // Flags of a command of version 3 or later. codec/control.ts has the others.
 export const AUTHOR = 2;
 const BY_SYSTEM = 4;
+/** Flag of version 5: the operation has `useReserve`. */
+const RESERVE = 16;
 
 /** Size of the command header: one byte for the format version, and one for the flags. */
 const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 
 function versionOf({ operation, author }: Command): number {
+  if (usesReserve(operation)) return FIFTH_VERSION;
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
   if (operation.kind === 'lease-expire' && operation.date !== undefined) return FIFTH_VERSION;
   if (takesSlot(operation)) return FIFTH_VERSION;
@@ -94,7 +97,7 @@ function encode(platform: Platform, command: Command): Uint8Array {
   const writer = new ByteWriter(platform, headBytes + bytesMaxOf(operation) + authorBytes);
   writer.byte(versionOf(command));
   const by = author === SYSTEM ? BY_SYSTEM : named === undefined ? 0 : AUTHOR;
-  writer.byte((isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | by);
+  writer.byte((isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | (usesReserve(operation) ? RESERVE : 0) | by);
   if (isTimed) writeTime(writer, timeMs);
   if (isLimited) writeLimits(writer, limits);
   writeOperation(writer, operation);
@@ -144,7 +147,7 @@ export function withAuthor(platform: Platform, command: Uint8Array, author: Auth
   authored.set(command);
   authored.set(suffix, command.length);
   authored[0] = Math.max(THIRD_VERSION, command[0] ?? 0);
-  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
+  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED | RESERVE)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
   return authored;
 }
 
@@ -187,10 +190,10 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const version = reader.byte();
   if (version < COMMAND_FORMAT_VERSION || version > FIFTH_VERSION)
     throw new StoreVersionError('a command of version', version);
-  const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED);
+  const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | RESERVE);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);
   const limits = (flags & LIMITS) === 0 ? undefined : readLimits(reader);
-  const operation = readOperation(reader);
+  const operation = (flags & RESERVE) === 0 ? readOperation(reader) : withReserve(readOperation(reader));
   const author = readAnyAuthor(reader, flags);
   reader.finish();
   let command: Command = author === undefined ? { operation, limits } : { operation, limits, author };
@@ -200,6 +203,11 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   if ((extentOf(operation) === 'timed') !== (timeMs !== undefined))
     throw new StoreCodecError('a time without use, or none');
   return command;
+}
+
+function withReserve(operation: Command['operation']): Command['operation'] {
+  if (operation.kind === 'txn' || operation.kind === 'lease-grant') return { ...operation, useReserve: true };
+  throw new StoreCodecError(`the reserve for a ${operation.kind}`);
 }
 
 function readAnyAuthor(reader: FieldReader, flags: number): Author | undefined {

@@ -151,6 +151,8 @@ export interface TxnOperation {
   readonly compares: readonly Compare[];
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
+  /** Lets the write pass the `no-space` alarm; the leader bounds such writes. Counts only in the outermost transaction. Requires cluster version 5. */
+  readonly useReserve?: true;
 }
 
 /** Makes revisions below `revision` unreadable. */
@@ -183,6 +185,8 @@ export interface LeaseGrantOperation {
    */
   readonly lease: LeaseId;
   readonly ttlSeconds: number;
+  /** As in TxnOperation. */
+  readonly useReserve?: true;
   /** Cluster time in milliseconds, set by the leader when it proposes the operation: see stampTime(). */
   readonly timeMs: number;
 }
@@ -403,4 +407,9 @@ export interface LeaseKeys {
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
+}
+
+/** Whether an operation may pass the `no-space` alarm. */
+export function usesReserve(operation: Command['operation']): boolean {
+  return (operation.kind === 'txn' || operation.kind === 'lease-grant') && operation.useReserve === true;
 }

@@ -149,7 +149,7 @@ export class StoreModel {
     if (this.#has('corrupt')) {
       throw new Refusal('corrupt');
     }
-    if (this.#has('no-space') && mayPut(operation)) {
+    if (this.#has('no-space') && mayPut(operation) && !('useReserve' in operation)) {
       throw new Refusal('no-space');
     }
   }
@@ -175,7 +175,7 @@ export class StoreModel {
       case 'alarm':
         return { kind: 'alarm', revision, alarms: this.#setAlarm(operation.action, operation) };
       case 'lease-grant':
-        if (this.#has('no-space')) {
+        if (this.#has('no-space') && operation.useReserve !== true) {
           throw new Refusal('no-space');
         }
         if (operation.lease === 0n) {

@@ -17,7 +17,7 @@ import { LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
 import { SLOT_BYTES } from '../keyspace/slots.js';
 import { SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { type Key, NO_LEASE, type Operation, type PutOperation } from '../model/types.js';
+import { type Key, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
 
 /** Bytes charged to the quota for each put, on top of its key and value [E38]. */
 const PUT_OVERHEAD_BYTES = 256;
@@ -43,6 +43,8 @@ export class Cost {
   workBytes = 0;
   /** The user who asks for a lease in a single command. A sum of costs has none. */
   leaseUser: string | undefined = undefined;
+  /** Whether a single command may use the reserve above the quota. */
+  usesReserve = false;
   /** Length of the longest small value that is stored as it was sent. */
   sentValueBytes = 0;
   /** Bytes by which computed puts and large values may lengthen the value of each key; undefined without such puts. */
@@ -87,6 +89,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
     return cost;
   }
   const { operation, author } = commandIn(platform, data) ?? {};
+  cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') addOperation(cost, operation, presentBytes);
   if (operation?.kind !== 'lease-grant') return cost;
   addLease(cost);

@@ -60,7 +60,7 @@ for (const kind of STORES) {
     assert.equal(Math.round((((await queue.get('soon'))?.dueAt ?? 0) - beforeMs) / 600_000), 6);
     const workers = (await queue.workers()).map(({ process, parallel, attempts }) => [process, parallel, attempts]);
     assert.deepEqual(workers, [[other.processName, 1, 7]]);
-    if (kind.mode === 'plain') assert.deepEqual(await store.queues({ prefix: 'app/' }), ['app/q']);
+    assert.deepEqual(await store.queues({ prefix: 'app/' }), ['app/q']);
 
     await queue.pause();
     assert.deepEqual(
@@ -82,6 +82,6 @@ for (const kind of STORES) {
     await queue.destroy();
     const left = (await store.kv.range({ prefix: 'app/' })).keyValues.map(({ key }) => key.toString());
     assert.deepEqual(left, ['app/q/own']);
-    if (kind.mode === 'plain') assert.deepEqual(await store.queues(), []);
+    assert.deepEqual(await store.queues({ prefix: 'app/' }), []);
   });
 }

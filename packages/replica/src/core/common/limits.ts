@@ -63,6 +63,8 @@ export const TIME_MARK_MS = 5_000;
 export const PENDING_WORK_BYTES_MAX: number = 64 * MiB;
 /** The no-space alarm clears automatically once usage falls below this fraction of the quota. */
 export const QUOTA_CLEAR = 0.9;
+/** Bytes above the quota for writes that lead to freeing space, such as a queue's claims. The largest command fits into half of them. */
+export const QUOTA_RESERVE_BYTES: number = 4 * MiB;
 /** A store is nearly full above this fraction of a quota. */
 export const QUOTA_NEARLY_FULL = 0.75;
 /** If the store is already too large for its quota, the quota is raised to this multiple of the store's size. */

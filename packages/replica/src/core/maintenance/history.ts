@@ -82,10 +82,19 @@ export class HistoryKeeper {
     }
   }
 
-  /** Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota. */
-  due(view: HistoryView, nowMs: number, needs: () => NeededRevisions, quotaBytes = -1): number | undefined {
+  /**
+   * Returns the revision to compact at, or undefined if no compaction is due. A negative `quotaBytes` means no quota. With `isUrgent`, all
+   * history is due once the last compaction has been swept.
+   */
+  due(
+    view: HistoryView,
+    nowMs: number,
+    needs: () => NeededRevisions,
+    quotaBytes = -1,
+    isUrgent = false,
+  ): number | undefined {
     const isBeyond = view.historyBytes > this.#allowanceBytes(view, quotaBytes);
-    const forced = this.#overBudget(view, isBeyond);
+    const forced = isUrgent && view.isSwept ? view.revision : this.#overBudget(view, isBeyond);
     const target = forced ?? this.#outOfRetention(view, nowMs);
     if (target <= view.compactRevision) return undefined;
     const { revision: needed = target, pausedRevision: paused = target } = needs();

@@ -15,6 +15,10 @@
  * A transaction that copies many values can cost far more than any request. While the largest request would still fit, such a transaction is
  * refused without an alarm, because the store has room for all other writes.
  *
+ * Some writes add a little in order to free more: a queue's worker must claim a job before it can delete the job. Such a write asks for
+ * the reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that these writes leave is compacted
+ * early, because it would otherwise use up the reserve.
+ *
  * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
  * first.
  *
@@ -25,7 +29,13 @@
  * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had room, the alarm stays active.
  */
 import { type Alarm, type Cost, type ErrorResponse, type Store } from '@quorate/store';
-import { COMMAND_BYTES_MAX, PENDING_WORK_BYTES_MAX, QUOTA_CLEAR, QUOTA_GROWTH } from '../common/limits.js';
+import {
+  COMMAND_BYTES_MAX,
+  PENDING_WORK_BYTES_MAX,
+  QUOTA_CLEAR,
+  QUOTA_GROWTH,
+  QUOTA_RESERVE_BYTES,
+} from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 
 /**
@@ -49,6 +59,8 @@ export class Quota {
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;
+  /** Whether a write has needed more than half of the reserve since the last compaction. */
+  isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
     this.#options = options;
@@ -65,13 +77,19 @@ export class Quota {
   }
 
   /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
-  check(store: Store, cost: Amounts, reserved: Amounts): QuotaVerdict {
+  check(store: Store, cost: Amounts & { readonly usesReserve?: boolean }, reserved: Amounts): QuotaVerdict {
     if (cost.bytes === 0) return 'fits';
-    if (this.#bytesMax >= 0 && noSpaceAlarms(store).length > 0) return 'refused';
+    if (this.#bytesMax >= 0 && cost.usesReserve !== true && noSpaceAlarms(store).length > 0) return 'refused';
     if (cost.workBytes > 0 && reserved.workBytes > PENDING_WORK_BYTES_MAX) return 'wait';
     if (this.#bytesMax < 0) return 'fits';
     const freeBytes = this.#bytesMax - store.bytes - reserved.bytes;
-    const fitsHeap = store.heapBytes + reserved.heapBytes + cost.heapBytes <= this.#heapBytesMax;
+    const excessHeapBytes = store.heapBytes + reserved.heapBytes + cost.heapBytes - this.#heapBytesMax;
+    if (cost.usesReserve === true) {
+      const excessBytes = Math.max(cost.bytes - freeBytes, excessHeapBytes);
+      if (excessBytes > QUOTA_RESERVE_BYTES / 2) this.isReserveLow = true;
+      return excessBytes <= QUOTA_RESERVE_BYTES ? 'fits' : reserved.bytes > 0 ? 'wait' : 'refused';
+    }
+    const fitsHeap = excessHeapBytes <= 0;
     if (fitsHeap && cost.bytes <= freeBytes) return 'fits';
     if (reserved.bytes > 0) return 'wait';
     if (fitsHeap && freeBytes >= COMMAND_BYTES_MAX) return 'refused';

@@ -291,8 +291,15 @@ export class StoreDuties {
     const mustSkip = store.compactRevision === store.revision && store.isSwept && this.#quota.isFullOfHistory(store);
     const revision = mustSkip
       ? store.revision
-      : this.#history.due(store, this.#owner.clock.nowMs(), () => this.#needed(), this.quotaBytes);
+      : this.#history.due(
+          store,
+          this.#owner.clock.nowMs(),
+          () => this.#needed(),
+          this.quotaBytes,
+          this.#quota.isReserveLow,
+        );
     if (revision === undefined) return;
+    this.#quota.isReserveLow = false;
     const over = (): void => {
       this.#isCompacting = false;
     };

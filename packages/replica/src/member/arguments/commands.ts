@@ -57,6 +57,8 @@ const compare: Check<Compare> = (name, value) => {
   return checks.record<object>({ ...COMPARED, operand })(name, value) as Compare;
 };
 
+const useReserve = checks.optional(checks.kind<true>('true', (value) => value === true));
+
 const OPERATIONS: Checks<AnyOperation> = {
   put: {
     kind: kindIs('put'),
@@ -94,10 +96,17 @@ const OPERATIONS: Checks<AnyOperation> = {
     compares: checks.listOf(compare, 'a list of compares'),
     success: (name, value) => branch(name, value),
     failure: (name, value) => branch(name, value),
+    useReserve,
   },
   compact: { kind: kindIs('compact'), revision: anyInteger },
   'raise-revision': { kind: kindIs('raise-revision'), revision: checks.integer(0) },
-  'lease-grant': { kind: kindIs('lease-grant'), lease: leaseId, ttlSeconds: anyInteger, timeMs: checks.integer(0) },
+  'lease-grant': {
+    kind: kindIs('lease-grant'),
+    lease: leaseId,
+    ttlSeconds: anyInteger,
+    useReserve,
+    timeMs: checks.integer(0),
+  },
   'lease-renew': { kind: kindIs('lease-renew'), lease: leaseId, timeMs: checks.integer(0) },
   'lease-revoke': { kind: kindIs('lease-revoke'), lease: leaseId },
   'lease-expire': {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Cost, costOf, encodeCommand, putOf, Store } from '@quorate/store';
+import { Cost, costOf, decodeCommand, encodeCommand, putOf, Store } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { type QuotaOptions } from '../../../src/core/common/options.js';
 import { Quota, type QuotaVerdict } from '../../../src/core/maintenance/quota.js';
@@ -43,6 +43,30 @@ describe('the quota', () => {
     assert.equal(verdict(options, filled(500, true)), 'full');
     assert.equal(verdict(options, filled(2_000, false)), 'fits');
     assert.equal(verdict({ ...options, quotaBytes: -1 }, filled(500, true)), 'fits');
+  });
+
+  it('takes writes that ask for the reserve during the alarm, until the reserve is used up', () => {
+    const store = filled(1_000, false);
+    const quota = new Quota({ quotaBytes: store.bytes }, store);
+    store.apply({ operation: { kind: 'alarm', action: 'activate', member: 1, alarm: 'no-space' }, limits: undefined });
+    assert.equal(quota.check(store, costOfPut(1), new Cost()), 'refused');
+    const seen: string[] = [];
+    for (let n = 0; n < 5; n += 1) {
+      const success = [putOf(`more/${n}`, new Uint8Array(900 * KiB))];
+      const command = {
+        operation: { kind: 'txn', compares: [], success, failure: [], useReserve: true },
+        limits: undefined,
+      } as const;
+      const data = encodeCommand(nodePlatform, command);
+      assert.deepEqual([data[0], decodeCommand(nodePlatform, data)], [5, command]);
+      const found = quota.check(
+        store,
+        costOf(nodePlatform, data, () => 0),
+        new Cost(),
+      );
+      seen.push(`${found === 'fits' ? store.apply(command).response.kind : found}${quota.isReserveLow ? ' low' : ''}`);
+    }
+    assert.deepEqual(seen, ['txn', 'txn', 'txn low', 'txn low', 'refused low']);
   });
 
   it('grows for a store that was already larger, up to a limit', () => {

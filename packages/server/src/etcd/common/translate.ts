@@ -151,6 +151,7 @@ export function txnOperation(request: TxnRequest, operationsMax: number): TxnOpe
     compares: request.compare.map(compareOf),
     success: request.success.map((operation) => operationOf(operation, left)),
     failure: request.failure.map((operation) => operationOf(operation, left)),
+    ...(request.useReserve && { useReserve: true }),
   };
 }
 

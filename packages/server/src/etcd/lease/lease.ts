@@ -66,7 +66,13 @@ export class LeaseService {
     const lease = request.ID === 0n ? randomLeaseId() : request.ID;
     const ttlSeconds = Math.max(request.TTL, ttlSecondsMin(settings.electionMs));
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
-    const operation = { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 } as const;
+    const operation = {
+      kind: 'lease-grant',
+      lease,
+      ttlSeconds,
+      timeMs: 0,
+      ...(request.useReserve && { useReserve: true as const }),
+    } as const;
     door.execute({ operation, limits: undefined }, (result) => {
       if (!result.ok) reply.fail(writeFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
