@@ -149,7 +149,7 @@ export class Calls {
   }
 
   /** Resolves when the call may make its next attempt. Throws the call's error if there must be none. */
-  async #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, isRepeatable: boolean): Promise<void> {
+  #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, isRepeatable: boolean): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
     const { failure, connection } = error;
     const clientFailure = tracedError(failure, isRepeatable, connection?.origin);
@@ -164,8 +164,7 @@ export class Calls {
     call.backoff ??= this.backoff();
     const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
-    if (pauseMs > 0) await call.pause(pauseMs);
-    if (call.interruption !== undefined) throw clientFailure;
+    return call.pause(pauseMs, clientFailure);
   }
 
   /** Returns whether the failed call may succeed at a different endpoint. */

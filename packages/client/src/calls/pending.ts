@@ -61,15 +61,18 @@ export class PendingCall implements CallLimits {
     });
   }
 
-  /** Resolves after the delay, or earlier if the call is interrupted. */
-  async pause(pauseMs: number): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
-    await this.within(
-      new Promise((resolve) => {
-        timer = setTimeout(resolve, pauseMs);
-      }),
-    );
-    clearTimeout(timer);
+  /** Resolves after the delay. Rejects with `lastError` as soon as the call is interrupted. */
+  pause(pauseMs: number, lastError: Error): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = pauseMs > 0 ? setTimeout(resolve, pauseMs) : undefined;
+      this.interruptWith({
+        cancel: () => {
+          clearTimeout(timer);
+          reject(lastError);
+        },
+      });
+      if (timer === undefined) resolve();
+    });
   }
 
   #interrupt(grpcCode: number, message: string, cause: unknown): void {

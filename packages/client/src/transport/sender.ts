@@ -79,8 +79,8 @@ export class Sender {
     else if (call !== undefined) call.sendWindow = widened(call.sendWindow, bytes);
   }
 
-  /** Frames what the server allows. Returns true if the write is full, so that another write should follow. */
-  fill(): boolean {
+  /** Frames as much as the server allows and one write holds. */
+  fill(): void {
     this.#roomBytes = WRITE_BYTES_MAX;
     const nowMs = performance.now();
     // Older calls go first, so that the server holds few incomplete requests.
@@ -95,7 +95,6 @@ export class Sender {
       this.#open(call, nowMs);
       if (!this.#writeData(call)) this.#sending.add(call);
     }
-    return this.#roomBytes <= 0;
   }
 
   #open(call: GrpcCall, nowMs: number): void {

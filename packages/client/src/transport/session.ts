@@ -37,7 +37,6 @@ const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 const SESSION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
 
 const POOL = new OutputPool();
-const NO_BYTES = new Uint8Array(0);
 const SETTINGS = settingsPayload([
   [Setting.enablePush, 0],
   [Setting.initialWindowSize, STREAM_WINDOW_BYTES],
@@ -76,8 +75,7 @@ export class Session implements Carrier {
   #callCount = 0;
   #callsLeft: number;
   #bytesRead = 0;
-  #isAwaitingSocket = false;
-  /** Whether a call has queued something since the last write began. */
+  /** Whether a call has queued something while a write was being filled, which an abort listener can cause. */
   #isWoken = false;
   /** The reason to report if the socket closes now. */
   #problem: Error;
@@ -90,7 +88,11 @@ export class Session implements Carrier {
     this.#socket = socket;
     this.#callsLeft = owner.sessionCallsMax ?? SESSION_CALLS_MAX;
     this.#problem = new Error(`no HTTP/2 at ${origin}; ${HTTPS_ADVICE}`);
-    this.#output = new Output(socket, { pool: POOL, scheduleFlush: () => afterPolling(this.#flush) }, Infinity);
+    this.#output = new Output(
+      socket,
+      { pool: POOL, scheduleFlush: () => afterPolling(this.#flush), written: () => this.#resume() },
+      Infinity,
+    );
     this.#control = new ControlWriter(this.#output);
     this.#sender = new Sender(this.#output, new RequestEncoder(isSecure, authority));
     this.#receiver = new Receiver(
@@ -210,8 +212,7 @@ export class Session implements Carrier {
       if (!(error instanceof ConnectionError)) throw error;
       return this.#refuse(error);
     }
-    // The frames may have ended a stream or widened a window.
-    if (this.#sender.hasWork) this.#output.schedule();
+    this.#resume();
   }
 
   /** Closes the connection to a server that broke the protocol. */
@@ -223,30 +224,23 @@ export class Session implements Carrier {
     this.#fail(new Error(`the server broke the HTTP/2 protocol: ${error.message}`, { cause: error }));
   }
 
-  readonly #flush = (): void => {
-    const socket = this.#socket;
-    // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
-    const isBackedUp = socket.writableLength > 0;
-    this.#isWoken = false;
-    // After the process was busy or paused, a lease may have expired although its timer has not fired.
-    if (!isBackedUp) this.#owner.leaseClock.endExpired();
-    const isFull = !isBackedUp && this.#sender.fill();
-    this.#output.flush();
-    if (this.#state === 'closed') return;
-    if (isFull || this.#isWoken) this.#output.schedule();
-    else if (socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
-    else if (isBackedUp && this.#sender.hasWork) this.#awaitSocket();
-  };
-
-  /** Schedules a write for the moment when the socket has written all that it holds. */
-  #awaitSocket(): void {
-    if (this.#isAwaitingSocket) return;
-    this.#isAwaitingSocket = true;
-    this.#socket.write(NO_BYTES, () => {
-      this.#isAwaitingSocket = false;
-      this.#output.schedule();
-    });
+  /** Schedules a write if calls wait for one. A stream, a window or the socket may have become free. */
+  #resume(): void {
+    if (this.#sender.hasWork) this.#output.schedule();
   }
+
+  readonly #flush = (): void => {
+    this.#isWoken = false;
+    // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
+    if (this.#socket.writableLength === 0) {
+      // After the process was busy or paused, a lease may have expired although its timer has not fired.
+      this.#owner.leaseClock.endExpired();
+      this.#sender.fill();
+    }
+    this.#output.flush();
+    if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
+    else if (this.#isWoken) this.#resume();
+  };
 
   #goneAway(lastStreamId: number, reason: string): void {
     this.#state = 'retired';

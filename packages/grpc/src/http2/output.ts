@@ -39,6 +39,8 @@ export interface OutputOwner {
   readonly pool: OutputPool;
   /** Schedules flush() for the end of this event-loop turn. */
   scheduleFlush(): void;
+  /** Called when the socket has completed a write. If this method is present, every write has a callback. */
+  written?(): void;
 }
 
 /** An output buffer from the pool, and the number of its bytes that are filled with frames. */
@@ -53,7 +55,7 @@ export class Output {
   bytesWritten = 0;
   isScheduled = false;
   readonly #socket: Socket;
-  readonly #isEncrypted: boolean;
+  readonly #usesCallbacks: boolean;
   readonly #owner: OutputOwner;
   readonly #highWaterBytes: number;
   #block: Buffer | undefined;
@@ -66,7 +68,7 @@ export class Output {
    */
   constructor(socket: Socket, owner: OutputOwner, highWaterBytes: number) {
     this.#socket = socket;
-    this.#isEncrypted = 'encrypted' in socket;
+    this.#usesCallbacks = 'encrypted' in socket || owner.written !== undefined;
     this.#owner = owner;
     this.#highWaterBytes = highWaterBytes;
   }
@@ -125,13 +127,13 @@ export class Output {
     const isCorked = blocks.length > 1;
     if (isCorked) socket.cork();
     for (const filled of blocks) {
-      const written = this.#isEncrypted && filled === last ? this.#recycleLater(blocks) : undefined;
+      const written = this.#usesCallbacks && filled === last ? this.#recycleLater(blocks) : undefined;
       socket.write(filled.block.subarray(0, filled.bytes), written);
     }
     if (isCorked) socket.uncork();
     // If a write failed, the socket is no longer writable. Leave the blocks to the garbage collector then, instead of returning them to the
     // pool.
-    if (this.#isEncrypted || !socket.writable) return;
+    if (this.#usesCallbacks || !socket.writable) return;
     if (socket.writableLength === 0) this.#recycle(blocks);
     // The socket is still writing these blocks. Queue an empty write behind them, whose callback returns them to the pool. A single block
     // is not worth the extra write, and is left to the garbage collector.
@@ -141,7 +143,9 @@ export class Output {
   /** Returns a callback for socket.write(). */
   #recycleLater(blocks: readonly Filled[]): (error: Error | null | undefined) => void {
     return (error) => {
-      if (!error) this.#recycle(blocks);
+      if (error) return;
+      this.#recycle(blocks);
+      this.#owner.written?.();
     };
   }
 
