@@ -29,6 +29,7 @@ import {
   type Network,
   type NetworkInput,
   type PeerAddress,
+  type PeerRefusal,
   type Timer,
 } from '../seams/index.js';
 import { WireError } from '../wire/index.js';
@@ -159,7 +160,7 @@ export class Driver implements NetworkInput {
     this.#run(() => this.replica.located(peers));
   }
 
-  refused(peer: MemberId, reason: 'removed' | 'other-cluster' | 'version', why?: string): void {
+  refused(peer: MemberId, reason: PeerRefusal, why?: string): void {
     this.#run(() => this.replica.refused(peer, reason, why));
   }
 

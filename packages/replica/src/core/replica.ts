@@ -18,7 +18,7 @@ import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft'
 import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
 import { WatchHub } from '@quorate/store';
-import type { Channel, DiskError, NetworkInput, PeerAddress } from '../seams/index.js';
+import type { Channel, DiskError, NetworkInput, PeerAddress, PeerRefusal } from '../seams/index.js';
 import type { SnapshotFile } from '../wal/snapshot-file.js';
 import type { Wal } from '../wal/wal.js';
 import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
@@ -295,12 +295,13 @@ export class Replica implements NetworkInput {
     if (moved.length > 0) this.#updatePeers();
   }
 
-  refused(peer: MemberId, reason: 'removed' | 'other-cluster' | 'version', why?: string): void {
+  refused(peer: MemberId, reason: PeerRefusal, why?: string): void {
     if (this.#halted) return;
     // A peer reports this member's removal on every connection attempt. Log only the first such report.
     const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
     if (isNew) this.#seams.trace.event('refused-by-peer', { peer, reason, why });
-    this.#stopIfGivenUp();
+    if (reason === 'other-directory') this.#hasToStop(true);
+    else this.#stopIfGivenUp();
   }
 
   // ---- inputs: time ----------------------------------------------------------------------------------------------
@@ -357,10 +358,11 @@ export class Replica implements NetworkInput {
   }
 
   /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
-  #hasToStop(): boolean {
+  #hasToStop(isDisputed: boolean = false): boolean {
     if (this.#halted) return true;
     const reason =
-      this.#storeDuties.reasonToStop ?? reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met);
+      this.#storeDuties.reasonToStop ??
+      reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met, isDisputed);
     // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
     // needs the response.
     if (reason === undefined || (reason === removed && this.#requests.forwarded > 0)) return false;

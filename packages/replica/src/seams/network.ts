@@ -43,8 +43,10 @@ export interface NetworkInput {
    */
   introduced(peer: PeerAddress, version: number): void;
   /**
-   * Called when a peer has permanently rejected this member. The reason 'removed' means that this member was removed from the cluster. The
-   * last argument is a human-readable explanation.
+   * Called when a peer has permanently rejected this member. The last argument is a human-readable explanation.
    */
-  refused(peer: number, reason: 'removed' | 'other-cluster' | 'version', why?: string): void;
+  refused(peer: number, reason: PeerRefusal, why?: string): void;
 }
+
+/** `removed`: this member was removed from the cluster. `other-directory`: the peer knows this member's id with another data directory. */
+export type PeerRefusal = 'removed' | 'other-cluster' | 'other-directory' | 'version';

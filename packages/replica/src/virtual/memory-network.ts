@@ -12,7 +12,7 @@
  * receiver must copy any bytes that it keeps.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/tcp/frame-queue.js';
-import { isOtherRestore, type RestoredMark } from '../core/members/restores.js';
+import { type DirectoryMark, isOtherHistory } from '../core/members/directory-marks.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
 import type { RandomStream } from '../seams/random.js';
 import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type Versions } from '../wire/versions.js';
@@ -31,8 +31,8 @@ export interface MemoryEndpointOptions {
   /** Identifies the member's cluster. Members of different clusters refuse each other. */
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
-  /** Returns the restored data directories that the member knows. Members of different restores refuse each other. */
-  readonly restored?: () => readonly RestoredMark[];
+  /** Returns the data directories that the member knows. Members of different restores refuse each other. */
+  readonly marks?: () => readonly DirectoryMark[];
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;
   /** Protocol versions of this member; default VERSIONS. */
@@ -340,7 +340,7 @@ export class MemoryEndpoint implements Network {
     const next = nextOffer(other.versions, this.versions);
     if (!reads(this.versions, other.versions) && (next === undefined || !reads(this.versions, next))) return 'version';
     if (this.#options.clusterId !== other.#options.clusterId) return 'other-cluster';
-    if (isOtherRestore(this.#options.restored?.() ?? [], other.#options.restored?.() ?? [])) return 'other-cluster';
+    if (isOtherHistory(this.#options.marks?.() ?? [], other.#options.marks?.() ?? [])) return 'other-cluster';
     return this.#options.isRemoved?.(other.id) === true ? 'removed' : undefined;
   }
 

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { Directory, encodeMembers, encodePublication, removalContext } from '../../src/core/members/directory.js';
-import { isOtherRestore, restoredMarks } from '../../src/core/members/restores.js';
+import { directoryMarks, isOtherHistory } from '../../src/core/members/directory-marks.js';
 import { type Member, type OpenOptions, open, restore } from '../../src/index.js';
 
 const NAMES = ['a', 'b', 'c'] as const;
@@ -106,7 +106,7 @@ it('[M9] a member left from an earlier restore of the same backup takes no part 
 });
 
 /** The marks of a member whose log holds the publication of `published` by member 1, not yet applied. */
-function marks(memberId: number, instance: string, published = ''): ReturnType<typeof restoredMarks> {
+function marks(memberId: number, instance: string, published = ''): ReturnType<typeof directoryMarks> {
   const entry = {
     index: 1,
     term: 2,
@@ -114,14 +114,14 @@ function marks(memberId: number, instance: string, published = ''): ReturnType<t
     data: encodePublication({ id: 1, instance: published }),
   } as const;
   const raft = { core: { vote: 0, log: { applied: 0, lastIndex: 1, entry: () => entry } } };
-  return restoredMarks({ memberId, instance }, { state: { directory: new Directory() }, raft });
+  return directoryMarks({ memberId, instance }, { state: { directory: new Directory() }, raft });
 }
 
-it('restored data directories count as soon as they are in the log, and no other directory does', () => {
+it('data directories count as soon as they are in the log', () => {
   const first = marks(1, 'restored-00000001');
-  assert.equal(isOtherRestore(first, marks(2, 'joined', 'restored-00000002')), true);
-  assert.equal(isOtherRestore(first, marks(2, 'restored-00000002', 'restored-00000001')), false);
-  assert.equal(isOtherRestore(marks(1, '00000001'), marks(2, 'joined', '00000002')), false);
+  assert.equal(isOtherHistory(first, marks(2, 'joined', 'restored-00000002')), true);
+  assert.equal(isOtherHistory(first, marks(2, 'restored-00000002', 'restored-00000001')), false);
+  assert.equal(isOtherHistory(marks(1, '00000001'), marks(2, 'joined', '00000002')), true);
 });
 
 it('[M9] forceNewCluster that stays set removes nobody at the next start, and acts again after a start without it', async (t) => {

@@ -218,6 +218,34 @@ describe('a static cluster', () => {
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
     }));
 
+  it('[M9] keeps a member with the old log apart from a majority that has bootstrapped again', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const all = await cluster.startAll();
+      await all[2]?.kv.put('old', 'value');
+      await published(all[2] as Member, 3);
+      for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
+      for (const name of ['node1', 'node2']) cluster.wipe(name);
+      const again = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
+      await again[0].kv.put('new', 'value');
+      for (const member of again) await published(member, 2);
+
+      const survivor = await cluster.start('node3');
+      await assert.rejects(survivor.kv.get('old', { signal: AbortSignal.timeout(1_500) }), { code: 'cancelled' });
+      assert.equal(survivor.cluster.status().leaderId, 0);
+      assert.equal((await survivor.kv.get('old', { consistency: 'serializable' }))?.value.toString(), 'value');
+      assert.equal((await again[1].kv.get('new'))?.value.toString(), 'value');
+    }));
+
+  it('[M4] stops a member that has bootstrapped again when a member that knows its former directory dials it', () =>
+    StaticMembers.use(3, async (cluster) => {
+      await published((await cluster.startAll())[2] as Member, 3);
+      for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
+      for (const name of ['node1', 'node2']) cluster.wipe(name);
+      const [first] = await Promise.all(['node1', 'node2'].map((name) => cluster.start(name, { electionMs: 60_000 })));
+      await cluster.start('node3');
+      assert.match(String(await (first as Member).stopped), /already been bootstrapped, from another data directory/);
+    }));
+
   it('[M4] refuses a member that has lost its directory, and accepts it as a new member', () =>
     StaticMembers.use(3, async (cluster) => {
       const [first] = (await cluster.startAll()) as [Member, Member, Member];

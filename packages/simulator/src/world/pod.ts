@@ -10,6 +10,7 @@ import {
   type ClusterReport,
   type Cofounder,
   Driver,
+  directoryMarks,
   type Finding,
   FORMER_IDENTITY_FILE,
   foundersToken,
@@ -27,7 +28,6 @@ import {
   type PeerView,
   type Replica,
   remembered,
-  restoredMarks,
   StartRefused,
   secondCluster,
   type WaitingStep,
@@ -250,7 +250,7 @@ export class Pod {
       address: this.address,
       clusterId,
       isRemoved: (id) => driver.replica.state.directory.isRemoved(id),
-      restored: () => restoredMarks(identity, driver.replica),
+      marks: () => directoryMarks(identity, driver.replica),
     });
     const enter = (run: () => void): void => this.#enter(process, run);
     const loop = new MemberLoop(schedule, { enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);

@@ -17,7 +17,7 @@
 import type { ByteReader } from '@quorate/common/byte-reader';
 import { readU32 } from '@quorate/common/integers';
 import type { Platform } from '@quorate/store';
-import type { RestoredMark } from '../../core/members/restores.js';
+import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel } from '../../seams/network.js';
 import { CHANNELS } from '../../seams/network.js';
 import { WireError } from '../../wire/error.js';
@@ -36,12 +36,12 @@ export interface Hello {
   readonly channel: Channel;
   /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
   readonly address: string;
-  /** The restored data directories that the dialling member knows (restores.ts). Absent if there are none. */
-  readonly restored?: readonly RestoredMark[];
+  /** The data directories that the dialling member knows (directory-marks.ts). Absent if there are none. */
+  readonly marks?: readonly DirectoryMark[];
 }
 
-/** First protocol version whose hello lists restored data directories. */
-const RESTORED_VERSION = 4;
+/** First protocol version whose hello lists data directories. */
+const MARKS_VERSION = 4;
 
 /**
  * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
@@ -115,7 +115,7 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.varint(hello.to);
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
-  if (hello.speaks.highest >= RESTORED_VERSION) writeRestored(writer, hello.restored ?? []);
+  if (hello.speaks.highest >= MARKS_VERSION) writeMarks(writer, hello.marks ?? []);
   return envelope(platform, 'hello', writer.take());
 }
 
@@ -140,12 +140,12 @@ export function decodeHello(
   const channel = CHANNELS[reader.byte()];
   if (channel === undefined) throw new WireError('no such channel');
   const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
-  const restored = speaks.highest >= RESTORED_VERSION ? readRestored(reader) : [];
+  const marks = speaks.highest >= MARKS_VERSION ? readMarks(reader) : [];
   endOf(reader, speaks);
-  return { speaks, clusterId, from, to, channel, address, ...(restored.length > 0 && { restored }) };
+  return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
 }
 
-function writeRestored(writer: ByteWriter, marks: readonly RestoredMark[]): void {
+function writeMarks(writer: ByteWriter, marks: readonly DirectoryMark[]): void {
   writer.varint(marks.length);
   for (const { id, mark } of marks) {
     writer.varint(id);
@@ -153,8 +153,8 @@ function writeRestored(writer: ByteWriter, marks: readonly RestoredMark[]): void
   }
 }
 
-function readRestored(reader: ByteReader): readonly RestoredMark[] {
-  const length = reader.count(5, 'restored directories');
+function readMarks(reader: ByteReader): readonly DirectoryMark[] {
+  const length = reader.count(5, 'data directories');
   return Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
 }
 

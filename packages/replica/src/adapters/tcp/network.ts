@@ -13,7 +13,7 @@
  */
 import type { Server, Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
-import { isOtherRestore, type RestoredMark } from '../../core/members/restores.js';
+import { type DirectoryMark, isDisputed, isOtherHistory } from '../../core/members/directory-marks.js';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../../seams/network.js';
 import type { Random, RandomStream } from '../../seams/random.js';
 import { noTrace, type Tracer } from '../../seams/trace.js';
@@ -46,8 +46,8 @@ export interface TcpNetworkOptions {
   readonly isRemoved: (id: number) => boolean;
   /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
   readonly clusterVersion?: (() => number) | undefined;
-  /** Returns the restored data directories that this member knows. Default: none. */
-  readonly restored?: (() => readonly RestoredMark[]) | undefined;
+  /** Returns the data directories that this member knows. Default: none. */
+  readonly marks?: (() => readonly DirectoryMark[]) | undefined;
   readonly platform: Platform;
   /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
   readonly random: Random;
@@ -250,8 +250,8 @@ export class TcpNetwork implements Network {
       versions: this.#versions,
       hello: (speaks) => {
         const address = helloAddress(this.#options.presentAddress?.() ?? this.#address);
-        const restored = this.#options.restored?.() ?? [];
-        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, restored });
+        const marks = this.#options.marks?.() ?? [];
+        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, marks });
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onRefused: (reason, why) => {
@@ -300,9 +300,12 @@ export class TcpNetwork implements Network {
    * accept an unknown peer's messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
-    const isForked = isOtherRestore(this.#options.restored?.() ?? [], hello.restored ?? []);
-    if (hello.clusterId !== this.#options.clusterId || isForked) {
+    const [own, theirs] = [this.#options.marks?.() ?? [], hello.marks ?? []];
+    const isSameId = hello.clusterId === this.#options.clusterId;
+    if (!isSameId || isOtherHistory(own, theirs)) {
       this.#trace.event('network.other-cluster', { clusterId: hello.clusterId, address: hello.address });
+      if (isSameId && isDisputed(this.#options.memberId, own, theirs))
+        this.#input?.refused(hello.from, 'other-directory');
       return 'other-cluster';
     }
     // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.

@@ -2,8 +2,8 @@
 
 import type { ReplicaOptions } from '../common/options.js';
 import type { Directory, DirectoryMember, Publication } from '../members/directory.js';
+import { RESTORED_PREFIX } from '../members/directory-marks.js';
 import { orderedPeerUrls, urlsOf } from '../members/peer-urls.js';
-import { RESTORED_PREFIX } from '../members/restores.js';
 import type { AdminOperation } from '../requests/admin.js';
 
 export type Publisher = Pick<

@@ -21,6 +21,7 @@ import { type Failure, failure } from '../common/failure.js';
 import { memberIdText } from '../common/member-id.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { Directory } from '../members/directory.js';
+import { RESTORED_PREFIX } from '../members/directory-marks.js';
 import type { StateMachine } from '../state/state-machine.js';
 
 export const removed: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
@@ -32,17 +33,22 @@ type Self = Pick<ReplicaOptions, 'memberId' | 'directoryOfGivenId'>;
 type Applied = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'directory'>;
 type Consensus = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
-/** Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. */
+/**
+ * Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. `isDisputed` says that a
+ * peer knows this member's id with another data directory.
+ */
 export function reasonToStop(
   self: Self,
   state: Applied,
   raft: Consensus,
   met: Iterable<MemberId>,
+  isDisputed: boolean = false,
 ): Failure | undefined {
   const { directory } = state;
   // A removed leader keeps running until it has replicated its own removal.
   if (directory.isRemoved(self.memberId) && raft.role !== 'leader') return removed;
-  return impostorOf(self, directory) ?? strangerOf(self.memberId, state, raft, met);
+  const impostor = isDisputed ? disputedImpostor(self, directory) : impostorOf(self, directory);
+  return impostor ?? strangerOf(self.memberId, state, raft, met);
 }
 
 /** Whether this member should stop, given that the peers in `reporters` say it was removed. */
@@ -69,7 +75,19 @@ export function isOnlyVoter({ voters, votersOutgoing }: ConfigState, id: MemberI
 export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Directory): Failure | undefined {
   if (directoryOfGivenId === undefined) return undefined;
   const taken = directory.get(memberId)?.instance ?? '';
-  if (taken === '' || taken === directoryOfGivenId) return undefined;
+  return taken === '' || taken === directoryOfGivenId ? undefined : alreadyBootstrapped(memberId);
+}
+
+/**
+ * Returns a failure if this member must stop because a peer knows its id with another data directory. A member whose own log confirms its
+ * directory keeps running, as does a restored one: the peer may be a leftover, which must not stop a working cluster.
+ */
+function disputedImpostor({ memberId, directoryOfGivenId }: Self, directory: Directory): Failure | undefined {
+  if (directoryOfGivenId === undefined || directoryOfGivenId.startsWith(RESTORED_PREFIX)) return undefined;
+  return directory.get(memberId)?.instance === directoryOfGivenId ? undefined : alreadyBootstrapped(memberId);
+}
+
+function alreadyBootstrapped(memberId: MemberId): Failure {
   const reason = `member ${memberIdText(memberId)} has already been bootstrapped, from another data directory; remove it and add it again`;
   return failure('data-folder', 'rejected', reason);
 }

@@ -57,7 +57,7 @@ export function secondCluster(
   if (diallingId !== undefined) {
     const caller =
       diallingId === own.clusterId
-        ? 'a member from another restore of the same backup'
+        ? 'a member from another bootstrap or restore with the same ids'
         : `cluster ${memberIdText(diallingId)}`;
     const reason = `${describe(own)}, and ${caller} dials its peer address`;
     met.push({ clusterId: diallingId, reason, mustYield: own.members.length === 1 || hasYieldedTo(diallingId) });

@@ -11,7 +11,7 @@ import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { RestoredDirectory } from '../../core/boot/restored-directory.js';
 import { Directory } from '../../core/members/directory.js';
-import { RESTORED_PREFIX } from '../../core/members/restores.js';
+import { RESTORED_PREFIX } from '../../core/members/directory-marks.js';
 import { restoredPosition } from '../../core/state/restore.js';
 import { encodeHead } from '../../core/state/state-stream.js';
 import type { DiskError } from '../../seams/index.js';
