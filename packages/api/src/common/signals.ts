@@ -1,21 +1,45 @@
-/** Helpers for listening to and combining AbortSignals. */
+/** Helpers for listening to and combining AbortSignals. Every recipe uses them, often several times for one call. */
 import { StoreError } from './errors.js';
 
-/** The node:events module, used to raise listener limits. Undefined in browsers, which have no such limit. */
-const events: { setMaxListeners(count: number, target: EventTarget): void } | undefined =
-  globalThis.process?.getBuiltinModule?.('node:events');
+const nothing = (): void => {};
+
+/**
+ * The listeners of each signal, which share one event listener. Thousands of calls may wait on one signal, and addEventListener() takes
+ * time in proportion to the number of event listeners, and warns about more than 10.
+ */
+const listenersOf = new WeakMap<AbortSignal, Set<() => void>>();
+
+function notify(this: AbortSignal): void {
+  for (const listener of listenersOf.get(this) ?? []) {
+    try {
+      listener();
+    } catch (error) {
+      // As with event listeners, the error is uncaught and the other listeners still run.
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
+  }
+  listenersOf.delete(this);
+  this.removeEventListener('abort', notify);
+}
 
 /** Calls the listener once on abort, or immediately if the signal is already aborted. Returns a function that unsubscribes. */
 export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
-  if (signal === undefined) return () => {};
+  if (signal === undefined) return nothing;
   if (signal.aborted) {
     listener();
-    return () => {};
+    return nothing;
   }
-  // Many calls may share a signal, so disable Node.js's leak warning for more than 10 listeners.
-  events?.setMaxListeners(0, signal);
-  signal.addEventListener('abort', listener, { once: true });
-  return () => signal.removeEventListener('abort', listener);
+  const listeners = listenersOf.get(signal) ?? new Set();
+  if (listeners.size === 0) {
+    listenersOf.set(signal, listeners);
+    signal.addEventListener('abort', notify);
+  }
+  listeners.add(listener);
+  return () => {
+    if (listeners.delete(listener) && listeners.size === 0) signal.removeEventListener('abort', notify);
+  };
 }
 
 /** Creates the error for a call that was aborted before anything was written. */
@@ -23,21 +47,46 @@ export function cancelled(signal: AbortSignal): StoreError {
   return new StoreError('cancelled', 'rejected', 'the caller has ended this call', { cause: signal.reason });
 }
 
+const CHECK = Symbol('check');
+
+interface Punctual extends AbortSignal {
+  [CHECK]: () => void;
+}
+
+function wasAborted(signal: AbortSignal): boolean {
+  return Reflect.get<AbortSignal, 'aborted'>(AbortSignal.prototype, 'aborted', signal);
+}
+
+/** The prototype of punctual signals. Sharing it costs much less than defining two properties on each signal. */
+const PUNCTUAL: object = Object.create(AbortSignal.prototype, {
+  aborted: {
+    configurable: true,
+    get(this: Punctual): boolean {
+      if (wasAborted(this)) return true;
+      // Deno's abort() reads `aborted`, so a check that aborts the signal would call itself for ever.
+      const check = this[CHECK];
+      this[CHECK] = nothing;
+      try {
+        check();
+      } finally {
+        this[CHECK] = check;
+      }
+      return wasAborted(this);
+    },
+  },
+  throwIfAborted: {
+    configurable: true,
+    writable: true,
+    value(this: Punctual): void {
+      if (this.aborted) throw this.reason;
+    },
+  },
+}) as object;
+
 /** Patches the signal so that reading its `aborted` property first calls `check`, which may abort the signal. */
 export function punctual(signal: AbortSignal, check: () => void): void {
-  const isAborted = (): boolean => {
-    check();
-    return Reflect.get<AbortSignal, 'aborted'>(AbortSignal.prototype, 'aborted', signal);
-  };
-  Object.defineProperties(signal, {
-    aborted: { configurable: true, get: isAborted },
-    throwIfAborted: {
-      configurable: true,
-      value: () => {
-        if (isAborted()) throw signal.reason;
-      },
-    },
-  });
+  (signal as Punctual)[CHECK] = check;
+  Object.setPrototypeOf(signal, PUNCTUAL);
 }
 
 export interface Linked {

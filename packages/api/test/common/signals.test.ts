@@ -1,0 +1,47 @@
+/** Tests the helpers for AbortSignals. */
+import assert from 'node:assert/strict';
+import { getEventListeners } from 'node:events';
+import { test } from 'node:test';
+import { linked, onAbort, punctual } from '../../src/common/signals.js';
+
+test('a check may abort its signal, although abort() reads `aborted`, as it does on Deno', () => {
+  const controller = new AbortController();
+  let isDue = false;
+  punctual(controller.signal, () => {
+    if (isDue && !controller.signal.aborted) controller.abort('due');
+  });
+  const { signal } = linked(controller.signal);
+  assert.equal(signal.aborted, false);
+  isDue = true;
+  assert.throws(
+    () => signal.throwIfAborted(),
+    (reason) => reason === 'due',
+  );
+  assert.ok(signal instanceof AbortSignal);
+});
+
+test('any number of listeners share one event listener, which goes with the last of them', () => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const called: number[] = [];
+  const subscribe = (): (() => void)[] => Array.from({ length: 20 }, (_, at) => onAbort(signal, () => called.push(at)));
+  const first = subscribe();
+  assert.equal(getEventListeners(signal, 'abort').length, 1);
+  for (const stop of first) stop();
+  assert.equal(getEventListeners(signal, 'abort').length, 0);
+
+  for (const stop of [...subscribe().slice(3), ...first]) stop();
+  controller.abort();
+  assert.deepEqual(called, [0, 1, 2]);
+  assert.equal(getEventListeners(signal, 'abort').length, 0);
+});
+
+test('a linked signal takes the reason of the first source that aborts, until it has ended', () => {
+  const [one, other] = [new AbortController(), new AbortController()];
+  const [kept, ended] = [linked(one.signal, undefined, other.signal), linked(other.signal)];
+  ended.end();
+  other.abort('first');
+  one.abort('second');
+  assert.deepEqual([kept.signal.reason, ended.signal.aborted], ['first', false]);
+  assert.equal(linked(one.signal).signal.reason, 'second');
+});
