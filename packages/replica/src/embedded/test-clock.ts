@@ -1,5 +1,6 @@
 /** A fake clock that tests advance manually. Short timers fire automatically, so that retries work without the test's help. */
 import type { Clock } from '@quorate/api';
+import { nextIteration } from '../adapters/system/timers.js';
 
 interface Timer {
   readonly atMs: number;
@@ -92,7 +93,7 @@ export class TestClock implements Clock {
 
   async #drain(): Promise<void> {
     for (let quiet = 0, seen = this.#activity; quiet < QUIET_TURNS; quiet += 1) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await nextIteration();
       if (seen !== this.#activity) {
         seen = this.#activity;
         quiet = 0;

@@ -4,6 +4,7 @@ import { EMPTY_CONFIG } from '@quorate/raft';
 import { type Applied, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { systemClock } from '../adapters/system/system.js';
+import { nextIteration } from '../adapters/system/timers.js';
 import { commandTooLarge, type Result, stopping, success } from '../core/common/failure.js';
 import { COMMAND_BYTES_MAX, EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/common/limits.js';
 import { Directory } from '../core/members/directory.js';
@@ -61,7 +62,7 @@ export class Standalone implements BareMember {
   readonly #nowMs: () => number;
   readonly #startMs: number;
   readonly #commandBytesMax: number;
-  readonly #expiry: NodeJS.Timeout;
+  readonly #expiry: NodeJS.Timeout | undefined;
   readonly #stopListeners = new Set<() => void>();
   #hasStopped = false;
   #pollRequested = false;
@@ -81,8 +82,8 @@ export class Standalone implements BareMember {
     const limits = testNowMs === undefined ? {} : { eventsAtOnceMax: Number.MAX_SAFE_INTEGER };
     this.#watches = new WatchHub(() => this.#store, { requestTurn: () => this.#requestPoll(), faulted }, limits);
     this.door = this.#makeDoor();
-    this.#expiry = setInterval(() => this.#expireAll(), EXPIRY_INTERVAL_MS);
-    this.#expiry.unref();
+    // A test's clock calls expire() itself.
+    if (testNowMs === undefined) this.#expiry = setInterval(() => this.#expireAll(), EXPIRY_INTERVAL_MS).unref();
   }
 
   store(): Store {
@@ -177,13 +178,13 @@ export class Standalone implements BareMember {
 
   /** Expires all overdue leases, yielding to the event loop between batches. */
   #expireAll(): void {
-    if (!this.#hasStopped && this.expire()) setImmediate(() => this.#expireAll());
+    if (!this.#hasStopped && this.expire()) void nextIteration().then(() => this.#expireAll());
   }
 
   #requestPoll(): void {
     if (this.#pollRequested) return;
     this.#pollRequested = true;
-    setImmediate(() => {
+    void nextIteration().then(() => {
       this.#pollRequested = false;
       if (!this.#hasStopped && this.#watches.poll(WATCH_SLICE)) this.#requestPoll();
     });

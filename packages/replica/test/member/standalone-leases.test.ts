@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
+import { systemClock } from '../../src/adapters/system/system.js';
 import { Standalone } from '../../src/member/standalone.js';
 
 const LEASES = 1_000;
@@ -9,7 +10,8 @@ const LEASES = 1_000;
 test('one search ends all leases that are due', async (t) => {
   t.mock.timers.enable({ apis: ['setInterval'] });
   let nowMs = 0;
-  const member = new Standalone('a', '', assert.ifError, () => nowMs);
+  t.mock.method(systemClock, 'nowMs', () => nowMs);
+  const member = new Standalone('a', '', assert.ifError);
   t.after(() => member.close());
   for (let lease = 1n; lease <= LEASES; lease++) {
     const operation = { kind: 'lease-grant', lease, ttlSeconds: 1, timeMs: 0 } as const;

@@ -1,11 +1,20 @@
 /** Node.js timer functions, captured at module load because test tools may later replace the globals. */
 import { clearTimeout, setImmediate, setInterval, setTimeout } from 'node:timers';
+import { scheduler } from 'node:timers/promises';
 
 export const later: typeof setTimeout = setTimeout;
 export const repeatedly: typeof setInterval = setInterval;
 export const soon: typeof setImmediate = setImmediate;
 /** Cancels a timeout or an interval. */
 export const forget: typeof clearTimeout = clearTimeout;
+
+/**
+ * Resolves in the next iteration of the event loop. Unlike `soon`, it also works if a test installed fake timers before this module was
+ * loaded, because Jest, Vitest, Sinon and node:test all leave scheduler.yield() alone.
+ */
+export function nextIteration(): Promise<void> {
+  return scheduler.yield();
+}
 
 const RESOLVED = Promise.resolve();
 
