@@ -3,16 +3,22 @@
  *
  *     dist/programs     the programs and libraries, and the files that they share
  *     dist/types        the declarations of the libraries
- *     dist/require      the same libraries for `require()`, with declarations that compilers read as CommonJS
+ *     dist/require      the libraries and their declarations as CommonJS
+ *
+ * Node.js and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that both imports and
+ * requires the package gets one copy of its classes. The code in dist/require is for the other loaders, such as Jest's.
+ *
+ * An argument names the directory in which to build `dist`. Default: the repository.
  */
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { rolldown } from 'rolldown';
+import { isDependency, ROOT } from './files.js';
 import { LIBRARIES } from './libraries.js';
 
-const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
 const PACKAGES = path.join(ROOT, 'packages');
-const DIST = path.join(ROOT, 'dist');
+const DIST = path.resolve(process.argv[2] ?? ROOT, 'dist');
 
 /** Imports in declarations: `from './x.js'`, `import './x.js'`, `import("./x.js")`. */
 const SPECIFIER = /(\bfrom\s+|\bimport\s+|\bimport\()(["'])([^"']+)\2/g;
@@ -47,7 +53,23 @@ function copyDeclarations(file: string, to: string, done: Set<string>): void {
   writeFileSync(target, rewritten);
 }
 
-function assemble(): void {
+/** Converts the bundled libraries to CommonJS. Dynamic imports become require() calls, because Jest has no import(). */
+async function writeCommonJs(programs: string, to: string): Promise<void> {
+  const input = Object.fromEntries(LIBRARIES.map(({ name }) => [name, path.join(programs, `${name}.js`)]));
+  const build = await rolldown({ input, platform: 'node', external: isDependency });
+  await build.write({
+    dir: to,
+    format: 'cjs',
+    exports: 'named',
+    dynamicImportInCjs: false,
+    strict: true,
+    comments: false,
+  });
+  await build.close();
+  writeFileSync(path.join(to, 'package.json'), '{ "type": "commonjs" }\n');
+}
+
+async function assemble(): Promise<void> {
   rmSync(DIST, { recursive: true, force: true });
   const programs = path.join(PACKAGES, 'server', 'dist', 'programs');
   if (!existsSync(programs)) throw new Error('build first: make build');
@@ -66,9 +88,8 @@ function assemble(): void {
         .replace(/\.d\.ts$/, '.js')}`;
       writeFileSync(path.join(to, `${name}.d.ts`), `export * from '${entrance}';\n`);
     }
-    writeFileSync(path.join(forRequire, `${name}.js`), `module.exports = require('../programs/${name}.js');\n`);
   }
-  writeFileSync(path.join(forRequire, 'package.json'), '{ "type": "commonjs" }\n');
+  await writeCommonJs(programs, forRequire);
 }
 
-assemble();
+await assemble();

@@ -12,10 +12,11 @@
  * Up-to-date bundles are not rewritten, because a member may be loading them at that moment: `make run1`, `make run2` and `make run3` may
  * run at the same time.
  */
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { InputOptions } from 'rolldown';
+import type { InputOptions, Plugin } from 'rolldown';
+import { isDependency } from './files.js';
 import { LIBRARIES } from './libraries.js';
 
 const SELF = fileURLToPath(import.meta.url);
@@ -49,18 +50,50 @@ function isUpToDate(): boolean {
   return Math.min(...outputs) > Math.max(...tools, ...inputs);
 }
 
+/**
+ * Copies each CommonJS module instead of bundling it, and adds its name to `copied`. In an ES module, its require() would become a call of
+ * createRequire(), which the bundlers of applications cannot follow.
+ */
+function keepingCommonJs(copied: Set<string>): Plugin {
+  const handler = (source: string, importer = ''): { id: string; external: true } => {
+    const name = path.basename(source);
+    mkdirSync(PROGRAMS, { recursive: true });
+    copyFileSync(path.join(path.dirname(importer), source), path.join(PROGRAMS, name));
+    copied.add(name);
+    return { id: `./${name}`, external: true };
+  };
+  return { name: 'keep-commonjs', resolveId: { filter: { id: /\.cjs$/ }, handler } };
+}
+
+/** Escapes all characters outside ASCII. One of them would make V8 decode the whole file slowly, and keep it at two bytes per character. */
+const ASCII_ONLY: Plugin = {
+  name: 'ascii-only',
+  generateBundle(_options, files) {
+    for (const file of Object.values(files)) {
+      if (file.type !== 'chunk') continue;
+      file.code = file.code.replaceAll(
+        /[\u0080-\uffff]/g,
+        (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+      );
+    }
+  },
+};
+
 /** Writes one bundle, and returns the names of its files. */
 async function write(options: InputOptions): Promise<readonly string[]> {
   // Import late: rolldown takes a quarter of a second to load.
   const { rolldown } = await import('rolldown');
+  const copied = new Set<string>();
   const build = await rolldown({
     ...options,
     platform: 'node',
-    external: (id) => !id.startsWith('.') && !path.isAbsolute(id) && !id.startsWith('@quorate/'),
+    external: isDependency,
+    makeAbsoluteExternalsRelative: false,
+    plugins: [options.plugins, keepingCommonJs(copied), ASCII_ONLY],
   });
   const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false });
   await build.close();
-  return output.map(({ fileName }) => fileName);
+  return [...output.map(({ fileName }) => fileName), ...copied];
 }
 
 async function bundle(): Promise<void> {

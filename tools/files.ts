@@ -28,3 +28,8 @@ export function packages(): string[] {
     existsSync(path.join(ROOT, 'packages', name, 'package.json')),
   );
 }
+
+/** Whether an import names a module of Node.js or a third-party package. Bundles leave those out. */
+export function isDependency(specifier: string): boolean {
+  return !specifier.startsWith('.') && !path.isAbsolute(specifier) && !specifier.startsWith('@quorate/');
+}

@@ -1,4 +1,4 @@
-/** Builds the npm package tarball and prints its path. */
+/** Builds the npm package tarball and prints its path. An argument names the directory that assemble.ts was given. */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,6 +6,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
+const OUTPUT = path.resolve(process.argv[2] ?? ROOT);
 /** Fields of package.json that are needed only for development in this repository. */
 const OWN_FIELDS: readonly string[] = ['scripts', 'workspaces', 'devDependencies', 'private'];
 
@@ -33,8 +34,8 @@ try {
   const published = { ...(source === undefined ? {} : { repository: source }), ...kept };
   writeFileSync(path.join(folder, 'package.json'), `${JSON.stringify(published, undefined, 2)}\n`);
   for (const file of ['LICENSE', 'README.md']) copyFileSync(path.join(ROOT, file), path.join(folder, file));
-  cpSync(path.join(ROOT, 'dist'), path.join(folder, 'dist'), { recursive: true });
-  const archives = path.join(ROOT, 'archives');
+  cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
+  const archives = path.join(OUTPUT, 'archives');
   mkdirSync(archives, { recursive: true });
   const answer = execFileSync('npm', ['pack', '--json', '--pack-destination', archives], {
     cwd: folder,

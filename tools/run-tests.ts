@@ -33,6 +33,7 @@ const LONG = [
   '/processes/',
   'simulator/',
   'installed',
+  'package/applications',
   'static-cluster',
   'every-call',
   'migrat',
@@ -53,7 +54,7 @@ const LONG = [
  * Path fragments of slow tests that everyday changes rarely affect: packaging, deployment, upgrades, copying from etcd and heap limits.
  * Leaving them out keeps `make test` within five minutes on two cores. CI and `make test-all` run them.
  */
-const SLOW = ['installed', '/deploy/', 'processes/upgrades', 'test/migrate/', 'little-memory'];
+const SLOW = ['installed', 'package/applications', '/deploy/', 'processes/upgrades', 'test/migrate/', 'little-memory'];
 
 /** Path fragments of the tests that CI runs on macOS and Windows. These tests need no shell, no /proc and no handler of a signal. */
 const PORTABLE = [
@@ -112,6 +113,7 @@ const ALONE = [
   '/every-call.',
   '/foreign/clients.',
   '/installed.',
+  '/applications.',
   '/deploy/',
 ];
 

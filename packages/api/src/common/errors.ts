@@ -95,6 +95,18 @@ export class StoreError extends Error {
   }
 }
 
+const IS_STORE_ERROR = Symbol.for('quorate.StoreError');
+
+// A process may hold several copies of this class: Next.js bundles one for pages and one for route handlers. `instanceof StoreError`
+// therefore accepts the errors of every copy.
+Object.defineProperty(StoreError.prototype, IS_STORE_ERROR, { value: true });
+Object.defineProperty(StoreError, Symbol.hasInstance, {
+  value(this: unknown, error: unknown): boolean {
+    if (this !== StoreError) return Function.prototype[Symbol.hasInstance].call(this, error);
+    return typeof error === 'object' && error !== null && IS_STORE_ERROR in error;
+  },
+});
+
 /** The error for calls made after close(). */
 export const STORE_CLOSED: StoreError = new StoreError('stopped', 'rejected', 'the store was closed');
 

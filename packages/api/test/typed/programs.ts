@@ -1,7 +1,7 @@
 /** Type checks for typical uses of the interface. installed.test.ts compiles this file against the installed package. */
 import { type AnyStore, op, open, type Schema, when } from 'quorate';
-import { connect } from 'quorate/client';
-import { testStore } from 'quorate/testing';
+import { type AnyStore as AnyClientStore, connect } from 'quorate/client';
+import { type AnyStore as AnyTestStore, testStore } from 'quorate/testing';
 
 interface Mail {
   readonly to: string;
@@ -67,6 +67,12 @@ export async function programs(signal: AbortSignal): Promise<void> {
 
   const either: AnyStore = testStore();
   await either.close();
+  const all: readonly (AnyStore & AnyClientStore & AnyTestStore)[] = [
+    either,
+    await open({ dir: 'a' }),
+    await connect('a:1'),
+  ];
+  show(all);
 
   const prefix = undefined as string | undefined;
   // @ts-expect-error: a selection that may be undefined would select every key.

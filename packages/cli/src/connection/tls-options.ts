@@ -3,7 +3,6 @@
  * directory created by `quorate certificates`.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
 import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
@@ -14,6 +13,7 @@ import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { FOLDER_FILES } from '@quorate/server/tls/plan';
 import { type Command, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import loadTls from './node-tls.cjs';
 
 export interface TlsFlags {
   readonly cacert?: string;
@@ -87,8 +87,7 @@ function pairIn(cert: ReadFile, key: ReadFile, io: Pick<CliIo, 'err'>): Pick<Tls
 
 /** Adds the directory's revocation list to the usual check of a server, so that a revoked member gets no password or value. */
 function refusingRevoked({ name, content }: ReadFile): typeof nodeTls.checkServerIdentity {
-  // Loaded here, because node:tls would add several milliseconds to every command.
-  const { checkServerIdentity } = createRequire(import.meta.url)('node:tls') as typeof nodeTls;
+  const { checkServerIdentity } = loadTls();
   try {
     const { revoked } = readRevocations(content);
     return (host, certificate) =>

@@ -27,6 +27,7 @@ const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const INSTALL_MS_MAX = 300_000;
 /** Matches the static and dynamic imports in the bundler's output. */
 const IMPORTS = /(?:^(?:import|export)\b[^"\n]*|\bimport\()"([^"\n]+)"/gm;
+const REQUIRES = /\brequire\('([^'\n]+)'\)/g;
 
 let folder = '';
 let archive = '';
@@ -137,6 +138,43 @@ test('the example of the README runs, as a module and with require()', async () 
   for (const file of ['modern.mjs', 'old.cjs']) assert.equal(await run(process.execPath, [file], at), 'hello\n', file);
 });
 
+test('import and require() give the same classes, and each entry point also loads without require() of ES modules', async () => {
+  const at = path.join(folder, 'user');
+  const script = `const manifest = require('quorate/package.json');
+    const leftOut = ['package.json', ...Object.keys(manifest.peerDependencies)];
+    const entries = Object.keys(manifest.exports).filter((entry) => !leftOut.includes(entry.slice(2))).map((entry) => 'quorate' + entry.slice(1));
+    Promise.all(entries.map(async (entry) => {
+      const [required, imported] = [require(entry), await import(entry)];
+      for (const name of Object.keys(imported)) {
+        if (process.features.require_module ? required[name] !== imported[name] : !(name in required)) console.log(entry, name);
+      }
+    })).then(async () => {
+      const store = (await import('quorate/testing')).testStore();
+      const error = await store.kv.put('a', 'b', { lease: 7n }).catch((thrown) => thrown);
+      console.log(error instanceof require('quorate').StoreError, error instanceof require('quorate/client').ClientError);
+    });`;
+  writeFileSync(path.join(at, 'both.cjs'), script);
+  for (const flags of [[], ['--no-experimental-require-module']]) {
+    assert.equal(await run(process.execPath, [...flags, 'both.cjs'], at), 'true false\n', flags.join());
+  }
+});
+
+test('importing the package loads no dependency, and neither the command line nor the services of etcd', () => {
+  const at = path.dirname(program('user', 'index'));
+  const loaded = new Set(['./index.js']);
+  let code = '';
+  for (const name of loaded) {
+    if (name.startsWith('node:')) continue;
+    assert.match(name, /^\.\//);
+    const source = readFileSync(path.join(at, name), 'utf8');
+    code += source;
+    for (const [statement, imported = ''] of source.matchAll(IMPORTS))
+      if (!statement.startsWith('import(')) loaded.add(imported);
+  }
+  const defines = (name: string): boolean => new RegExp(`\\b(?:var|class|function) ${name}\\b`).test(code);
+  assert.deepEqual(['MemberStore', 'EtcdEndpoint', 'programOf'].map(defines), [true, false, false]);
+});
+
 test('three members serve the client of the same package', async () => {
   const cluster = await ProcessCluster.start({
     size: 3,
@@ -243,14 +281,14 @@ test('the archive is accepted by the checks that its users would run', async () 
 test('the package imports what it declares, and what is built into Node.js', () => {
   const at = path.dirname(program('user', 'quorate'));
   const manifest = readFileSync(path.join(at, '..', '..', 'package.json'), 'utf8');
-  const { dependencies } = JSON.parse(manifest) as { readonly dependencies: Readonly<Record<string, string>> };
+  const { dependencies, peerDependencies } = JSON.parse(manifest) as Readonly<Record<string, object>>;
   const imported = new Set<string>();
   for (const file of readdirSync(at)) {
     const source = readFileSync(path.join(at, file), 'utf8');
-    for (const [, name = ''] of source.matchAll(IMPORTS)) {
+    for (const [, name = ''] of source.matchAll(file.endsWith('.cjs') ? REQUIRES : IMPORTS)) {
       if (name.startsWith('./')) assert.ok(existsSync(path.join(at, name)), `${file} imports ${name}`);
       else if (!builtinModules.includes(name.replace(/^node:/, ''))) imported.add(name);
     }
   }
-  assert.deepEqual([...imported].toSorted(), Object.keys(dependencies).toSorted());
+  assert.deepEqual([...imported].toSorted(), Object.keys({ ...dependencies, ...peerDependencies }).toSorted());
 });

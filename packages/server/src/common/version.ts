@@ -1,22 +1,8 @@
 /** Quorate's own version, and the etcd version that Quorate is compatible with. */
-import { existsSync, readFileSync } from 'node:fs';
 
-/**
- * Reads the version from the nearest package.json above this file. The path cannot be hard-coded, because it differs between the bundled
- * and the unbundled build.
- */
-function packageVersion(): string {
-  let folder = new URL('..', import.meta.url);
-  while (!existsSync(new URL('package.json', folder))) {
-    const above = new URL('..', folder);
-    if (above.href === folder.href) throw new Error('the program has lost its package.json');
-    folder = above;
-  }
-  const { version } = JSON.parse(readFileSync(new URL('package.json', folder), 'utf8')) as { readonly version: string };
-  return version;
-}
-
-export const QUORATE_VERSION: string = packageVersion();
+/** Quorate's version. */
+// A bundled application has no package.json to read this number from. A test compares the two.
+export const QUORATE_VERSION: string = '0.5.0';
 /** Version of etcd whose API is served. */
 export const ETCD_VERSION = '3.7.1';
 /** The reported cluster and storage version: etcd's major and minor version, with the patch number set to 0. */

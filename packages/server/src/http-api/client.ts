@@ -1,8 +1,9 @@
 /** Sends one HTTP request to another member, for joining and for the command line. */
-import { request as httpRequest } from 'node:http';
+
 import type { Socket } from 'node:net';
 import { asciiHost } from '@quorate/replica/adapters/tcp/ascii-host';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
+import onDemand from '../common/on-demand.cjs';
 import { formatAddress, parseAddress } from '../config/address.js';
 import type { CallSecurity } from '../tls/call-security.js';
 
@@ -87,7 +88,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
       security === undefined
         ? { agent: false as const }
         : { createConnection: (): Socket => security.connect(host, at.port) };
-    const outgoing = httpRequest(
+    const outgoing = onDemand.http().request(
       {
         ...connection,
         host,

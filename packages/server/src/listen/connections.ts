@@ -2,9 +2,10 @@
  * Detects each connection's protocol from its first bytes and dispatches it. HTTP/1.1 starts on a fast parser for simple requests
  * (plain-connection.ts), and falls back to node:http at the first request that this parser cannot handle. See docs/internals/decisions/0004.
  */
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { TlsAcceptor } from '@quorate/replica/tls';
+import onDemand from '../common/on-demand.cjs';
 import { detectProtocol } from './first-bytes.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
@@ -36,7 +37,7 @@ export class Connections {
   constructor(owner: ConnectionsOwner, http2: ((socket: Socket, head: Buffer) => void) | undefined) {
     this.#owner = owner;
     this.#http2 = http2;
-    this.server = createServer({
+    this.server = onDemand.http().createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
       // Disable node:http's timeout: gateway streams must stay open, and exchange.ts enforces a deadline on all other requests.

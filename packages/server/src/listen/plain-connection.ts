@@ -3,8 +3,9 @@
  *
  * At the first request that is not simple, node:http permanently takes over the connection and its unprocessed bytes.
  */
-import { STATUS_CODES } from 'node:http';
+
 import type { Socket } from 'node:net';
+import onDemand from '../common/on-demand.cjs';
 import type { Deadline } from './deadlines.js';
 import { ask, type Exchange, type ExchangeOwner } from './exchange.js';
 import { Peer } from './peer.js';
@@ -184,9 +185,12 @@ class PlainExchange implements Exchange {
   }
 }
 
+/** The reason phrase of each status code. */
+let reasons: Readonly<Record<number, string | undefined>> | undefined;
+
 function encodeAnswer(response: HttpResponse, isLast: boolean, keepAliveMs: number): string {
   const { status, contentType, body, headers } = response;
-  let text = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\ncontent-type: ${contentType}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nx-content-type-options: nosniff\r\n`;
+  let text = `HTTP/1.1 ${status} ${(reasons ??= onDemand.http().STATUS_CODES)[status]}\r\ncontent-type: ${contentType}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nx-content-type-options: nosniff\r\n`;
   for (const name in headers) text += `${name}: ${headers[name]}\r\n`;
   const end = isLast
     ? `connection: close\r\nDate: ${httpDate()}\r\n\r\n`

@@ -1,9 +1,10 @@
 /** The page `/metrics`, in Prometheus' text format. A new metric is a row in one of the tables of this directory, then `make reference`. */
 
 import type { Member } from '@quorate/replica';
-import { collectDefaultMetrics, Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
 import type { AuditLog } from '../auth/audit.js';
 import type { RequestLimits } from '../auth/request-limits.js';
+import onDemand from '../common/on-demand.cjs';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, QUORATE_VERSION } from '../common/version.js';
 import type { Health } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
@@ -88,7 +89,7 @@ export class Metrics {
   readonly requests: RequestMetrics = new RequestMetrics();
   readonly contentType: string;
   /** Registry for the process metrics that prom-client collects itself. */
-  readonly #registry: Registry = new Registry();
+  readonly #registry: Registry = new (onDemand.promClient().Registry)();
   readonly #metrics: Metric[] = [];
   readonly #member: () => Member | undefined;
   /** The member's metrics and status, read once per scrape. Undefined while the server is starting. */
@@ -139,7 +140,7 @@ export class Metrics {
 
   /** Starts collecting process metrics. Deferred to the first scrape, because sampling event loop lag causes 100 wakeups per second. */
   async #collectOfProcess(): Promise<void> {
-    collectDefaultMetrics({ register: this.#registry });
+    onDemand.promClient().collectDefaultMetrics({ register: this.#registry });
     // Wait for the first lag sample. An empty histogram reports a huge value as its minimum.
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
   }

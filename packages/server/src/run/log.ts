@@ -1,6 +1,7 @@
 /** Structured logging with pino. Each event is one line: JSON for machines, or short text for people. Requests are not logged. */
-import { type Logger, pino, stdTimeFunctions } from 'pino';
+import type { Logger } from 'pino';
 import { memberIdText } from '../common/member-id.js';
+import onDemand from '../common/on-demand.cjs';
 import { printable } from '../common/printable.js';
 import type { LogFormat, LogLevel } from '../config/settings.js';
 import { LineOutput, standardError } from './log-output.js';
@@ -17,6 +18,7 @@ export interface LogOptions {
 }
 
 export function createLog(options: LogOptions): Log {
+  const { pino, stdTimeFunctions } = onDemand.pino();
   const settings = {
     level: options.level,
     base: options.bindings ?? {},

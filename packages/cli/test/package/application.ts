@@ -1,0 +1,65 @@
+/**
+ * Installs the applications in applications/ as their users would: with npm, from the package's archive, outside this repository.
+ *
+ * A lockfile pins each application's other packages. After a change of its package.json, run this command in its directory:
+ *
+ *     npm install --package-lock-only --omit-lockfile-registry-resolved
+ */
+import { execFile } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { installerEnvironment } from '@quorate/testkit';
+
+const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
+const APPLICATIONS = path.join(ROOT, 'packages', 'cli', 'test', 'package', 'applications');
+const RUN_MS_MAX = 600_000;
+
+export interface Application {
+  /** The application's directory, which is removed when the test ends. */
+  readonly folder: string;
+  /** Runs Node.js in that directory, and resolves with its standard output. Rejects with all output if the program fails. */
+  node(args: readonly string[], env?: NodeJS.ProcessEnv): Promise<string>;
+}
+
+/** Runs a program, and resolves with its standard output. */
+export function run(program: string, args: readonly string[], cwd: string, more?: NodeJS.ProcessEnv): Promise<string> {
+  // With NODE_TEST_CONTEXT, an application's own tests would report to this process's test runner.
+  const env = { ...installerEnvironment(), NODE_TEST_CONTEXT: undefined, NO_COLOR: '1', ...more };
+  const shell = process.platform === 'win32' && program === 'npm';
+  return new Promise((resolve, reject) => {
+    execFile(program, args, { cwd, env, shell, timeout: RUN_MS_MAX }, (error, stdout) => {
+      if (error === null) resolve(stdout);
+      else reject(new Error(`${error.message}\n${stdout}`));
+    });
+  });
+}
+
+let archive: Promise<string> | undefined;
+
+/** Packs the present build, and returns the archive's path. */
+async function pack(): Promise<string> {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-archive-'));
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  await run(process.execPath, [path.join('tools', 'dist', 'assemble.js'), folder], ROOT);
+  return (await run(process.execPath, [path.join('tools', 'dist', 'pack.js'), folder], ROOT)).trim();
+}
+
+/** Installs an application. If npm cannot get its dependencies, skips the test and returns undefined, or throws in CI. */
+export async function installApplication(t: TestContext, name: string): Promise<Application | undefined> {
+  const file = await (archive ??= pack());
+  const folder = mkdtempSync(path.join(tmpdir(), `quorate-${name}-`));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  cpSync(path.join(APPLICATIONS, name), folder, { recursive: true });
+  const options = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
+  try {
+    await run('npm', ['install', ...options, file], folder);
+  } catch (error) {
+    if (process.env['CI'] === 'true') throw error;
+    t.skip(`npm could not install the application ${name}\n${String(error)}`);
+    return undefined;
+  }
+  return { folder, node: (args, env) => run(process.execPath, args, folder, env) };
+}
