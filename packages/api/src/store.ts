@@ -25,16 +25,6 @@ import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore, type CloseOptions } from './store/basic-store.js';
 
-/** Registers a lock with the store, so that close() releases the lock if the application has not done so. */
-function kept(store: BasicStore, held: Lock): Lock {
-  const forget = store.hold(() => held.release());
-  const release = async (): Promise<void> => {
-    forget();
-    await held.release();
-  };
-  return { ...held, release, [Symbol.asyncDispose]: release };
-}
-
 function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return checks.callback<LockedWork<Result>>()(name, value);
 }
@@ -93,7 +83,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     // not know to release.
     const todo = given.length < 2 && work === undefined ? undefined : workOf<Result>('work', work);
     const held = await lock(this, name, options as LockOptions | undefined);
-    return todo === undefined ? kept(this, held) : await this.task(during(held, todo));
+    return todo === undefined ? held.keep() : await this.task(during(held, todo));
   }
 
   /** Like lock(), for up to `count` processes at a time. */
@@ -107,7 +97,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     checkOrder('semaphore', [options, ...given]);
     const todo = given.length === 0 ? undefined : workOf<Result>('work', given[0]);
     const held = await semaphore(this, name, options);
-    return todo === undefined ? kept(this, held) : await this.task(during(held, todo));
+    return todo === undefined ? held.keep() : await this.task(during(held, todo));
   }
 
   /**
@@ -117,7 +107,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    * same barrier again without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
-    return kept(this, await barrier(this, name, options));
+    return (await barrier(this, name, options)).keep();
   }
 
   /**

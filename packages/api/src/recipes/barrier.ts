@@ -11,8 +11,10 @@
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
+import { idOf, octets } from '../common/octets.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
+import type { Place } from './place.js';
 import { abandon, acquire, HOLD, type Hold, type HoldOptions, patiently, queueOf } from './wait-queue.js';
 
 export interface BarrierOptions extends HoldOptions {
@@ -24,7 +26,7 @@ const BARRIER: Table<BarrierOptions> = { ...HOLD, count: checks.integer(1) };
 const MISSING = 'others have not arrived';
 
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
-export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<Hold> {
+export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<Place> {
   const { count, ...holdOptions } = checks.optionsOf('barrier', options, BARRIER);
   const round = {
     count: BARRIER.count('count', count),
@@ -35,7 +37,7 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     // responded yet.
     if (holdOptions.deadlineMs === undefined) waits(MISSING);
     for (;;) {
-      const arrival = { ...holdOptions, waitMs: Infinity, deadlineMs: Infinity, signal };
+      const arrival = { ...holdOptions, waitMs: round.isPatient ? Infinity : 0, signal };
       const arrived = await acquire(store, name, arrival, { holdersMax: Infinity });
       waits(MISSING);
       if (await pass(store, arrived, round, signal)) return arrived;
@@ -55,14 +57,14 @@ interface Round {
  */
 async function pass(store: BasicStore, arrived: Hold, round: Round, signal: AbortSignal): Promise<boolean> {
   const { name } = arrived;
+  const own = idOf(octets(arrived.key));
   let isOpen = false;
   try {
     // Follow the barrier's keys from the revision at which this process arrived. The current keys are not enough: the barrier may have
     // opened meanwhile, and some processes may already have left.
     for await (const { state } of follow(store, { prefix: `${name}/` }, { signal, revision: arrived.revision })) {
-      const arrivals = queueOf(name, state.values());
-      if (!arrivals.some(({ createRevision }) => createRevision === arrived.revision)) return false;
-      isOpen = arrivals.length >= round.count;
+      if (state.get(own)?.createRevision !== arrived.revision) return false;
+      isOpen = state.size >= round.count && queueOf(name, state.values()).length >= round.count;
       if (isOpen) return true;
       if (!round.isPatient) throw new StoreError('conflict', 'rejected', `${name}: ${MISSING}`);
     }

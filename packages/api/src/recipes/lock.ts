@@ -5,8 +5,9 @@
  * To prevent this, pass the lock to each write as `fence`: the store then rejects the write if the lock has been lost.
  */
 import { checks } from '../arguments/kinds.js';
-import { STORE_CLOSED, StoreError } from '../common/errors.js';
+import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
+import type { Place } from './place.js';
 import { acquire, HOLD, type Hold, type HoldOptions } from './wait-queue.js';
 
 /** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
@@ -17,21 +18,22 @@ export type LockOptions = HoldOptions;
 /** Callback that runs while the lock is held. Pass `lock.signal` to anything that must stop if the lock is lost. */
 export type LockedWork<Result> = (lock: Lock) => Result | PromiseLike<Result>;
 
-export async function lock(store: BasicStore, name: string, options?: LockOptions): Promise<Lock> {
-  return await acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD));
+export function lock(store: BasicStore, name: string, options?: LockOptions): Promise<Place> {
+  return acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD));
 }
 
 /** Runs `work`, then releases the lock. Rejects with `lock-lost` if the lock was lost before the work finished. */
-export async function during<Result>(hold: Hold, work: LockedWork<Result>): Promise<Result> {
-  let isLost: boolean;
+export async function during<Result>(place: Place, work: LockedWork<Result>): Promise<Result> {
+  let cause: unknown;
   let result: Result;
   try {
-    result = await work(hold);
-    isLost = hold.signal.aborted && hold.signal.reason !== STORE_CLOSED;
+    result = await work(place);
+    cause = place.loss;
   } finally {
-    await hold.release();
+    await place.release();
   }
-  if (!isLost) return result;
-  const message = `${hold.name} was lost while the work went on; others may have worked at the same time`;
-  throw new StoreError('lock-lost', 'rejected', message, { cause: hold.signal.reason });
+  cause ??= place.deletion;
+  if (cause === undefined) return result;
+  const message = `${place.name} was lost while the work went on; others may have worked at the same time`;
+  throw new StoreError('lock-lost', 'rejected', message, { cause });
 }

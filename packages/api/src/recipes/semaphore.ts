@@ -3,7 +3,8 @@
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
-import { acquire, HOLD, type Hold, type HoldOptions } from './wait-queue.js';
+import type { Place } from './place.js';
+import { acquire, HOLD, type HoldOptions } from './wait-queue.js';
 
 export interface SemaphoreOptions extends HoldOptions {
   /** Maximum number of concurrent holders. All processes must pass the same value. */
@@ -12,7 +13,7 @@ export interface SemaphoreOptions extends HoldOptions {
 
 const SEMAPHORE: Table<SemaphoreOptions> = { ...HOLD, count: checks.integer(1) };
 
-export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Hold> {
+export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Place> {
   const { count, ...holdOptions } = checks.optionsOf('semaphore', options, SEMAPHORE);
   return await acquire(store, checks.name('name', name), holdOptions, { holdersMax: SEMAPHORE.count('count', count) });
 }

@@ -1,25 +1,31 @@
 /**
  * The wait queue underlying locks, semaphores and elections.
  *
- * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease. The participants with the oldest keys are the holders.
- * The others wait for an older key to be deleted. If a process dies, its key is deleted when the lease expires.
+ * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease (place.ts). The participants with the oldest keys are the
+ * holders. If a process dies, its key is deleted when the lease expires. The layout matches etcd's `concurrency` package, so Go programs and
+ * `etcdctl lock` share the same queue.
  *
- * The layout matches etcd's `concurrency` package, so Go programs and `etcdctl lock` share the same queue.
+ * The write that joins the queue also counts the keys ahead, so a free lock needs no other request. A waiter asks its member to report when
+ * the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that: there a waiter reads the places just ahead, and
+ * reads again when one of them is deleted.
  */
 import { CALL } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
+import { type KeyRange, prefixRange } from '../arguments/selection.js';
 import { textOf } from '../arguments/values.js';
+import { bounded } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { cancelled, linked } from '../common/signals.js';
+import { cancelled, linked, onAbort } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
-import type { BasicStore } from '../store/basic-store.js';
-import type { Lease } from '../store/leases.js';
-import { op, when } from '../store/operations.js';
-import type { WatchOptions } from '../store/watches.js';
+import { BasicStore } from '../store/basic-store.js';
+import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { deadlineOf } from './deadline.js';
-import { persist } from './retry.js';
+import { deletion, discard, type Hold, isCompacted, Place } from './place.js';
+import { isPassing, persist } from './retry.js';
+
+export type { Hold };
 
 export interface HoldOptions {
   /** Lease TTL in milliseconds: if this process dies, others can take over after this time. Default: 10,000. */
@@ -39,65 +45,16 @@ export const HOLD: Table<HoldOptions> = { ttlMs: checks.storedTime(1), waitMs: c
 
 const TTL_MS = 10_000;
 
-/** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
-export interface Hold extends AsyncDisposable {
-  readonly name: string;
-  readonly key: string;
-  /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
-  readonly revision: number;
-  /**
-   * This signal fires in three cases:
-   * - The lock is released.
-   * - The lock's lease expires. The signal fires before another process can take over, unless this process is paused (see lock.ts).
-   * - Someone else deletes the lock's key. The signal fires shortly afterwards.
-   */
-  readonly signal: AbortSignal;
-  /**
-   * Releases the lock, so that the next waiter takes over. If the store is unreachable, the handover happens when the lease expires
-   * (`ttlMs`). The call is idempotent and never rejects.
-   */
-  release(): Promise<void>;
-}
-
-const RELEASED = new StoreError('lock-lost', 'rejected', 'the lock was released');
-/** Delay before a lock holder starts watching for the deletion of its key. Most locks are released sooner and never need the watch. */
-const GUARDED_AFTER_MS = 1_000;
 /** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
 const ABANDON_MS = 100;
-
-function holdOf(
-  store: BasicStore,
-  lease: Lease,
-  { name, key, revision }: Pick<Hold, 'name' | 'key' | 'revision'>,
-): Hold {
-  const holding = linked(lease.signal, store.closing);
-  const { signal } = holding;
-  const stopTimer = store.clock.after(GUARDED_AFTER_MS, () => void guard(), true);
-  const guard = async (): Promise<void> => {
-    const isDeleted = await deletion(store, { key, startRevision: revision + 1, signal }).catch(() => false);
-    if (isDeleted) holding.abort(new StoreError('lock-lost', 'rejected', `${key} was deleted`));
-  };
-  const release = async (): Promise<void> => {
-    stopTimer();
-    holding.abort(RELEASED);
-    holding.end();
-    lease.stopKeepAlive();
-    const ends = linked(lease.signal, store.closed);
-    try {
-      await persist(store, ends.signal, () => lease.revoke({ signal: ends.signal }));
-    } catch {
-      // Ignore the error: the lease has already ended, so there is nothing to release.
-    } finally {
-      ends.end();
-    }
-  };
-  return { name, key, revision, signal, release, [Symbol.asyncDispose]: release };
-}
+/** Milliseconds for which waiters read the queue themselves after a server has not reported for them. The server may be upgraded. */
+const UNREPORTED_MS = 60_000;
+const UNREPORTED_UNTIL = new WeakMap<BasicStore, number>();
 
 /** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_MS for this to complete. */
-export async function abandon(store: BasicStore, hold: Hold): Promise<void> {
+export async function abandon(store: BasicStore, hold: Pick<Hold, 'release'>): Promise<void> {
   const done = new AbortController();
-  const released = hold.release().finally(() => done.abort());
+  const released = hold.release().finally(() => done.abort(null));
   await Promise.race([released, pause(store.clock, ABANDON_MS, done.signal)]);
 }
 
@@ -109,7 +66,7 @@ export function queueOf(name: string, keyValues: Iterable<KeyValue>): readonly K
   return Array.from(keyValues)
     .filter(({ key, lease }) => {
       const digits = textOf(key).slice(name.length + 1);
-      return /^[0-9a-f]{1,16}$/.test(digits) && BigInt(`0x${digits}`) === lease;
+      return lease !== 0n && /^[0-9a-f]{1,16}$/.test(digits) && BigInt(`0x${digits}`) === lease;
     })
     .toSorted((one, other) => one.createRevision - other.createRevision);
 }
@@ -124,22 +81,34 @@ export interface Participation {
 }
 
 /** Joins the wait queue and resolves when this process is among the first `holdersMax` participants. */
-export async function acquire(
+export function acquire(
   store: BasicStore,
   name: string,
   options: HoldOptions,
   { holdersMax = 1, value = '', joined }: Participation = {},
-): Promise<Hold> {
-  const { ttlMs = TTL_MS, waitMs } = options;
+): Promise<Place> {
+  const { ttlMs = TTL_MS, waitMs, deadlineMs } = options;
   const isPatient = waitMs !== 0;
-  return await patiently(store, name, options, async (signal, waits) => {
+  const ttlSeconds = Math.ceil(ttlMs / 1000);
+  const outlastsOutage = isPatient || deadlineMs !== undefined;
+  return patiently(store, name, options, async (signal, waits) => {
     for (;;) {
-      const hold = await enter(store, name, ttlMs, value, signal);
-      if (hold !== undefined) joined?.();
-      // If the lease expires during the wait, rejoin at the back of the queue.
-      if (hold !== undefined && (await becomesHolder(store, hold, { holdersMax, isPatient, waits }, signal)))
-        return hold;
-      if (signal.aborted) throw signal.reason;
+      const entered = await enter(store, { name, value, ttlSeconds, outlastsOutage }, signal);
+      if (entered === undefined) throw signal.reason;
+      const { place, keysAhead } = entered;
+      let isHeld = false;
+      try {
+        joined?.();
+        const isFirst =
+          keysAhead < holdersMax || (await becomesHolder(store, place, { holdersMax, isPatient, waits }, signal));
+        isHeld = isFirst && !signal.aborted && place.loss === undefined;
+      } finally {
+        if (!isHeld) await abandon(store, place);
+      }
+      // A waiter that has lost its place joins again at the back of the queue.
+      if (!isHeld) continue;
+      place.guard();
+      return place;
     }
   });
 }
@@ -156,68 +125,98 @@ export async function patiently<Result>(
   { waitMs = Infinity, deadlineMs = Infinity, signal }: HoldOptions,
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
-  const ends = linked(signal, store.closing);
   // `waitMs: 0` means "try once". Do not treat it as a timeout of 0 ms, because even one attempt needs a round trip to the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
-  const deadline = deadlineOf(store, name, ends, limitMs);
+  const ends = signal === undefined && limitMs === Infinity ? undefined : linked(signal, store.closing);
+  const deadline = ends && deadlineOf(store, name, ends, limitMs);
   let others = '';
   try {
-    return await work(ends.signal, (whom) => {
+    return await work(ends?.signal ?? store.closing, (whom) => {
       others = whom;
     });
   } catch (error) {
-    if (deadline.isMissed() && others !== '') {
+    if (deadline?.isMissed() === true && others !== '') {
       throw new StoreError('conflict', 'rejected', `${name}: ${others} after ${limitMs} ms`);
     }
-    deadline.throwIfMissed();
+    deadline?.throwIfMissed();
     if (signal?.aborted === true) throw cancelled(signal);
     if (store.closing.aborted) throw store.closing.reason;
     throw error;
   } finally {
-    deadline.clear();
-    ends.end();
+    deadline?.clear();
+    ends?.end();
   }
 }
 
-/**
- * Joins the queue of waiters by writing a key attached to a new lease. Returns undefined if the lease ends or the caller aborts before the
- * key is written.
- */
-async function enter(
+interface Joining {
+  readonly name: string;
+  readonly value: string;
+  readonly ttlSeconds: number;
+  /** Whether to try again after transient errors. A call that tries once and has no deadline must not wait for ever. */
+  readonly outlastsOutage: boolean;
+}
+
+interface Entered {
+  readonly place: Place;
+  /** Number of older keys that may be places. */
+  readonly keysAhead: number;
+}
+
+/** Joins the queue, and tries again after transient errors. Returns undefined if the signal is aborted first. */
+function enter(store: BasicStore, joining: Joining, signal: AbortSignal): Promise<Entered | undefined> {
+  const pool = LeasePool.of(store);
+  const attempt = async (idle: PooledLease | undefined): Promise<Entered> => {
+    try {
+      return await write(store, joining, idle ?? (await pool.grant(joining.ttlSeconds, signal)), signal);
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
+      // Anybody may revoke an idle lease, or spoil it by attaching a key that this user cannot write.
+      if (idle !== undefined && !signal.aborted && (isLeaseGone(error) || error.kind === 'denied'))
+        return await attempt(undefined);
+      // Whatever was written goes away with its lease, so the application has nothing to check.
+      throw error.outcome === 'unknown'
+        ? new StoreError('unavailable', 'rejected', error.message, { cause: error })
+        : error;
+    }
+  };
+  const mayPass = (error: unknown): boolean => isLeaseGone(error) || (joining.outlastsOutage && isPassing(error));
+  return persist(store, signal, () => attempt(pool.take(joining.ttlSeconds)), mayPass);
+}
+
+function isLeaseGone(error: unknown): boolean {
+  return error instanceof StoreError && (error.code === 'lease-not-found' || error.kind === 'lock-lost');
+}
+
+/** Writes the key of a new place. A failure revokes the lease, because the key may have been written or may be written later. */
+async function write(
   store: BasicStore,
-  name: string,
-  ttlMs: number,
-  value: string,
+  { name, value, outlastsOutage }: Joining,
+  lease: PooledLease,
   signal: AbortSignal,
-): Promise<Hold | undefined> {
-  const lease = await store.leases.unused({ ttlMs, signal });
-  const key = `${name}/${lease.id.toString(16)}`;
-  const ends = linked(signal, lease.signal);
-  let hold: Hold | undefined;
+): Promise<Entered> {
+  const key = `${name}/${lease.digits}`;
   try {
-    // Retrying this write after a lost response is safe, because no other process uses the key: its name contains the lease id.
-    const txn = store
-      .txn()
-      .when(when.absent(key))
-      .do(op.put(key, value, { lease: lease.id }))
-      .otherwise(op.get(key));
-    const done = await persist(store, ends.signal, () => txn.commit({ signal: ends.signal })).catch(withoutLease);
-    const [present] = done?.results ?? [];
-    const revision = present?.kind === 'range' ? present.keyValues[0]?.createRevision : done?.revision;
-    if (revision !== undefined && !signal.aborted) hold = holdOf(store, lease, { name, key, revision });
-    return hold;
-  } finally {
-    ends.end();
-    // Remove this process's key from the queue of waiters. The key may have been written even though no response arrived.
-    if (hold === undefined) await abandon(store, holdOf(store, lease, { name, key, revision: 0 }));
+    const keyBytes = checks.key('key', key);
+    const put = { key: keyBytes, value: checks.bytes('value', value), lease: lease.granted.id };
+    const success = [{ requestRange: { ...placesOf(name), countOnly: true } }, { requestPut: put }];
+    // Closing the store ends a request anyway, so only another signal is worth a listener.
+    const request = BasicStore.backendOf(store).txn({ success }, signal === store.closing ? {} : { signal });
+    const { revision, results } = await lease.unlessLost(request);
+    const keysAhead = results[0]?.kind === 'range' ? results[0].count : Infinity;
+    return { place: new Place(store, { name, key, revision, keyBytes, lease }), keysAhead };
+  } catch (error) {
+    const discarded = discard(store, lease);
+    // The next attempt must not find this attempt's key ahead, so it waits for the revocation.
+    if (outlastsOutage && isPassing(error))
+      await bounded(store.clock, { signal }, 'rejected', () => discarded).catch(() => {});
+    await abandon(store, { release: () => discarded });
+    throw error;
   }
 }
 
-/**
- * Ignores a `lease-not-found` error and rethrows all others. A waiter whose lease was revoked can then rejoin the queue with a new lease.
- */
-function withoutLease(error: unknown): undefined {
-  if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
+/** The keys below a name that begin with a hexadecimal digit. Most of an application's own keys are outside this range. */
+function placesOf(name: string): KeyRange {
+  return { key: checks.key('key', `${name}/0`), rangeEnd: checks.key('key', `${name}/g`) };
 }
 
 interface Waiting {
@@ -226,50 +225,90 @@ interface Waiting {
   readonly waits: (forWhat: string) => void;
 }
 
-/**
- * Waits until this process is among the first `holdersMax` waiters in the queue. Returns false if the process's lease ends first. If the wait
- * fails, the process leaves the queue.
- */
-async function becomesHolder(
-  store: BasicStore,
-  hold: Hold,
-  { holdersMax, isPatient, waits }: Waiting,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const ends = linked(signal, hold.signal);
-  let isHeld = false;
-  try {
-    while (!ends.signal.aborted) {
-      // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
-      const read = await persist(store, ends.signal, () =>
-        store.kv.range({ prefix: `${hold.name}/`, signal: ends.signal }),
-      );
-      const queue = queueOf(hold.name, read?.keyValues ?? []);
-      const before = queue.findIndex(({ key }) => textOf(key) === hold.key);
-      if (read === undefined || before === -1) break;
-      if (before < holdersMax) {
-        isHeld = !hold.signal.aborted;
-        break;
-      }
-      if (!isPatient) throw new StoreError('conflict', 'rejected', `${hold.name} is held by others`);
-      waits('still held by others');
-      // For an exclusive lock, watch only the waiter just ahead in the queue, so that a release wakes one waiter instead of all.
-      const awaited = holdersMax === 1 ? { key: queue[before - 1]?.key ?? '' } : { prefix: `${hold.name}/` };
-      await deletion(store, { ...awaited, startRevision: read.revision + 1, signal: ends.signal });
-    }
-    return isHeld;
-  } finally {
-    ends.end();
-    if (!isHeld) await abandon(store, hold);
-  }
+/** Waits until the place is among the first `holdersMax` in the queue. Returns false if the place ends or the signal is aborted first. */
+async function becomesHolder(store: BasicStore, place: Place, waiting: Waiting, signal: AbortSignal): Promise<boolean> {
+  const { holdersMax, isPatient, waits } = waiting;
+  if (isPatient) waits('still held by others');
+  const look = async (): Promise<boolean> =>
+    (isPatient && (await isReportedHolder(store, place, holdersMax, signal))) ||
+    (await readsUntilHolder(store, place, waiting, signal));
+  return (await persist(store, signal, look)) === true;
 }
 
-/** Returns true once a watched key is deleted. Returns false if the watch ends first or its start revision has been compacted. */
-async function deletion(store: BasicStore, options: WatchOptions): Promise<boolean> {
+/** Returns true when the member reports that the place is a holder. After any other outcome, the caller must read the queue. */
+async function isReportedHolder(
+  store: BasicStore,
+  place: Place,
+  holdersMax: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (store.clock.nowMs() < (UNREPORTED_UNTIL.get(store) ?? -Infinity)) return false;
+  const range = prefixRange(checks.key('key', `${place.name}/`));
+  const ends = new AbortController();
+  // An abort without a reason would build an error with a stack.
+  const end = (): void => ends.abort(null);
+  const stops = [onAbort(signal, end), onAbort(place.leaseSignal, end)];
+  const settings = { startRevision: place.revision, previous: false, noPut: false, noDelete: false, holdersMax };
   try {
-    for await (const _ of store.watch({ ...options, noPut: true })) return true;
+    if (ends.signal.aborted) return false;
+    for await (const { events } of BasicStore.backendOf(store).watch(range, { ...settings, signal: ends.signal })) {
+      const [event] = events;
+      if (event === undefined) continue;
+      const { key, version } = event.keyValue;
+      if (event.type !== 'put' || textOf(key) !== place.key) return false;
+      // The real put of the key shows that the server has opened an ordinary watch.
+      if (version !== 0) UNREPORTED_UNTIL.set(store, store.clock.nowMs() + UNREPORTED_MS);
+      return version === 0;
+    }
   } catch (error) {
-    if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
+    if (!isCompacted(error)) throw error;
+  } finally {
+    for (const stop of stops) stop();
+    end();
   }
   return false;
+}
+
+/** Like becomesHolder(), without the member's help. */
+async function readsUntilHolder(
+  store: BasicStore,
+  place: Place,
+  { holdersMax, isPatient }: Waiting,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const ends = linked(signal, place.signal);
+  place.guard();
+  try {
+    while (!ends.signal.aborted) {
+      const { ahead, revision } = await readAhead(store, place, holdersMax, ends.signal);
+      if (ahead === undefined || ahead.length < holdersMax) return ahead !== undefined;
+      if (!isPatient) throw new StoreError('conflict', 'rejected', `${place.name} is held by others`);
+      await deletion(store, `${place.name}/`, ahead, revision, ends.signal);
+    }
+  } catch (error) {
+    if (!ends.signal.aborted) throw error;
+  } finally {
+    ends.end();
+  }
+  return false;
+}
+
+/** Reads the keys of the `count` places just ahead of `place`, or of all if there are fewer. `ahead` is undefined if `place` has ended. */
+async function readAhead(
+  store: BasicStore,
+  place: Place,
+  count: number,
+  signal: AbortSignal,
+): Promise<{ readonly ahead: readonly string[] | undefined; readonly revision: number }> {
+  const newestFirst = { sortTarget: 'CREATE', sortOrder: 'DESCEND', maxCreateRevision: place.revision } as const;
+  // Other keys may lie between the places, and a longer read then finds the places behind them.
+  for (let limit = count + 1; ; limit *= 16) {
+    // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
+    const request = { ...placesOf(place.name), ...newestFirst, limit };
+    const { keyValues, more, revision } = await BasicStore.backendOf(store).range(request, { signal });
+    const keys = queueOf(place.name, keyValues).map(({ key }) => textOf(key));
+    const before = keys.indexOf(place.key);
+    if (more && before < count) continue;
+    return { ahead: before === -1 ? undefined : keys.slice(Math.max(0, before - count), before), revision };
+  }
 }

@@ -1,0 +1,202 @@
+/**
+ * A process's place in a wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The place of a holder is the lock that
+ * the application gets.
+ *
+ * Most locks are released within milliseconds, and nobody looks at their signal. So the signal and the watch of the key are made on demand.
+ */
+import { textOf } from '../arguments/values.js';
+import { StoreError } from '../common/errors.js';
+import { type Linked, linked } from '../common/signals.js';
+import { BasicStore } from '../store/basic-store.js';
+import { LeasePool, type PooledLease } from '../store/lease-pool.js';
+import { persist } from './retry.js';
+
+/** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
+export interface Hold extends AsyncDisposable {
+  readonly name: string;
+  readonly key: string;
+  /** Revision at which the key was created. Increases with each new holder, so it can serve as a fencing token. */
+  readonly revision: number;
+  /**
+   * This signal fires in three cases:
+   * - The lock is released.
+   * - The lock's lease expires. The signal fires before another process can take over, unless this process is paused (see lock.ts).
+   * - Someone else deletes the lock's key. The signal fires shortly afterwards.
+   */
+  readonly signal: AbortSignal;
+  /**
+   * Releases the lock, so that the next waiter takes over. If the store is unreachable, the handover happens when the lease expires
+   * (`ttlMs`). The call is idempotent and never rejects.
+   */
+  release(): Promise<void>;
+}
+
+const RELEASED = new StoreError('lock-lost', 'rejected', 'the lock was released');
+/** Delay before a lock holder starts watching for the deletion of its key. Most locks are released sooner and never need the watch. */
+const GUARDED_AFTER_MS = 1_000;
+const NO_LIMIT = {};
+
+export interface Entry extends Pick<Hold, 'name' | 'key' | 'revision'> {
+  readonly keyBytes: Uint8Array;
+  readonly lease: PooledLease;
+}
+
+export class Place implements Hold {
+  /** `signal` is a property of each object, so that `{ ...lock }` copies it. */
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    get(this: Place): AbortSignal {
+      return this.#signal();
+    },
+  };
+
+  readonly name: string;
+  readonly key: string;
+  readonly revision: number;
+  declare readonly signal: AbortSignal;
+  readonly release = (): Promise<void> => (this.#released ??= this.#leave());
+  declare readonly [Symbol.asyncDispose]: () => Promise<void>;
+  readonly #store: BasicStore;
+  readonly #keyBytes: Uint8Array;
+  readonly #lease: PooledLease;
+  #holding: Linked | undefined;
+  #stopGuard: (() => void) | undefined;
+  #forget: (() => void) | undefined;
+  #released: Promise<void> | undefined;
+  /** Reason for the signal, once the place is released. The lease may then belong to another place. */
+  #endedBy: unknown;
+  /** The error that says that somebody else has deleted the key. */
+  #deletion: StoreError | undefined;
+
+  constructor(store: BasicStore, { name, key, revision, keyBytes, lease }: Entry) {
+    this.name = name;
+    this.key = key;
+    this.revision = revision;
+    this.#store = store;
+    this.#keyBytes = keyBytes;
+    this.#lease = lease;
+    this[Symbol.asyncDispose] = this.release;
+    Object.defineProperty(this, 'signal', Place.#SIGNAL);
+  }
+
+  /** The reason why others may hold the lock by now, or undefined. Closing the store is none: the lease lasts for a while. */
+  get loss(): unknown {
+    if (this.#deletion !== undefined) return this.#deletion;
+    return this.#endedBy === undefined ? reasonOf(this.leaseSignal) : RELEASED;
+  }
+
+  /** Defined if somebody else has deleted the key. A release finds that out, if the watch has not. */
+  get deletion(): StoreError | undefined {
+    return this.#deletion;
+  }
+
+  /** Aborted when the lease is lost. Unlike `signal`, this signal exists already. */
+  get leaseSignal(): AbortSignal {
+    return this.#lease.granted.signal;
+  }
+
+  /** Soon begins to watch for the deletion of the key. */
+  guard(): void {
+    // A watch that fails leaves the lease and the fence, which protect the lock too.
+    this.#stopGuard ??= this.#store.clock.after(GUARDED_AFTER_MS, () => void this.#watch().catch(() => {}), true);
+  }
+
+  /** Makes the store's close() release this place, if the application has not done so by then. */
+  keep(): Hold {
+    this.#forget = this.#store.hold(this.release);
+    return this;
+  }
+
+  #signal(): AbortSignal {
+    if (this.#holding === undefined) {
+      const isEnded = this.#endedBy !== undefined;
+      this.#holding = isEnded ? linked() : linked(this.leaseSignal, this.#store.closing);
+      if (isEnded) this.#holding.abort(this.#endedBy);
+    }
+    return this.#holding.signal;
+  }
+
+  async #watch(): Promise<void> {
+    const { key, signal } = this;
+    for (let seen = this.revision; !signal.aborted; ) {
+      if (await deletion(this.#store, key, [key], seen, signal)) break;
+      // The history is compacted, so only a read can tell.
+      const read = await persist(this.#store, signal, () => this.#store.kv.range({ key, signal }));
+      if (read?.keyValues[0]?.createRevision !== this.revision) break;
+      seen = read.revision;
+    }
+    if (!signal.aborted) this.#deleted();
+  }
+
+  #deleted(): void {
+    this.#deletion ??= new StoreError('lock-lost', 'rejected', `${this.key} was deleted`);
+    this.#holding?.abort(this.#deletion);
+  }
+
+  async #leave(): Promise<void> {
+    const store = this.#store;
+    const lease = this.#lease;
+    const lost = reasonOf(lease.granted.signal);
+    this.#endedBy = lost ?? reasonOf(store.closing) ?? RELEASED;
+    this.#stopGuard?.();
+    this.#forget?.();
+    lease.granted.stopKeepAlive();
+    // A listener of the signal may call release() again, before this call has returned its promise.
+    this.#released = Promise.resolve();
+    this.#holding?.abort(this.#endedBy);
+    this.#holding?.end();
+    if (lost !== undefined) return;
+    try {
+      const request = { success: [{ requestDeleteRange: { key: this.#keyBytes } }] };
+      const [result] = (await lease.unlessLost(BasicStore.backendOf(store).txn(request, NO_LIMIT))).results;
+      if (result?.kind === 'delete' && result.deleted > 0) {
+        if (LeasePool.of(store).giveBack(lease)) return;
+      } else if (!lease.granted.signal.aborted) this.#deleted();
+    } catch {
+      // The deletion may still be on its way, so the key must not be used again.
+    }
+    await discard(store, lease);
+  }
+}
+
+function reasonOf(signal: AbortSignal): unknown {
+  return signal.aborted ? signal.reason : undefined;
+}
+
+/** Revokes a lease that may have a key. Tries until the lease has expired or the store is closed, and never rejects. */
+export async function discard(store: BasicStore, { granted }: PooledLease): Promise<void> {
+  granted.stopKeepAlive();
+  const ends = linked(granted.signal, store.closed);
+  try {
+    await persist(store, ends.signal, () => store.leases.revoke(granted.id, { signal: ends.signal }));
+  } catch {
+    // The lease has already ended, so there is nothing to revoke.
+  } finally {
+    ends.end();
+  }
+}
+
+/**
+ * Returns true once one of `keys` is deleted after the revision `seen`. Returns false if the signal is aborted first, or if that revision
+ * is compacted. Several keys must begin with `prefix`.
+ */
+export async function deletion(
+  store: BasicStore,
+  prefix: string,
+  keys: readonly string[],
+  seen: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const [key = '', second] = keys;
+  const options = { ...(second === undefined ? { key } : { prefix }), startRevision: seen + 1, noPut: true, signal };
+  try {
+    for await (const { keyValue } of store.watch(options)) if (keys.includes(textOf(keyValue.key))) return true;
+  } catch (error) {
+    if (!isCompacted(error)) throw error;
+  }
+  return false;
+}
+
+export function isCompacted(error: unknown): boolean {
+  return error instanceof StoreError && error.code === 'compacted';
+}

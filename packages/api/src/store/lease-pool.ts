@@ -1,0 +1,139 @@
+/**
+ * Lends leases to locks, and takes them back for the next lock. A free lock then needs no grant, only a put and a delete.
+ *
+ * A lease comes back only if it has no key, and if every write with that lease was answered. Any other lease is revoked, so that a delayed
+ * write cannot land in a later hold.
+ *
+ * An idle lease is not renewed and does not keep the process alive. It is lent again only until its next renewal would be due, so a hold
+ * always survives a pause of two thirds of its TTL.
+ */
+import type { CallOptions } from '../arguments/call-options.js';
+import { systemClock } from '../common/clock.js';
+import { StoreError } from '../common/errors.js';
+import type { Backend, GrantedLease } from './backend.js';
+import { BasicStore } from './basic-store.js';
+
+/** Milliseconds between two sweeps. A sweep revokes the leases that have been idle since the sweep before. */
+const SWEEP_MS = 3_000;
+/** Longest time that close() waits for the revocation of idle leases, in milliseconds. They expire anyway. */
+const CLOSING_MS = 250;
+
+export class PooledLease {
+  readonly granted: GrantedLease;
+  /** The TTL that was requested, in seconds. The store may have granted more. */
+  readonly askedSeconds: number;
+  /** The lease's ID in hexadecimal digits. */
+  readonly digits: string;
+  /** Whether a sweep has found the lease idle since it was last lent. */
+  isSwept = false;
+  #interrupt: ((reason: unknown) => void) | undefined;
+
+  constructor(granted: GrantedLease, askedSeconds: number) {
+    this.granted = granted;
+    this.askedSeconds = askedSeconds;
+    this.digits = granted.id.toString(16);
+    granted.signal.addEventListener('abort', () => this.#interrupt?.(granted.signal.reason), { once: true });
+  }
+
+  /** Waits for the one request under way, and rejects if the lease is lost first. This is cheaper than a signal for each request. */
+  unlessLost<Result>(request: Promise<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#interrupt = reject;
+      request.then(resolve, reject);
+    });
+  }
+}
+
+const POOLS = new WeakMap<BasicStore, LeasePool>();
+
+export class LeasePool {
+  readonly #store: BasicStore;
+  readonly #backend: Backend;
+  /** The idle leases by their `askedSeconds`. The most recently used lease is last. */
+  readonly #idle = new Map<number, PooledLease[]>();
+  #stopSweep: (() => void) | undefined;
+
+  private constructor(store: BasicStore) {
+    this.#store = store;
+    this.#backend = BasicStore.backendOf(store);
+    store.hold(async () => {
+      this.#stopSweep?.();
+      const revoked = this.#revokeIdle(() => true, { deadlineMs: CLOSING_MS });
+      // A test may close a test store that it has paused, in which neither responses nor deadlines arrive.
+      if (store.clock === systemClock) await revoked;
+    });
+  }
+
+  static of(store: BasicStore): LeasePool {
+    const pool = POOLS.get(store) ?? new LeasePool(store);
+    POOLS.set(store, pool);
+    return pool;
+  }
+
+  /** Lends an idle lease, if there is one with this TTL. */
+  take(ttlSeconds: number): PooledLease | undefined {
+    const idle = this.#idle.get(ttlSeconds);
+    for (let lease = idle?.pop(); lease !== undefined; lease = idle?.pop()) {
+      if (lease.granted.resumeKeepAlive()) return lease;
+      void this.#revoke(lease, {});
+    }
+    return undefined;
+  }
+
+  /** Lends a new lease. */
+  async grant(ttlSeconds: number, signal: AbortSignal): Promise<PooledLease> {
+    try {
+      return new PooledLease(
+        await this.#backend.leases.grant(ttlSeconds, { id: 0n, keepAlive: true, signal }),
+        ttlSeconds,
+      );
+    } catch (error) {
+      // The idle leases may be what brings this user to the limit of leases.
+      const isRefused = error instanceof StoreError && error.kind === 'invalid';
+      if (!isRefused || (await this.#revokeIdle(() => true, { signal })) === 0) throw error;
+      return await this.grant(ttlSeconds, signal);
+    }
+  }
+
+  /** Takes back a lease whose renewals have been stopped. Returns false if the store is closing: the caller must then revoke the lease. */
+  giveBack(lease: PooledLease): boolean {
+    if (this.#store.closing.aborted) return false;
+    lease.isSwept = false;
+    const idle = this.#idle.get(lease.askedSeconds);
+    if (idle === undefined) this.#idle.set(lease.askedSeconds, [lease]);
+    else idle.push(lease);
+    this.#sweepLater();
+    return true;
+  }
+
+  #sweepLater(): void {
+    this.#stopSweep ??= this.#store.clock.after(SWEEP_MS, () => this.#sweep(), true);
+  }
+
+  #sweep(): void {
+    this.#stopSweep = undefined;
+    void this.#revokeIdle(({ isSwept }) => isSwept, {});
+    for (const idle of this.#idle.values()) for (const lease of idle) lease.isSwept = true;
+    if (this.#idle.size > 0) this.#sweepLater();
+  }
+
+  /** Removes the chosen leases at once. Resolves with their number when they are revoked. */
+  async #revokeIdle(isChosen: (lease: PooledLease) => boolean, call: CallOptions): Promise<number> {
+    const chosen = [...this.#idle.values()].flat().filter(isChosen);
+    for (const [ttlSeconds, idle] of this.#idle) {
+      const kept = idle.filter((lease) => !isChosen(lease));
+      if (kept.length > 0) this.#idle.set(ttlSeconds, kept);
+      else this.#idle.delete(ttlSeconds);
+    }
+    await Promise.all(chosen.map((lease) => this.#revoke(lease, call)));
+    return chosen.length;
+  }
+
+  async #revoke({ granted }: PooledLease, call: CallOptions): Promise<void> {
+    try {
+      if (!granted.signal.aborted) await this.#backend.leases.revoke(granted.id, call);
+    } catch {
+      // The lease has no keys, and expires by itself.
+    }
+  }
+}

@@ -1,0 +1,195 @@
+/** Tests locks under faults: outages, closed stores, lost responses, and what can happen to a reused lease. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { type TestContext, test } from 'node:test';
+import { promisify } from 'node:util';
+import { Store, StoreError } from '@quorate/api';
+import { connect } from '@quorate/client';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { QUORATE_ETCD } from '@quorate/testkit';
+import { openClients } from '../stores.js';
+
+function sleep(store: TestStore, delayMs: number): Promise<void> {
+  return new Promise((resolve) => void store.clock.after(delayMs, resolve));
+}
+
+/** Makes the store's next transaction fail with an unknown outcome. Returns a function that delivers the transaction after all. */
+function delayNextWrite(t: TestContext, store: Store): () => Promise<unknown> {
+  const backend = Store.backendOf(store);
+  const send = backend.txn.bind(backend);
+  let delayed: Parameters<typeof send>[0] | undefined;
+  const lose: typeof send = (request) => {
+    delayed = request;
+    return Promise.reject(new StoreError('outcome-unknown', 'unknown', 'the connection was lost'));
+  };
+  t.mock.method(backend, 'txn', lose, { times: 1 });
+  return () => send(delayed ?? assert.fail('nothing was written'), {});
+}
+
+test('work that outlives its store rejects if the lock may have passed to another process', async () => {
+  for (const [workMs, outcome] of [
+    [1_000, 'done'],
+    [20_000, 'lock-lost'],
+  ] as const) {
+    const other = testStore();
+    const store = other.another();
+    const working = store
+      .lock('a', () => sleep(other, workMs))
+      .then(
+        () => 'done',
+        (error: StoreError) => error.kind,
+      );
+    await other.clock.advance(10);
+    await store.close();
+    const next = other.lock('a', () => {});
+    await other.clock.advance(30_000);
+    await next;
+    assert.equal(await working, outcome);
+  }
+});
+
+test('short work rejects if its key was deleted or its lease was revoked', async () => {
+  const store = testStore();
+  await assert.rejects(
+    store.lock('a', ({ key }) => store.kv.delete(key)),
+    { kind: 'lock-lost' },
+  );
+  await assert.rejects(
+    store.lock('a', ({ key }) => store.leases.revoke(BigInt(`0x${key.slice('a/'.length)}`))),
+    { kind: 'lock-lost' },
+  );
+});
+
+test('a holder notices the deletion of its key after a compaction', async () => {
+  const store = testStore();
+  const held = await store.lock('a');
+  await store.kv.put('other', '');
+  await store.kv.compact((await store.kv.put('other', '')).revision);
+  await store.clock.advance(2_000);
+  assert.equal(held.signal.aborted, false);
+  await store.kv.delete(held.key);
+  await store.clock.advance(0);
+  assert.equal(held.signal.aborted, true);
+});
+
+test('a lock waits through an outage until its deadline, unless it tries once', async (t) => {
+  const store = testStore();
+  const down = t.mock.method(Store.backendOf(store).leases, 'grant', () =>
+    Promise.reject(new StoreError('outcome-unknown', 'unknown', 'the connection was lost')),
+  );
+  await assert.rejects(store.lock('a', { waitMs: 0 }), { kind: 'unavailable' });
+  await assert.rejects(store.barrier('a', { count: 1, waitMs: 0 }), { kind: 'unavailable' });
+  const late = assert.rejects(store.lock('a', { deadlineMs: 30_000 }), { code: 'timeout', outcome: 'rejected' });
+  const waiting = [
+    store.lock('a', () => {}),
+    store.lock('b', { waitMs: 0, deadlineMs: 90_000 }),
+    store.semaphore('c', { count: 2, deadlineMs: 90_000 }),
+    store.barrier('d', { count: 1 }),
+  ];
+  await store.clock.advance(60_000);
+  await late;
+  down.mock.restore();
+  await store.clock.advance(6_000);
+  await Promise.all(waiting);
+});
+
+test('a lock that tries once does not wait for its idle lease to expire in an outage', async (t) => {
+  const store = testStore();
+  const options = { ttlMs: 3_600_000, waitMs: 0 };
+  await store.lock('a', options, () => {});
+  delayNextWrite(t, store);
+  t.mock.method(store.leases, 'revoke', () => Promise.reject(new StoreError('no-leader', 'rejected', 'no leader')));
+  await Promise.all([assert.rejects(store.lock('a', options), { kind: 'unavailable' }), store.clock.advance(200)]);
+  await store.close();
+});
+
+test('a delayed release does not end a later hold, and a delayed arrival blocks nobody', async (t) => {
+  const store = testStore();
+  const first = await store.lock('a');
+  const release = delayNextWrite(t, store);
+  await first.release();
+  const second = await store.lock('a', { waitMs: 0 });
+  await release();
+  await store.kv.put('fenced', '', { fence: second });
+  await second.release();
+
+  const arrive = delayNextWrite(t, store);
+  const third = store.lock('a', { waitMs: 0, deadlineMs: 1_000 }, () => {});
+  await store.clock.advance(1_000);
+  await third;
+  await assert.rejects(arrive(), { code: 'lease-not-found' });
+});
+
+test('a hold with a reused lease has its own fence, signal and release', async () => {
+  const store = testStore();
+  const first = await store.lock('a');
+  await first.release();
+  const second = await store.lock('a');
+  assert.equal(second.key, first.key);
+  await first.release();
+  await assert.rejects(store.kv.put('b', '', { fence: first }), { kind: 'lock-lost' });
+  await store.clock.advance(60_000);
+  await store.kv.put('b', '', { fence: second });
+  const copy = { ...second };
+  assert.deepEqual([first.signal.aborted, copy.signal.aborted], [true, false]);
+  await copy[Symbol.asyncDispose]();
+  assert.equal(copy.signal.aborted, true);
+});
+
+test('a hold survives a pause of half its TTL, however long its lease was idle', async () => {
+  for (const idleMs of [0, 1_900, 2_900, 5_000]) {
+    const store = testStore();
+    await store.lock('a', { ttlMs: 6_000 }, () => {});
+    await store.clock.advance(idleMs);
+    const held = await store.lock('a', { ttlMs: 6_000 });
+    store.pause();
+    await store.clock.advance(3_000);
+    store.resume();
+    await store.clock.advance(10_000);
+    assert.equal(held.signal.aborted, false);
+  }
+});
+
+test('idle leases are replaced if revoked, and revoked if unused', async () => {
+  const store = testStore();
+  const options = { ttlMs: 3_600_000, waitMs: 0 };
+  await store.lock('a', options, () => {});
+  for (const lease of await store.leases.list()) await store.leases.revoke(lease);
+  await store.lock('a', options, () => {});
+  assert.equal((await store.leases.list()).length, 1);
+  await store.clock.advance(6_000);
+  assert.deepEqual(await store.leases.list(), []);
+});
+
+test('idle leases make way at the limit of leases', async (t) => {
+  const store = testStore();
+  const { leases } = Store.backendOf(store);
+  const grant = leases.grant.bind(leases);
+  t.mock.method(leases, 'grant', async (...given: Parameters<typeof grant>) => {
+    if ((await store.leases.list()).length > 0) throw new StoreError('invalid-argument', 'invalid', 'too many leases');
+    return await grant(...given);
+  });
+  for (const ttlMs of [10_000, 20_000]) await store.lock('a', { ttlMs }, () => {});
+  await store.lock('a');
+  await assert.rejects(store.lock('b'), { message: 'too many leases' });
+});
+
+test('close() leaves no idle lease, and an idle lease keeps no process alive', async (t) => {
+  const opened = await openClients(QUORATE_ETCD);
+  t.after(() => opened.close());
+  const store = await connect(opened.endpoints);
+  await Promise.all(['a', 'b'].map((name) => store.lock(name, () => {})));
+  await store.close();
+  assert.deepEqual(await opened.store.leases.list(), []);
+
+  const program = `
+    const { connect } = await import('${import.meta.resolve('@quorate/client')}');
+    const store = await connect('${opened.endpoints.join()}');
+    const timers = () => process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length;
+    const before = timers();
+    await store.lock('a', () => {});
+    console.log(timers() - before);
+    await store.close();`;
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program]);
+  assert.equal(stdout.trim(), '0');
+});
