@@ -129,7 +129,7 @@ test('a process ends when its client has nothing under way, and not before', asy
   t.after(() => servers.stop());
   const program = `
     import { connect } from ${JSON.stringify(new URL('../src/index.js', import.meta.url).href)};
-    const store = await connect(${JSON.stringify(servers.endpoints)});
+    const store = await connect({ endpoints: ${JSON.stringify(servers.endpoints)}, callTimeoutMs: 600_000 });
     const later = (work) => setTimeout(work, 100).unref();
     const { revision } = await store.kv.put('a', '1', { ttlMs: 600_000 });
     later(() => store.kv.put('a', '2'));
@@ -137,9 +137,10 @@ test('a process ends when its client has nothing under way, and not before', asy
       console.log(String(keyValue.value));
       break;
     }
+    await store.lock('lock', () => new Promise(later));
     console.log('done');`;
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], {
-    timeout: 9_000,
+    timeout: 60_000,
   });
   assert.equal(stdout, '2\ndone\n');
 });

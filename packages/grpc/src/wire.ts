@@ -6,6 +6,8 @@ export { BlockCache } from './hpack/block-cache.js';
 export { ENTRY_OVERHEAD_BYTES, HpackDecoder, TABLE_BYTES_DEFAULT } from './hpack/decoder.js';
 export { pushInteger, pushString } from './hpack/encoder.js';
 export { STATIC_ENTRIES } from './hpack/static-table.js';
+export { CallQueue } from './http2/call-queue.js';
+export { CallTable } from './http2/call-table.js';
 export { ControlWriter, PING_BYTES } from './http2/control-writer.js';
 export { FrameReader, type FrameSink } from './http2/frame-reader.js';
 export { OpenBlock } from './http2/open-block.js';

@@ -22,7 +22,7 @@ describe('the table of calls', () => {
     const step = fc.record({ isEnd: fc.boolean(), id });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
-        const table = new CallTable();
+        const table = new CallTable<ServerCall>();
         const model = new Map<number, ServerCall>();
         for (const { isEnd, id: at } of steps) {
           if (isEnd) {
@@ -51,7 +51,7 @@ describe('the queue of calls', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const calls = Array.from({ length: 8 }, (_, n) => callOf(2 * n + 1));
-        const queue = new CallQueue();
+        const queue = new CallQueue<ServerCall>();
         const model = new Set<ServerCall>();
         for (const { isEnd, at } of steps) {
           const call = calls[at] as ServerCall;

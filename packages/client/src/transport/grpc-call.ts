@@ -60,8 +60,12 @@ export class GrpcCall implements Interruptible, MessageSink {
   readonly request: Request;
   /** The stream's id, or 0 until the headers have been written. */
   id = 0;
-  /** Bytes that the server allows on this stream. */
-  sendWindow = 0;
+  /** The stream's send window minus the server's initial window size, in bytes. */
+  sendCredit = 0;
+  /** The call's place in the queue of calls that wait for a stream. */
+  isReady = false;
+  readyPrevious: GrpcCall | undefined;
+  readyNext: GrpcCall | undefined;
   /** Frames that wait to be written, and their total size. */
   readonly outbox: Uint8Array[] = [];
   queuedBytes = 0;

@@ -5,6 +5,8 @@
  * together. Until that moment a call can be canceled without a trace, so a request whose lease has expired never leaves the process.
  */
 import {
+  CallQueue,
+  CallTable,
   ConnectionError,
   ErrorCode,
   Flag,
@@ -26,9 +28,9 @@ const NO_BYTES = new Uint8Array(0);
 
 export class Sender {
   /** Calls whose headers have been written, by stream id. */
-  readonly streams: Map<number, GrpcCall> = new Map();
+  readonly streams: CallTable<GrpcCall> = new CallTable();
   /** Calls that have no stream yet, oldest first. */
-  readonly queued: Set<GrpcCall> = new Set();
+  readonly queued: CallQueue<GrpcCall> = new CallQueue();
   nextStreamId = 1;
   readonly #output: Output;
   readonly #encoder: RequestEncoder;
@@ -48,7 +50,14 @@ export class Sender {
 
   /** Whether any call has something to send. */
   get hasWork(): boolean {
-    return this.queued.size > 0 || this.#sending.size > 0;
+    return this.queued.first !== undefined || this.#sending.size > 0;
+  }
+
+  /** Returns every call, as a copy. */
+  all(): readonly GrpcCall[] {
+    const calls = [...this.streams.all()];
+    for (let call = this.queued.first; call !== undefined; call = call.readyNext) calls.push(call);
+    return calls;
   }
 
   /** Notes that a call with a stream has more to send. */
@@ -67,16 +76,16 @@ export class Sender {
     if (streamsMax !== undefined) this.#streamsMax = streamsMax;
     if (initialWindowBytes === undefined) return;
     // A new initial size also moves the windows of open streams, possibly below zero (RFC 9113 6.9.2).
-    const change = initialWindowBytes - this.#initialWindow;
-    for (const call of this.streams.values()) call.sendWindow = widened(call.sendWindow, change);
     this.#initialWindow = initialWindowBytes;
+    checkWindow(initialWindowBytes + this.streams.highestCredit());
   }
 
   /** Applies a WINDOW_UPDATE. Stream 0 stands for the connection. */
   widen(streamId: number, bytes: number): void {
     const call = this.streams.get(streamId);
-    if (streamId === 0) this.#window = widened(this.#window, bytes);
-    else if (call !== undefined) call.sendWindow = widened(call.sendWindow, bytes);
+    if (streamId === 0) this.#window += bytes;
+    else if (call !== undefined) call.sendCredit += bytes;
+    checkWindow(call === undefined ? this.#window : this.#initialWindow + call.sendCredit);
   }
 
   /** Frames as much as the server allows and one write holds. */
@@ -88,7 +97,7 @@ export class Sender {
       call.request.limits.check(nowMs);
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
     }
-    for (const call of this.queued) {
+    for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
       if (this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
       call.request.limits.check(nowMs);
       if (call.isOver) continue;
@@ -100,9 +109,8 @@ export class Sender {
   #open(call: GrpcCall, nowMs: number): void {
     this.queued.delete(call);
     call.id = this.nextStreamId;
-    call.sendWindow = this.#initialWindow;
     this.nextStreamId += 2;
-    this.streams.set(call.id, call);
+    this.streams.add(call);
     let rest = this.#encoder.encode(call.request, call.request.limits.deadlineMs - nowMs);
     let type: number = FrameType.headers;
     while (rest.length > FRAME_BYTES_DEFAULT) {
@@ -117,13 +125,13 @@ export class Sender {
   #writeData(call: GrpcCall): boolean {
     const { outbox } = call;
     for (let first = outbox[0]; first !== undefined; first = outbox[0]) {
-      const bytes = Math.min(first.length, FRAME_BYTES_DEFAULT, call.sendWindow, this.#window);
+      const bytes = Math.min(first.length, FRAME_BYTES_DEFAULT, this.#initialWindow + call.sendCredit, this.#window);
       if (bytes <= 0 || this.#roomBytes <= 0) return false;
       const isWhole = bytes === first.length;
       if (isWhole) outbox.shift();
       else outbox[0] = first.subarray(bytes);
       call.queuedBytes -= bytes;
-      call.sendWindow -= bytes;
+      call.sendCredit -= bytes;
       this.#window -= bytes;
       call.isLocalClosed = call.isEnding && outbox.length === 0;
       const flags = call.isLocalClosed ? Flag.endStream : Flag.none;
@@ -147,7 +155,6 @@ export class Sender {
   }
 }
 
-function widened(window: number, bytes: number): number {
-  if (window + bytes > WINDOW_BYTES_MAX) throw new ConnectionError(ErrorCode.flowControlError, 'a window above 2^31-1');
-  return window + bytes;
+function checkWindow(bytes: number): void {
+  if (bytes > WINDOW_BYTES_MAX) throw new ConnectionError(ErrorCode.flowControlError, 'a window above 2^31-1');
 }

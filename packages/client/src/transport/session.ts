@@ -245,7 +245,7 @@ export class Session implements Carrier {
   #goneAway(lastStreamId: number, reason: string): void {
     this.#state = 'retired';
     this.#problem = new Error(reason);
-    for (const call of this.#calls()) if (call.id === 0 || call.id > lastStreamId) call.refuse(reason);
+    for (const call of this.#sender.all()) if (call.id === 0 || call.id > lastStreamId) call.refuse(reason);
     if (this.#callCount === 0) this.destroy();
   }
 
@@ -258,10 +258,6 @@ export class Session implements Carrier {
     // The process must live until the `close` event, for which Client.close() waits.
     this.#socket.ref();
     this.#socket.destroy();
-    for (const call of this.#calls()) call.lose(problem.message, problem);
-  }
-
-  #calls(): readonly GrpcCall[] {
-    return [...this.#sender.streams.values(), ...this.#sender.queued];
+    for (const call of this.#sender.all()) call.lose(problem.message, problem);
   }
 }

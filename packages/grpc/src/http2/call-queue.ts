@@ -5,14 +5,20 @@
  * Removing a call clears its links, so that it cannot keep other calls from being garbage collected. A Set is not used because it would
  * delay the collection of removed calls; call-table.ts explains why.
  */
-import type { ServerCall } from '../grpc/call.js';
 
-export class CallQueue {
-  first: ServerCall | undefined = undefined;
-  #last: ServerCall | undefined = undefined;
+export interface Queueable<Call> {
+  /** Whether the call is in a queue. */
+  isReady: boolean;
+  readyPrevious: Call | undefined;
+  readyNext: Call | undefined;
+}
+
+export class CallQueue<Call extends Queueable<Call>> {
+  first: Call | undefined = undefined;
+  #last: Call | undefined = undefined;
 
   /** Appends a call that is not in a queue yet. */
-  add(call: ServerCall): void {
+  add(call: Call): void {
     if (call.isReady) return;
     call.isReady = true;
     call.readyPrevious = this.#last;
@@ -21,7 +27,7 @@ export class CallQueue {
     this.#last = call;
   }
 
-  delete(call: ServerCall): void {
+  delete(call: Call): void {
     if (!call.isReady) return;
     const { readyPrevious, readyNext } = call;
     if (readyPrevious === undefined) this.first = readyNext;

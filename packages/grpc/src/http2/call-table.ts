@@ -6,7 +6,13 @@
  * table, and each discarded table points to its successor. Minor GCs treat the old generation as alive, so one discarded table there keeps
  * all later tables and their calls alive. Until the next full GC, minor GCs must copy those finished calls instead of freeing them.
  */
-import type { ServerCall } from '../grpc/call.js';
+
+/** A call of the server or of the client. */
+export interface StreamState {
+  readonly id: number;
+  /** The stream's send window minus the peer's initial window size, in bytes. */
+  readonly sendCredit: number;
+}
 
 /** Initial number of slots. The slot count is always a power of two. */
 const SLOTS_MIN = 8;
@@ -20,8 +26,8 @@ const SLOTS_MIN = 8;
 const FACTOR = Math.floor(Math.random() * 0x80000000) * 2 + 1;
 const HASH_BITS = 32;
 
-export class CallTable {
-  #slots: (ServerCall | undefined)[] = emptySlots(SLOTS_MIN);
+export class CallTable<Call extends StreamState> {
+  #slots: (Call | undefined)[] = emptySlots(SLOTS_MIN);
   /** Number of bits by which a hash is shifted right to get a slot index. */
   #shift = HASH_BITS - Math.log2(SLOTS_MIN);
   #count = 0;
@@ -30,12 +36,12 @@ export class CallTable {
     return this.#count;
   }
 
-  get(streamId: number): ServerCall | undefined {
+  get(streamId: number): Call | undefined {
     return this.#slots[this.#find(streamId)];
   }
 
   /** Adds a call. The table must not contain its id. */
-  add(call: ServerCall): void {
+  add(call: Call): void {
     if ((this.#count + 1) * 2 > this.#slots.length) this.#grow();
     this.#slots[this.#find(call.id)] = call;
     this.#count += 1;
@@ -50,7 +56,7 @@ export class CallTable {
     for (let slot = (gap + 1) & mask; slots[slot] !== undefined; slot = (slot + 1) & mask) {
       // Move this call back into the freed slot (`gap`), unless its hash points to a slot after the gap. A lookup for such a call would
       // start after the gap and miss it.
-      const distance = (slot - this.#home((slots[slot] as ServerCall).id)) & mask;
+      const distance = (slot - this.#home((slots[slot] as Call).id)) & mask;
       if (distance < ((slot - gap) & mask)) continue;
       slots[gap] = slots[slot];
       gap = slot;
@@ -59,7 +65,7 @@ export class CallTable {
   }
 
   /** Returns the calls sorted by stream id. The result is a copy, so calls may end during iteration. */
-  all(): readonly ServerCall[] {
+  all(): readonly Call[] {
     const calls = this.#slots.filter((call) => call !== undefined);
     return calls.toSorted((a, b) => a.id - b.id);
   }
@@ -94,6 +100,6 @@ export class CallTable {
   }
 }
 
-function emptySlots(length: number): (ServerCall | undefined)[] {
+function emptySlots<Call>(length: number): (Call | undefined)[] {
   return Array.from<undefined>({ length }).fill(undefined);
 }

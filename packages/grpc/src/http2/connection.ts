@@ -104,7 +104,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly methods: MethodTable;
   readonly pool: OutputPool;
   readonly memory: QueuedMemory;
-  readonly calls: CallTable = new CallTable();
+  readonly calls: CallTable<ServerCall> = new CallTable();
   readonly closed: ClosedStreams = new ClosedStreams();
   readonly sender: Sender;
   readonly control: ControlWriter;
@@ -140,7 +140,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Number of written bytes already added to `counters.bytesWritten`. */
   #countedBytes = 0;
   /** Calls whose response is complete but whose client has not half-closed yet. */
-  readonly #lingering = new CallQueue();
+  readonly #lingering = new CallQueue<ServerCall>();
   /**
    * Number of late RST_STREAM frames that are exempt from the rate limit. A client may reset a call just as the server ends it, so each
    * call that ends without a client reset adds one to this number.

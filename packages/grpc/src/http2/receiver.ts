@@ -22,7 +22,7 @@ const PRIORITY_BYTES = 5;
 export interface ReceiverOwner {
   readonly limits: Limits;
   readonly methods: MethodTable;
-  readonly calls: CallTable;
+  readonly calls: CallTable<ServerCall>;
   readonly closed: ClosedStreams;
   readonly sender: Sender;
   readonly control: ControlWriter;

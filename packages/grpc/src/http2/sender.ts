@@ -59,7 +59,7 @@ export class Sender implements CallSender {
   readonly #owner: SenderOwner;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder;
-  readonly #ready = new CallQueue();
+  readonly #ready = new CallQueue<ServerCall>();
   #windowBytes = INITIAL_WINDOW_BYTES;
   #peerInitialWindowBytes = INITIAL_WINDOW_BYTES;
   /**
@@ -233,7 +233,7 @@ export class Sender implements CallSender {
    * Returns the number of streams that had to be examined, so that the connection can rate-limit this work. Usually these are only the
    * streams with queued messages.
    */
-  setPeerInitialWindow(bytes: number, calls: CallTable): number {
+  setPeerInitialWindow(bytes: number, calls: CallTable<ServerCall>): number {
     const isLarger = bytes > this.#peerInitialWindowBytes;
     this.#peerInitialWindowBytes = bytes;
     let callsVisited = 0;
