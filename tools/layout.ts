@@ -31,7 +31,7 @@ const ORDER: Readonly<Record<string, string>> = {
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
     metrics run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes cli .',
-  cli: 'common connection cluster backup keys queue users certificates migrate serve etcd-command .',
+  cli: 'common connection cluster backup keys queue users certificates migrate serve etcd-command sharing .',
   testkit: 'common contracts processes . servers',
 };
 

@@ -38,8 +38,8 @@ function defaultOf({ kind, default: value }: Setting<unknown>): string {
   return value === undefined ? '' : kind.format(value);
 }
 
-/** Matches the variables that the programs read without the table of settings, such as `env['QUORATE_USER']`. */
-const VARIABLE = /(?<=\benv\[')\w+(?=')|(?<=')QUORATE_\w+(?=')/g;
+/** Matches the variables that the programs read without the table of settings, such as `env['QUORATE_USER']`, but no warning's code. */
+const VARIABLE = /(?<=\benv\[')\w+(?=')|(?<=(?<!code: )')QUORATE_\w+(?=')/g;
 
 export function variablesReport(): string {
   const lines = new Map<string, string>();

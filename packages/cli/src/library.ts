@@ -9,6 +9,8 @@ import type { ServeModules } from './serve/serve.js';
 export * from '@quorate/replica';
 export * from '@quorate/server';
 export type { CliIo } from './common/io.js';
+export { open } from './sharing/open.js';
+export type { SharedOptions, SharedStore } from './sharing/types.js';
 
 /**
  * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` loads the functions that a server

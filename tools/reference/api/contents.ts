@@ -58,6 +58,7 @@ export const PAGES: readonly Page[] = [
     sections: {
       'Opening a member': ['open', 'openStandalone'],
       'The member': ['MemberStore', 'MemberKv'],
+      'Sharing a directory': ['SharedOptions', 'SharedStore'],
       Membership: ['MemberStore.cluster', 'staticIds'],
       'Users and roles': ['MemberStore.auth'],
       Metrics: ['MemberStore.metrics'],

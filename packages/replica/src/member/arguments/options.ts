@@ -123,7 +123,7 @@ export interface Tuning {
 }
 
 export interface OpenOptions extends Partial<Tuning> {
-  /** The member's data directory, which cannot be shared. Created if missing, and locked while the member is open. */
+  /** The member's data directory. Created if missing, and locked while the member is open. */
   readonly dir: string;
   /** Addresses for traffic between members. If omitted, the member runs as a single-member cluster and opens no port. */
   readonly peer?: PeerOptions;

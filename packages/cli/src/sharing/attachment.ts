@@ -1,0 +1,143 @@
+/**
+ * Keeps a shared data directory supplied with a host, for as long as one store has it open.
+ *
+ *     attach to the host --(no host listens)--> lock the directory --(a host is starting or closing)--> pause, and begin again
+ *            |                                        |
+ *     guest, until the host has gone           host, until the store closes or the member stops
+ *
+ * The directory's lock alone elects the host. A host that is merely paused keeps that lock, so two members never run on one directory.
+ */
+import { existsSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { linked, onAbort } from '@quorate/api';
+import { type OpenOptions, QuorateError } from '@quorate/replica';
+import { DirectoryInUse } from '@quorate/replica/adapters/disk/directory-lock';
+import { memberSettings } from '@quorate/replica/member/arguments/options';
+import { unusable } from '@quorate/replica/member/interface/data-directory';
+import { openError } from '@quorate/replica/member/interface/member-errors';
+import { WAL_DIRECTORY } from '@quorate/replica/wal/format/segment';
+import { Guest } from './guest.js';
+import { Host } from './host.js';
+import { compareWithHost } from './options.js';
+import { SocketFile } from './socket-file.js';
+
+/** Longest pause between two attempts, in milliseconds. It doubles from PAUSE_MS, so that many processes do not keep colliding. */
+const PAUSE_MS = 20;
+const PAUSE_MS_MAX = 1_000;
+
+const UNSHARED_ADVICE =
+  ', which does not share it; pass `shared: true` to every open(), or use connect() if that process is a server';
+
+/** The result of an attempt. A DirectoryInUse names a host that has the lock and does not respond yet. */
+type Attempt = Host | Guest | DirectoryInUse;
+
+export class Attachment {
+  readonly file: SocketFile;
+  readonly #options: OpenOptions;
+  readonly #closing = new AbortController();
+  readonly #kept: Promise<void>;
+  #role: Host | Guest | undefined;
+
+  private constructor(options: OpenOptions, file: SocketFile, first: Host | Guest) {
+    this.file = file;
+    this.#options = options;
+    this.#kept = this.#keep(first);
+  }
+
+  /** Resolves once the directory has a host. Waits `requestTimeoutMs` for another process, and as long as it takes for its own member. */
+  static async open({ signal, ...options }: OpenOptions): Promise<Attachment> {
+    const { requestTimeoutMs } = memberSettings(options);
+    if (signal?.aborted === true) throw openError(signal.reason, signal);
+    const file = await SocketFile.of(options.dir);
+    const waiting = linked(signal, AbortSignal.timeout(requestTimeoutMs));
+    let role: Host | Guest | undefined;
+    try {
+      for (let failures = 0; role === undefined; failures += 1) {
+        const found = await attempt(options, file, waiting.signal);
+        if (!(found instanceof DirectoryInUse)) role = found;
+        else if (waiting.signal.aborted) throw signal?.reason ?? late(found, requestTimeoutMs);
+        else await pause(failures, waiting.signal);
+      }
+      if (role instanceof Guest) compareWithHost(options, role.greeting);
+      return new Attachment(options, file, role);
+    } catch (error) {
+      await role?.close();
+      file.close();
+      throw openError(error, signal);
+    } finally {
+      waiting.end();
+    }
+  }
+
+  get isHost(): boolean {
+    return this.#role instanceof Host;
+  }
+
+  /** Detaches from the host, or stops the member. Waits for a takeover that has begun. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#kept;
+  }
+
+  async #keep(first: Host | Guest): Promise<void> {
+    const { signal } = this.#closing;
+    for (let role: Host | Guest | undefined = first; role !== undefined; role = await this.#next()) {
+      const present = role;
+      this.#role = present;
+      const stop = onAbort(signal, () => void present.close());
+      const error = await present.ended;
+      stop();
+      this.#role = undefined;
+      if (error === undefined) continue;
+      this.#warn(error);
+      // Let another process try first, and avoid a busy loop if the member stops after every start.
+      await pause(Infinity, signal);
+    }
+    this.file.close();
+  }
+
+  /** Finds the next host, however long that takes: the store's calls have their own deadlines. Resolves with undefined after close(). */
+  async #next(): Promise<Host | Guest | undefined> {
+    const { signal } = this.#closing;
+    let reported = '';
+    for (let failures = 0; !signal.aborted; failures += 1) {
+      try {
+        // A new, empty store in its place would hide the loss.
+        if (!existsSync(`${this.#options.dir}/${WAL_DIRECTORY}`)) throw new Error('its data has been deleted');
+        const found = await attempt(this.#options, this.file, signal);
+        if (!(found instanceof DirectoryInUse)) return found;
+      } catch (error) {
+        if (String(error) !== reported && !signal.aborted) this.#warn(error as Error);
+        reported = String(error);
+      }
+      await pause(failures, signal);
+    }
+    return undefined;
+  }
+
+  #warn({ message }: Error): void {
+    process.emitWarning(`${this.#options.dir} has no host, so calls wait: ${message}`, { code: 'QUORATE_BACKGROUND' });
+  }
+}
+
+async function attempt(options: OpenOptions, file: SocketFile, signal: AbortSignal): Promise<Attempt> {
+  try {
+    return (await Guest.attach(file, signal)) ?? (await Host.start(options, file));
+  } catch (error) {
+    const { cause } = error as Error;
+    if (!(cause instanceof DirectoryInUse)) throw error;
+    if (cause.mayAttach) return cause;
+    throw unusable(cause, UNSHARED_ADVICE);
+  }
+}
+
+function late(cause: DirectoryInUse, timeoutMs: number): QuorateError {
+  const message = `the host has not responded within ${timeoutMs} ms (requestTimeoutMs); it is paused, busy or still starting: ${cause.message}`;
+  return new QuorateError('timeout', 'rejected', message, { cause });
+}
+
+/** Waits after a number of failed attempts, or until the signal is aborted. */
+async function pause(failures: number, signal: AbortSignal): Promise<void> {
+  const pauseMs = Math.min(PAUSE_MS * 2 ** failures, PAUSE_MS_MAX) * (0.5 + Math.random() / 2);
+  await sleep(pauseMs, undefined, { signal }).catch(() => {});
+}

@@ -1,0 +1,70 @@
+/**
+ * A guest is a store whose member runs elsewhere. Besides its client's connection, a guest keeps an idle connection to the host. The kernel
+ * closes that connection when the host dies, so no timeout has to guess at the host's death.
+ */
+import { connect, type Socket } from 'node:net';
+import { onAbort } from '@quorate/api';
+import { QuorateError } from '@quorate/replica';
+import type { Greeting } from './options.js';
+import type { SocketFile } from './socket-file.js';
+
+/** The only byte that a guest sends. A gRPC connection begins with another byte. */
+export const HELLO: number = 0x0a;
+
+export class Guest {
+  readonly greeting: Greeting;
+  /** Resolves when the host has gone, or after close(). */
+  readonly ended: Promise<void>;
+  readonly #socket: Socket;
+
+  private constructor(socket: Socket, greeting: Greeting, ended: Promise<void>) {
+    this.#socket = socket;
+    this.greeting = greeting;
+    this.ended = ended;
+  }
+
+  /** Attaches to the host. Resolves with undefined if no host listens, or if the signal is aborted before the host responds. */
+  static attach(file: SocketFile, signal: AbortSignal): Promise<Guest | undefined> {
+    return new Promise((resolve, reject) => {
+      const socket = connect({ path: file.address });
+      const ended = new Promise<void>((closed) => void socket.once('close', () => closed()));
+      let text = '';
+      socket.setEncoding('utf8').on('data', (more: string) => {
+        text += more;
+        if (!text.endsWith('\n')) return;
+        forget();
+        const greeting = parsed(text);
+        if (greeting === undefined) socket.destroy();
+        else resolve(new Guest(socket, greeting, ended));
+      });
+      // After any other error, the directory's lock shows whether there is a host.
+      socket.on('error', (error: NodeJS.ErrnoException) => {
+        if (error.code === 'EACCES') reject(denied(file, error));
+      });
+      socket.write(Uint8Array.of(HELLO));
+      const forget = onAbort(signal, () => socket.destroy());
+      void ended.then(() => {
+        forget();
+        resolve(undefined);
+      });
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#socket.destroy();
+    await this.ended;
+  }
+}
+
+function parsed(text: string): Greeting | undefined {
+  try {
+    return (JSON.parse(text) as Greeting | null) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function denied({ folder }: SocketFile, cause: Error): QuorateError {
+  const message = `${folder} belongs to another user: run all processes that share a directory as one user`;
+  return new QuorateError('permission-denied', 'rejected', message, { cause });
+}

@@ -1,0 +1,99 @@
+/** The host is the store that has locked a shared data directory. It runs the member, and serves its guests and itself at the socket. */
+import { once } from 'node:events';
+import { createServer, type Server, type Socket } from 'node:net';
+import type { OpenOptions } from '@quorate/replica';
+import { memberSettings } from '@quorate/replica/member/arguments/options';
+import { faultsTo } from '@quorate/replica/member/door';
+import { unusable } from '@quorate/replica/member/interface/data-directory';
+import { open as openMember } from '@quorate/replica/member/member';
+import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
+import { HELLO } from './guest.js';
+import { greetingOf } from './options.js';
+import type { SocketFile } from './socket-file.js';
+
+type Member = Awaited<ReturnType<typeof openMember>>;
+
+/** Milliseconds for which a closing host waits for the calls of a guest. The other guests have no host meanwhile. */
+const GRACE_MS = 1_000;
+
+export class Host {
+  /** Resolves when the directory is unlocked: with undefined after close(), with an error if the member stopped by itself. */
+  readonly ended: Promise<Error | undefined>;
+  readonly #member: Member;
+  readonly #file: SocketFile;
+  readonly #endpoint: OwnerEndpoint;
+  readonly #greeting: string;
+  readonly #server: Server = createServer((socket) => this.#accept(socket));
+  /** The connections that do not belong to the gRPC server. */
+  readonly #sockets = new Set<Socket>();
+  #stoppedServing: Promise<void> | undefined;
+
+  private constructor(member: Member, options: OpenOptions, file: SocketFile) {
+    const { electionMs, onFault } = memberSettings(options);
+    this.#member = member;
+    this.#file = file;
+    this.#endpoint = new OwnerEndpoint(member, { electionMs, onFault: faultsTo(onFault) });
+    this.#greeting = `${JSON.stringify(greetingOf(options))}\n`;
+    member.door.onStop(() => void this.#stopServing());
+    // The guests learn of the end only now, because they could not have locked the directory earlier.
+    this.ended = member.stopped.then(async (error) => {
+      for (const socket of this.#sockets) socket.destroy();
+      await this.#stopServing();
+      return error;
+    });
+  }
+
+  /** Opens the member. Rejects like open() if the directory is in use. */
+  static async start(options: OpenOptions, file: SocketFile): Promise<Host> {
+    const host = new Host(await openMember(options, { mayAttach: true }), options, file);
+    try {
+      await host.#listen();
+      return host;
+    } catch (error) {
+      await host.close();
+      throw unusable(error);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#stopServing();
+    await this.#member.close();
+    await this.ended;
+  }
+
+  async #listen(): Promise<void> {
+    this.#file.makeFolder();
+    // Without `exclusive`, node:cluster would listen in its primary process, and the socket would outlive this worker.
+    this.#server.listen({ path: this.#file.address, exclusive: true });
+    await once(this.#server, 'listening');
+    // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
+    this.#server.on('error', () => {});
+  }
+
+  #accept(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.on('error', () => socket.destroy());
+    socket.once('close', () => this.#sockets.delete(socket));
+    socket.once('data', (head: Buffer) => {
+      if (head[0] === HELLO) {
+        socket.write(this.#greeting);
+      } else {
+        this.#sockets.delete(socket);
+        this.#endpoint.accept(socket, head);
+      }
+    });
+  }
+
+  /** Removes the socket and finishes the calls in progress. This must begin before the member unlocks the directory for the next host. */
+  #stopServing(): Promise<void> {
+    if (this.#stoppedServing !== undefined) return this.#stoppedServing;
+    this.#server.close();
+    try {
+      this.#file.removeFolder();
+    } catch {
+      // The next host removes the folder, or reports why it cannot.
+    }
+    this.#stoppedServing = this.#endpoint.close(GRACE_MS);
+    return this.#stoppedServing;
+  }
+}

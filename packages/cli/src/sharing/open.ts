@@ -1,0 +1,45 @@
+/** The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller asks for it. */
+import type { Store } from '@quorate/api';
+import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
+import { DirectoryInUse } from '@quorate/replica/adapters/disk/directory-lock';
+import { checks } from '@quorate/replica/member/arguments/kinds';
+import { unusable } from '@quorate/replica/member/interface/data-directory';
+import type { SharedOptions, SharedStore } from './types.js';
+
+const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
+
+/**
+ * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a single-member cluster,
+ * creates a cluster with the members listed in `cluster`, or joins an existing cluster through `join`.
+ *
+ * With `shared: true`, several processes of one machine can open the same directory.
+ */
+export function open(options: SharedOptions): Promise<SharedStore>;
+export function open(options: ClusterOptions & { readonly shared?: false }): Promise<MemberStore>;
+export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared: boolean }): Promise<Store>;
+export function open(options: ClusterOptions): Promise<MemberStore>;
+export async function open(options: ClusterOptions & { readonly shared?: boolean }): Promise<Store> {
+  const { shared, own } = split(options);
+  if (shared === true) {
+    const { openShared } = await import('./shared-store.js');
+    return await openShared(own);
+  }
+  try {
+    return await openAlone(own);
+  } catch (error) {
+    const { cause } = error as Error;
+    throw cause instanceof DirectoryInUse ? unusable(cause, SHARING_ADVICE) : error;
+  }
+}
+
+function split(options: ClusterOptions & { readonly shared?: boolean }): {
+  readonly shared: boolean | undefined;
+  readonly own: ClusterOptions;
+} {
+  // The member's own checks explain an argument that is no object.
+  if (typeof options !== 'object' || options === null || !('shared' in options)) {
+    return { shared: false, own: options };
+  }
+  const { shared, ...own } = options;
+  return { shared: checks.optional(checks.flag)('shared', shared), own };
+}

@@ -1,0 +1,69 @@
+/** Checks the options of a shared store, and compares them with the options of its host. */
+import type { ClusterOptions, OpenOptions } from '@quorate/replica';
+import { invalidArgument } from '@quorate/replica/member/arguments/kinds';
+import { type MemberSettings, memberSettings, openOptions } from '@quorate/replica/member/arguments/options';
+import { unusable } from '@quorate/replica/member/interface/data-directory';
+import { absolute } from '@quorate/replica/member/start/open-directory';
+import type { SharedOptions } from './types.js';
+
+const NO_CLUSTER = 'a shared store belongs to no cluster; run servers, and use connect()';
+
+const REFUSED: Readonly<Record<Exclude<keyof OpenOptions, keyof SharedOptions>, string>> = {
+  auth: 'every process that can open the directory has every permission; for users, run a server',
+  clientAddress: NO_CLUSTER,
+  clientUrls: NO_CLUSTER,
+  cluster: NO_CLUSTER,
+  forceNewCluster: NO_CLUSTER,
+  join: NO_CLUSTER,
+  locate: NO_CLUSTER,
+  peer: NO_CLUSTER,
+  priority: NO_CLUSTER,
+  tls: NO_CLUSTER,
+};
+
+/** The options that decide which data the store keeps. A different value would take effect at a takeover, which may come as a surprise. */
+const COMPARED = [
+  'quotaBytes',
+  'historyMode',
+  'historyRetentionMs',
+  'historyRetentionRevisions',
+  'historyBytesMax',
+  'clusterVersionMax',
+] as const;
+
+/** The host's description of itself, which it sends to each process that attaches. Processes of other releases read it too. */
+export type Greeting = { readonly pid: number } & Pick<MemberSettings, 'name' | (typeof COMPARED)[number]>;
+
+/** Returns a checked copy of the options. The copy's `dir` is absolute, because the working directory may change before a takeover. */
+export function sharedOptions(given: ClusterOptions): OpenOptions {
+  for (const [option, reason] of Object.entries(REFUSED)) {
+    if (given[option as keyof typeof REFUSED] === undefined) continue;
+    throw invalidArgument(`${option} cannot be combined with shared: ${reason}`);
+  }
+  const options = openOptions(given as OpenOptions);
+  return { ...options, dir: absolute(options.dir) };
+}
+
+export function greetingOf(options: OpenOptions): Greeting {
+  const settings = memberSettings(options);
+  const compared = Object.fromEntries(COMPARED.map((option) => [option, settings[option]]));
+  return { ...compared, pid: process.pid, name: settings.name } as Greeting;
+}
+
+/**
+ * Throws if this process could never take over from the host. Other differences cause only a warning, so that processes can be restarted
+ * with new options one at a time.
+ */
+export function compareWithHost(options: OpenOptions, host: Greeting): void {
+  const own = greetingOf(options);
+  if (own.name !== host.name) {
+    const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
+    throw unusable(new Error(`it belongs to member ${owner}, and cannot be opened as ${given}`));
+  }
+  const differences = COMPARED.filter((option) => own[option] !== host[option]).map(
+    (option) => `${option} is ${host[option]} there and ${own[option]} here`,
+  );
+  if (differences.length === 0) return;
+  const text = `the options of the host (pid ${host.pid}) apply to ${options.dir}: ${differences.join('; ')}`;
+  process.emitWarning(text, { code: 'QUORATE_OPTIONS_DIFFER' });
+}

@@ -1,0 +1,53 @@
+/**
+ * The store of `open({ dir, shared: true })`: a client of the socket in the data directory.
+ *
+ * The host's own store uses the socket too. A takeover is then the same for every store, and nothing new to the client: a lost connection,
+ * after which it repeats what is safe to repeat, resumes its watches and renews its leases.
+ */
+import { Client, ClientStore } from '@quorate/client';
+import type { ClusterOptions } from '@quorate/replica';
+import { memberSettings } from '@quorate/replica/member/arguments/options';
+import { Attachment } from './attachment.js';
+import { sharedOptions } from './options.js';
+import type { SharedStore } from './types.js';
+
+/** The largest value that the client's settings allow. */
+const NO_LIMIT = 2 ** 31 - 1;
+
+class AttachedStore extends ClientStore implements SharedStore {
+  readonly #attachment: Attachment;
+  #closed: Promise<void> | undefined;
+
+  constructor(client: Client, attachment: Attachment) {
+    super(client);
+    this.#attachment = attachment;
+  }
+
+  get isHost(): boolean {
+    return this.#attachment.isHost;
+  }
+
+  override async close(...given: Parameters<ClientStore['close']>): Promise<void> {
+    // The client closes first, because it needs a host to release its locks.
+    await super.close(...given);
+    this.#closed ??= this.#attachment.close();
+    await this.#closed;
+  }
+}
+
+export async function openShared(given: ClusterOptions): Promise<SharedStore> {
+  const options = sharedOptions(given);
+  const attachment = await Attachment.open(options);
+  const client = new Client({
+    endpoints: [`unix://${attachment.file.address}`],
+    callTimeoutMs: memberSettings(options).requestTimeoutMs,
+    callsMax: NO_LIMIT,
+    // A Unix socket never breaks unnoticed. Dropping the connection to a paused host would only leave writes with an unknown outcome.
+    connectTimeoutMs: NO_LIMIT,
+    keepAliveMs: NO_LIMIT,
+    // Connecting is cheap, and a takeover is quick.
+    backoffMs: 10,
+    backoffMaxMs: 100,
+  });
+  return new AttachedStore(client, attachment);
+}

@@ -1,0 +1,34 @@
+/** The public types of `open({ dir, shared: true })`. */
+import type { Store } from '@quorate/api';
+import type { OpenOptions } from '@quorate/replica';
+
+/**
+ * The options of `open()` for a data directory that several processes of one machine share. A shared store belongs to no cluster and has
+ * no users, so it lacks the options for those.
+ */
+export interface SharedOptions
+  extends Omit<
+    OpenOptions,
+    | 'auth'
+    | 'clientAddress'
+    | 'clientUrls'
+    | 'cluster'
+    | 'forceNewCluster'
+    | 'join'
+    | 'locate'
+    | 'peer'
+    | 'priority'
+    | 'tls'
+  > {
+  /** Lets other processes open the same directory. One process runs the member, and the others attach to that process. */
+  readonly shared: true;
+}
+
+/**
+ * A store on a shared data directory. The member may run in another process, so the store lacks the calls that only a MemberStore has,
+ * such as `cluster`, `auth`, `door` and `metrics()`.
+ */
+export declare abstract class SharedStore extends Store {
+  /** Whether this store runs the member at present. Another store takes over when the host closes or its process dies. */
+  abstract readonly isHost: boolean;
+}

@@ -1,0 +1,132 @@
+/** Tests how stores of one process open a shared data directory, and what they refuse. */
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { test } from 'node:test';
+import { op } from '@quorate/api';
+import { waitUntil } from '@quorate/testkit';
+import { open } from '../../src/sharing/open.js';
+import { SocketFile } from '../../src/sharing/socket-file.js';
+import { Scene, textAt } from './support.js';
+
+test('[D2] of many stores that open an empty directory at once, one is the host and all see the same keys', async (t) => {
+  const scene = new Scene(t);
+  const stores = await Promise.all(Array.from({ length: 12 }, () => scene.open()));
+  assert.equal(stores.filter(({ isHost }) => isHost).length, 1);
+  const counts = await Promise.all(stores.map((store) => store.kv.increment('count')));
+  assert.equal(Math.max(...counts), 12);
+  assert.deepEqual(scene.warnings, []);
+});
+
+test('the last close() leaves an ordinary data directory', async (t) => {
+  const scene = new Scene(t);
+  const stores = [await scene.open(), await scene.open(), await scene.open()];
+  await stores[2]?.kv.put('a', 'b');
+  await Promise.all(stores.flatMap((store) => [store.close(), store.close()]));
+  assert.deepEqual(
+    readdirSync(scene.dir).filter((name) => /^(host|lock-)/.test(name)),
+    [],
+  );
+  await assert.rejects(async () => await stores[0]?.kv.get('a'), { code: 'stopped' });
+  const alone = await open({ dir: scene.dir, shared: false });
+  assert.equal(await textAt(alone, 'a'), 'b');
+  await alone.close();
+});
+
+test('a second open() without shared is told not to retry, and what to do', async (t) => {
+  const scene = new Scene(t);
+  const alone = await open({ dir: scene.dir });
+  const refusal = { name: 'QuorateError', code: 'data-folder', kind: 'invalid' };
+  await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /pid \d+.*pass `shared: true` to every open/ });
+  await assert.rejects(scene.open(), { ...refusal, message: /pid \d+.*does not share.*connect\(\) if .* server/ });
+  await alone.close();
+  await scene.open();
+  await assert.rejects(open({ dir: scene.dir }), { ...refusal, message: /pass `shared: true` to every open/ });
+});
+
+test('only the owner can enter the folder of the socket, whatever the umask and whatever was there', async (t) => {
+  const scene = new Scene(t);
+  const folder = path.join(scene.dir, 'host');
+  const umask = process.umask(0);
+  try {
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(path.join(folder, 'socket'), '');
+    await scene.open();
+  } finally {
+    process.umask(umask);
+  }
+  assert.equal(statSync(folder).mode & 0o777, 0o700);
+  assert.ok(statSync(path.join(folder, 'socket')).isSocket());
+});
+
+test('a foreign file in the folder of the socket is kept, and open() fails', async (t) => {
+  const scene = new Scene(t);
+  const file = path.join(scene.dir, 'host', 'notes');
+  mkdirSync(path.dirname(file), { recursive: true });
+  writeFileSync(file, '');
+  await assert.rejects(scene.open(), { code: 'data-folder', message: /not empty.*host/ });
+  assert.ok(existsSync(file));
+  await (await open({ dir: scene.dir })).close();
+});
+
+test('a path that is too long for a socket address works on Linux', {
+  skip: process.platform !== 'linux',
+}, async (t) => {
+  const scene = new Scene(t);
+  const dir = path.join(scene.root, 'a long, ünusual: name '.repeat(9));
+  const [host, guest] = [await scene.open({ dir }), await scene.open({ dir })];
+  await guest.kv.put('a', 'b');
+  await host.close();
+  assert.equal(await textAt(guest, 'a'), 'b');
+  assert.deepEqual(readdirSync(scene.root), [path.basename(dir)]);
+});
+
+test('other systems are told what they lack', async (t) => {
+  const { dir } = new Scene(t);
+  await assert.rejects(SocketFile.of(dir, 'win32'), { kind: 'invalid', message: /not work on Windows.*connect/ });
+  const long = path.join(dir, 'x'.repeat(91));
+  await assert.rejects(SocketFile.of(long, 'darwin'), { kind: 'invalid', message: /91 bytes.*symbolic link/ });
+});
+
+test('wrong options are refused before the directory is made', async (t) => {
+  const { dir } = new Scene(t);
+  const refusals: readonly [object, RegExp][] = [
+    [{ shared: 'yes' }, /^shared .*true or false/],
+    [{ dir: '' }, /^dir /],
+    [{ quotaByte: 1 }, /quotaByte/],
+    [{ heartbeatMs: 1_000 }, /^electionMs /],
+    [{ auth: { rootPassword: 'a good password' } }, /^auth cannot be combined with shared: .*run a server/],
+    [{ peer: { listen: 'localhost:0' } }, /^peer cannot be combined with shared/],
+    [{ cluster: ['localhost:1'] }, /^cluster cannot be combined with shared/],
+  ];
+  for (const [options, message] of refusals) {
+    await assert.rejects(open({ dir, shared: true, ...options }), { code: 'invalid-argument', message });
+  }
+  await assert.rejects(open({ dir, shared: true, signal: AbortSignal.abort() }), { code: 'stopped' });
+  assert.ok(!existsSync(dir));
+});
+
+test("the host's options apply: another name is refused, and another quota is reported", async (t) => {
+  const scene = new Scene(t);
+  await scene.open({ quotaBytes: 100_000_000, historyBytesMax: 0 });
+  await assert.rejects(scene.open({ name: 'b' }), { code: 'data-folder', message: /member "default".*as "b"/ });
+  await scene.open({ quotaBytes: 200_000_000, historyBytesMax: 0 });
+  await waitUntil(() => scene.warnings.length > 0);
+  assert.match(scene.warnings.join('\n'), /^[^;]*: quotaBytes is 100000000 there and 200000000 here$/);
+});
+
+test('every store has the permissions and the limits of an embedded member', async (t) => {
+  const scene = new Scene(t);
+  await (await open({ dir: scene.dir, auth: { rootPassword: 'a good password' } })).close();
+  await scene.open();
+  const guest = await scene.open();
+  await guest.lock('lock', (fence) => guest.kv.put('a', 'b', { fence }));
+  assert.equal(await textAt(guest, 'a'), 'b');
+  const puts = Array.from({ length: 200 }, (_, index) => op.put(`many/${index}`, ''));
+  await guest
+    .txn()
+    .do(...puts)
+    .commit();
+  assert.equal((await guest.kv.range({ prefix: 'many/' })).count, 200);
+  await assert.rejects(guest.kv.put('large', Buffer.alloc(1_700_000)), { code: 'request-too-large' });
+});

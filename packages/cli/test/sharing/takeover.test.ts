@@ -1,0 +1,183 @@
+/** Tests that the stores on a shared data directory go on when their host closes, dies or pauses. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { chmodSync, renameSync } from 'node:fs';
+import path from 'node:path';
+import { test } from 'node:test';
+import { Worker } from 'node:worker_threads';
+import type { StoreError } from '@quorate/api';
+import { lockDirectory } from '@quorate/replica/adapters/disk/directory-lock';
+import { waitUntil } from '@quorate/testkit';
+import { programOf, Scene, textAt } from './support.js';
+
+test('no call fails while one host after another closes', async (t) => {
+  const scene = new Scene(t);
+  const stores = await Promise.all(Array.from({ length: 4 }, () => scene.open()));
+  const open = new Set(stores);
+  let count = 0;
+  const writers = new Map(
+    stores.map((store) => {
+      const write = async (): Promise<void> => {
+        while (open.has(store)) {
+          await store.kv.increment('count');
+          count += 1;
+        }
+      };
+      return [store, Promise.all([write(), write(), write()])];
+    }),
+  );
+  const last = await scene.open();
+  while (open.size > 0) {
+    const before = count;
+    await waitUntil(() => count > before + 20);
+    const leaving = [...open].find(({ isHost }) => isHost) ?? [...open][0];
+    assert.ok(leaving !== undefined);
+    open.delete(leaving);
+    await writers.get(leaving);
+    await leaving.close();
+  }
+  assert.equal(await textAt(last, 'count'), String(count));
+  assert.deepEqual(scene.warnings, []);
+});
+
+test('after a host is killed, no acknowledged write is lost, and watches, locks and workers go on', async (t) => {
+  const scene = new Scene(t);
+  const host = await scene.run(`await store.lock('of-host', { ttlMs: 2000 }); console.log(store.isHost);`);
+  assert.deepEqual(host.lines(), ['true']);
+  const [one, other] = [await scene.open(), await scene.open()];
+  const held = await one.lock('of-guest');
+  const inherited = other.lock('of-host');
+  const jobs: unknown[] = [];
+  const working = one.queue('jobs').work(({ value }) => void jobs.push(value));
+  const watched: number[] = [];
+  const watching = (async () => {
+    for await (const { keyValue } of other.watch({ key: 'count', startRevision: 1 })) {
+      watched.push(keyValue.version);
+    }
+  })();
+  let [acknowledged, unknown] = [0, 0];
+  const enough = new AbortController();
+  const writers = Array.from({ length: 8 }, async () => {
+    while (!enough.signal.aborted) {
+      await one.kv.increment('count').then(
+        () => (acknowledged += 1),
+        (error: StoreError) => {
+          assert.equal(error.kind, 'outcome-unknown');
+          unknown += 1;
+        },
+      );
+    }
+  });
+  await waitUntil(() => acknowledged > 50);
+  host.child.kill('SIGKILL');
+  await waitUntil(() => one.isHost || other.isHost);
+  const before = acknowledged;
+  await waitUntil(() => acknowledged > before + 50);
+  enough.abort();
+  await Promise.all(writers);
+
+  const count = Number(await textAt(other, 'count'));
+  assert.ok(acknowledged <= count && count <= acknowledged + unknown, `${acknowledged} + ${unknown} for ${count}`);
+  assert.ok(unknown <= writers.length, `${unknown} unknown outcomes`);
+  const version = (await other.kv.get('count'))?.version ?? 0;
+  await waitUntil(() => watched.at(-1) === version);
+  assert.deepEqual(
+    watched,
+    Array.from({ length: version }, (_, index) => index + 1),
+  );
+  await other.queue('jobs').add('after');
+  await waitUntil(() => jobs.includes('after'));
+  await other.kv.put('a', 'b', { fence: await inherited });
+  await one.kv.put('a', 'c', { fence: held });
+  await Promise.all([one.close(), other.close(), working, watching]);
+});
+
+test('[D2] a paused host is not replaced: calls and open() wait for it until their deadlines', async (t) => {
+  const scene = new Scene(t);
+  const { child } = await scene.run('console.log()');
+  const guest = await scene.open();
+  await guest.kv.put('a', 'b');
+  child.kill('SIGSTOP');
+  // The signal takes effect a little later.
+  await waitUntil(() =>
+    guest.kv.get('a', { deadlineMs: 200 }).then(
+      () => false,
+      (error: StoreError) => error.kind === 'unavailable',
+    ),
+  );
+  const [writing, opening] = [guest.kv.increment('count'), scene.open()];
+  await assert.rejects(scene.open({ requestTimeoutMs: 200 }), {
+    code: 'timeout',
+    message: new RegExp(`not responded within 200 ms.*paused.*pid ${child.pid}`),
+  });
+  await assert.rejects(scene.open({ signal: AbortSignal.timeout(50) }), { code: 'stopped' });
+  child.kill('SIGCONT');
+  assert.equal(await writing, 1);
+  assert.deepEqual([guest.isHost, (await opening).isHost], [false, false]);
+});
+
+test('a store takes over from a worker thread that is terminated', async (t) => {
+  const scene = new Scene(t);
+  const body = `await store.kv.put('a', 'b'); (await import('node:worker_threads')).parentPort.postMessage(store.isHost);`;
+  const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(programOf(scene.dir, body))}`));
+  t.after(() => worker.terminate());
+  assert.deepEqual(await once(worker, 'message'), [true]);
+  const guest = await scene.open();
+  await worker.terminate();
+  assert.equal(await textAt(guest, 'a'), 'b');
+  await waitUntil(() => guest.isHost);
+});
+
+test('a process ends after close(), as a host with guests and as a guest', async (t) => {
+  const scene = new Scene(t);
+  const host = await scene.run(`console.log(); await store.barrier('both', { count: 2 }); await store.close();`);
+  const guest = await scene.open();
+  await guest.barrier('both', { count: 2 });
+  assert.deepEqual(await host.exited, [0, null]);
+  await waitUntil(() => guest.isHost);
+  const second = await scene.run(`await store.kv.put('a', 'b'); await store.close(); console.log();`);
+  assert.deepEqual(await second.exited, [0, null]);
+});
+
+test('a full store changes its host, and can be emptied', async (t) => {
+  const scene = new Scene(t);
+  const options = { quotaBytes: 1_000_000 };
+  const [host, guest] = [await scene.open(options), await scene.open(options)];
+  const fill = async (): Promise<void> => {
+    for (let index = 0; ; index += 1) await guest.kv.put(`large/${index}`, Buffer.alloc(100_000));
+  };
+  await assert.rejects(fill(), { kind: 'no-space' });
+  await host.close();
+  const { revision } = await (await scene.open(options)).kv.deleteRange({ prefix: 'large/' });
+  await guest.kv.compact(revision);
+  await waitUntil(() => guest.kv.put('a', 'b'));
+});
+
+test('a store that cannot take over says why, and goes on as soon as it can', async (t) => {
+  const scene = new Scene(t);
+  const host = await scene.run(`await store.kv.put('a', 'b'); console.log();`);
+  const guest = await scene.open();
+  const [log, moved] = [path.join(scene.dir, 'wal'), path.join(scene.root, 'wal')];
+  renameSync(log, moved);
+  host.child.kill('SIGKILL');
+  await host.exited;
+  await waitUntil(() => scene.warnings.some((text) => text.includes('its data has been deleted')));
+
+  // This lock stands for a member without `shared`.
+  const lock = await lockDirectory(scene.dir);
+  t.after(() => lock.release());
+  renameSync(moved, log);
+  await assert.rejects(guest.kv.put('a', 'c', { deadlineMs: 100 }), { kind: 'unavailable' });
+  await waitUntil(() => scene.warnings.some((text) => text.includes('does not share it')));
+  lock.release();
+  assert.equal(await textAt(guest, 'a'), 'b');
+});
+
+test('another user cannot attach', { skip: process.getuid?.() !== 0 && 'only root can change its user' }, async (t) => {
+  const scene = new Scene(t);
+  await scene.open();
+  for (const folder of [scene.root, scene.dir]) chmodSync(folder, 0o777);
+  const { lines } = await scene.run(`process.setgid(65534); process.setuid(65534);
+    await open({ dir: ${JSON.stringify(scene.dir)}, shared: true }).catch((error) => console.log(error.kind, error.message));`);
+  assert.match(lines().join(''), /^denied .*belongs to another user/);
+});

@@ -1,0 +1,69 @@
+/**
+ * Serves keys, leases and watches over gRPC to processes that count as the member's owner. These callers have every permission, and the
+ * limits of an embedded member instead of etcd's. The code that accepts the sockets must therefore keep everyone else out.
+ */
+import type { Socket } from 'node:net';
+import { onAbort } from '@quorate/api';
+import type { GrpcServer } from '@quorate/grpc';
+import type { Member } from '@quorate/replica';
+import { readDirectly } from '@quorate/replica/adapters/tcp/direct-reads';
+import { COMMAND_BYTES_MAX } from '@quorate/replica/core/common/limits';
+import { ownerDoor } from '@quorate/replica/member/owner-door';
+import { Headers } from '../common/header.js';
+import type { EtcdOwner } from '../common/owner.js';
+import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '../common/settings.js';
+import { KvService } from '../kv/kv.js';
+import { LeaseService } from '../lease/lease.js';
+import { WatchService } from '../watch/watch.js';
+import { CallCounts } from './call-counts.js';
+import { grpcServer } from './grpc-binding.js';
+
+/** Largest request, in bytes. A request is larger than its command in the log, and the member enforces the limit on commands itself. */
+const REQUEST_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
+
+export interface OwnerEndpointOptions {
+  readonly electionMs: number;
+  readonly onFault: (error: unknown) => void;
+}
+
+export class OwnerEndpoint {
+  readonly #server: GrpcServer;
+  readonly #stopping = new AbortController();
+
+  constructor(
+    { door: given, cluster }: Pick<Member, 'door' | 'cluster'>,
+    { electionMs, onFault }: OwnerEndpointOptions,
+  ) {
+    const door = ownerDoor(given);
+    const counts = new CallCounts();
+    const limits = { txnOperationsMax: TXN_OPERATIONS_CEILING, requestBytesMax: REQUEST_BYTES_MAX };
+    const owner: EtcdOwner = {
+      door,
+      cluster,
+      headers: new Headers(door),
+      settings: { ...ETCD_DEFAULTS, ...limits, electionMs },
+      watchTimes: counts.watchTimes,
+      onStop: (listener) => onAbort(this.#stopping.signal, listener),
+    };
+    const served = [KvService, LeaseService, WatchService].flatMap((Service) => new Service(owner).methods());
+    this.#server = grpcServer(served, counts, {
+      messageBytesMax: REQUEST_BYTES_MAX,
+      // The owner may cancel any number of calls without losing its connection.
+      cancelBurst: Number.MAX_SAFE_INTEGER,
+      onHandlerError: onFault,
+    });
+  }
+
+  /** Takes over a gRPC connection. `head` contains the bytes already read from the socket. */
+  accept(socket: Socket, head: Buffer): void {
+    readDirectly(socket);
+    this.#server.accept(socket, head);
+  }
+
+  /** Ends watches and other streams, and lets the calls in progress finish. Resolves after `graceMs` at the latest. */
+  async close(graceMs: number): Promise<void> {
+    const closed = this.#server.close(graceMs);
+    this.#stopping.abort();
+    await closed;
+  }
+}
