@@ -73,7 +73,7 @@ export class Attachment {
     return this.#role instanceof Host;
   }
 
-  /** Detaches from the host, or stops the member. Waits for a takeover that has begun. */
+  /** Detaches from the host, or stops the member. Waits for a takeover that has begun. Safe to call twice. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#kept;

@@ -16,7 +16,6 @@ const NO_LIMIT = 2 ** 31 - 1;
 
 class AttachedStore extends ClientStore implements SharedStore {
   readonly #attachment: Attachment;
-  #closed: Promise<void> | undefined;
 
   constructor(client: Client, attachment: Attachment) {
     super(client);
@@ -30,8 +29,7 @@ class AttachedStore extends ClientStore implements SharedStore {
   override async close(...given: Parameters<ClientStore['close']>): Promise<void> {
     // The client closes first, because it needs a host to release its locks.
     await super.close(...given);
-    this.#closed ??= this.#attachment.close();
-    await this.#closed;
+    await this.#attachment.close();
   }
 }
 

@@ -130,3 +130,20 @@ test('every store has the permissions and the limits of an embedded member', asy
   assert.equal((await guest.kv.range({ prefix: 'many/' })).count, 200);
   await assert.rejects(guest.kv.put('large', Buffer.alloc(1_700_000)), { code: 'request-too-large' });
 });
+
+test('the types say what a shared store lacks', async (t) => {
+  const { dir } = new Scene(t);
+  // @ts-expect-error A shared store has no users.
+  await assert.rejects(open({ dir, shared: true, auth: { rootPassword: 'a good password' } }));
+  const shared = await open({ dir, shared: true });
+  // @ts-expect-error Only a MemberStore has `cluster`.
+  assert.equal(shared.cluster, undefined);
+  await shared.close();
+  const either = await open({ dir, shared: shared.isHost });
+  // @ts-expect-error The store may be shared.
+  assert.ok(either.cluster);
+  await either.close();
+  const alone = await open({ dir });
+  assert.ok(alone.cluster);
+  await alone.close();
+});

@@ -1,11 +1,12 @@
 /** Tests that the stores on a shared data directory go on when their host closes, dies or pauses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { chmodSync, renameSync } from 'node:fs';
+import { chmodSync, renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
+import { claimsIn } from '@quorate/replica/adapters/disk/directory-claim';
 import { lockDirectory } from '@quorate/replica/adapters/disk/directory-lock';
 import { waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
@@ -151,6 +152,17 @@ test('a full store changes its host, and can be emptied', async (t) => {
   const { revision } = await (await scene.open(options)).kv.deleteRange({ prefix: 'large/' });
   await guest.kv.compact(revision);
   await waitUntil(() => guest.kv.put('a', 'b'));
+});
+
+test('a member that stops by itself is reported and replaced', async (t) => {
+  const scene = new Scene(t);
+  const [first, second] = [await scene.open(), await scene.open()];
+  await first.kv.put('a', 'b');
+  // A member stops when it loses its lock file.
+  for (const name of claimsIn(scene.dir)) rmSync(path.join(scene.dir, name));
+  await waitUntil(() => scene.warnings.some((text) => text.includes('this member stops')));
+  assert.deepEqual([await textAt(first, 'a'), await textAt(second, 'a')], ['b', 'b']);
+  await waitUntil(() => first.isHost !== second.isHost);
 });
 
 test('a store that cannot take over says why, and goes on as soon as it can', async (t) => {
