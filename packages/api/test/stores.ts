@@ -1,14 +1,14 @@
 /**
- * Stores for testing the common interface: an embedded member, clients of Quorate and etcd, and the in-memory test store. Each exists in
- * two modes. With users, a client connects over TLS as a user who may read and write only the keys below `app/`.
+ * Stores for testing the common interface: an embedded member, a shared directory, clients of Quorate and etcd, and the in-memory test
+ * store. Each exists in two modes. With users, a client connects over TLS as a user who may read and write only the keys below `app/`.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Store } from '@quorate/api';
+import { open } from '@quorate/cli/sharing/open';
 import { type ClientOptions, type ClientStore, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
-import { open } from '@quorate/replica';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
 
@@ -94,6 +94,17 @@ async function securedMember(ca: TestCa): Promise<Partial<Parameters<typeof open
   return { peer, tls: { certFile, keyFile, caFile: ca.caFile }, auth: { rootPassword: PASSWORD } };
 }
 
+/** Opens a shared directory twice. With users, the directory has them from an earlier open(), and both stores may do everything. */
+function openShared(mode: Mode): Promise<Opened> {
+  return CleanUp.around(async (cleanUp) => {
+    const dir = mkdtempSync(path.join(tmpdir(), 'quorate-store-'));
+    cleanUp.after(() => rmSync(dir, { recursive: true, force: true }));
+    if (mode !== 'plain') await (await open({ dir, auth: { rootPassword: PASSWORD } })).close();
+    const host = cleanUp.closes(await open({ dir, shared: true }));
+    return { store: cleanUp.closes(await open({ dir, shared: true })), other: host, root: host };
+  });
+}
+
 interface Served {
   /** Options that reach the servers, without a user. */
   readonly reach: ClientOptions;
@@ -176,6 +187,7 @@ function openTestStore(mode: Mode): Promise<Opened> {
 export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
   [
     { name: 'a member in this process', skip: false as const, open: () => openMember(mode) },
+    { name: 'a shared directory', skip: false as const, open: () => openShared(mode) },
     { name: 'a client of Quorate', skip: false as const, open: () => openClients(QUORATE_ETCD, mode) },
     { name: "a browser's client of Quorate", skip: false as const, open: () => openBrowserClients(mode) },
     { name: 'a client of etcd', skip: skipWithoutEtcd(), open: () => openClients(['etcd'], mode) },
