@@ -1,0 +1,13 @@
+/** A web server with sessions and a rate limit, in four workers on one data directory. It prints a line whenever a worker starts or ends. */
+import cluster from 'node:cluster';
+
+if (cluster.isPrimary) {
+  cluster.on('listening', (_, { port }) => console.log(`listening ${port}`));
+  cluster.on('exit', () => {
+    console.log('exit');
+    cluster.fork();
+  });
+  for (let count = 0; count < 4; count += 1) cluster.fork();
+} else {
+  await import('./worker.mjs');
+}
