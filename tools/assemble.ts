@@ -5,7 +5,7 @@
  *     dist/types        the declarations of the libraries
  *     dist/require      the libraries and their declarations as CommonJS
  *
- * Node.js and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that both imports and
+ * Node.js, Bun and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that both imports and
  * requires the package gets one copy of its classes. The code in dist/require is for the other loaders, such as Jest's.
  *
  * An argument names the directory in which to build `dist`. Default: the repository.

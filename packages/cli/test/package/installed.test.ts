@@ -159,6 +159,17 @@ test('import and require() give the same classes, and each entry point also load
   }
 });
 
+test('every entry point sends each loader that can require() an ES module to the ES module', () => {
+  const { exports } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as {
+    readonly exports: Readonly<Record<string, Partial<Record<string, Readonly<Record<string, string>>>>>>;
+  };
+  for (const [entry, { import: imported, require: required }] of Object.entries(exports)) {
+    for (const condition of ['module-sync', 'module', 'bun']) {
+      assert.equal(required?.[condition], imported?.['default'], `${entry} ${condition}`);
+    }
+  }
+});
+
 test('importing the package loads no dependency, and neither the command line nor the services of etcd', () => {
   const at = path.dirname(program('user', 'index'));
   const loaded = new Set(['./index.js']);
