@@ -73,12 +73,12 @@ export class Kv {
 
   /** Reads a range of keys in one response. Reads all keys if no options are given. */
   range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
-    return this.#kv.range(options as object);
+    return this.#kv.range(options);
   }
 
   /** Reads a range of any size in pages, all at one revision. Reads all keys if no options are given. */
   scan<Given extends Selecting<Given, ScanOptions>>(options?: Given): AsyncGenerator<KeyValue, void, undefined> {
-    return this.#kv.scan(options as object);
+    return this.#kv.scan(options);
   }
 
   /** Writes a value. */
@@ -105,7 +105,7 @@ export class Kv {
 
   /** Deletes the selected keys in one revision. `{ prefix: '' }` selects every key. */
   deleteRange<Given extends Selecting<Given, KeySelection & DeleteOptions>>(options: Given): Promise<DeleteResult> {
-    return this.#kv.deleteRange(options as KeySelection);
+    return this.#kv.deleteRange(options);
   }
 
   /** Starts a transaction, which commit() sends. */

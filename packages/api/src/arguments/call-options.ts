@@ -11,11 +11,3 @@ export interface CallOptions {
 }
 
 export const CALL: Table<CallOptions> = { deadlineMs: checks.milliseconds(0), signal: checks.signal };
-
-/** Extracts `deadlineMs` and `signal` from an options object, omitting undefined values. */
-export function callOf({ deadlineMs, signal: given }: CallOptions): CallOptions {
-  return {
-    ...(deadlineMs === undefined ? {} : { deadlineMs }),
-    ...(given === undefined ? {} : { signal: given }),
-  };
-}

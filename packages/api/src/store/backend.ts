@@ -143,9 +143,14 @@ export interface DeleteResult {
   readonly previous: readonly KeyValue[];
 }
 
+export interface PlainPutOptions extends CallOptions {
+  readonly lease?: bigint;
+  readonly ttlMs?: number;
+}
+
 /**
- * Cheaper ways to do what range() and txn() can do, for a backend that has them. `get` and `put` receive the caller's own keys and values,
- * and must copy or encode them before returning.
+ * Cheaper ways to do what range() and txn() can do, for a backend that has them. `get`, `put` and `putIf` receive the caller's own keys and
+ * values, and must copy or encode them before returning.
  */
 export interface FastPaths {
   get?(
@@ -153,11 +158,9 @@ export interface FastPaths {
     options: CallOptions & { readonly revision?: number; readonly consistency?: 'linearizable' | 'serializable' },
   ): Promise<KeyValue | undefined>;
   /** Returns undefined, and does nothing, if the put needs txn(). */
-  put?(
-    key: Bytes,
-    value: Bytes,
-    options: CallOptions & { readonly lease?: bigint; readonly ttlMs?: number },
-  ): Promise<PutResult> | undefined;
+  put?(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined;
+  /** Like `put`, but writes only if the key has this modRevision. */
+  putIf?(key: Bytes, modRevision: number, value: Bytes, options: PlainPutOptions): Promise<TxnResult> | undefined;
   delete?(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult>;
 }
 

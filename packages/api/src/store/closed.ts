@@ -31,9 +31,10 @@ export function withClosedErrors(backend: Backend): Backend {
     txn: (request, call) => mapped(call, backend.txn(request, call)),
     compact: (revision, call) => mapped(call, backend.compact(revision, call)),
     watch: (range, settings) => backend.watch(range, settings),
-    // Only an embedded member has these two, and its close() cancels no call.
+    // Only an embedded member has these three, and its close() cancels no call.
     ...(backend.get && { get: backend.get.bind(backend) }),
     ...(backend.put && { put: backend.put.bind(backend) }),
+    ...(backend.putIf && { putIf: backend.putIf.bind(backend) }),
     ...(remove && { delete: (range, call) => mapped(call, remove(range, call)) }),
   };
 }

@@ -14,7 +14,7 @@ import {
 } from '../arguments/selection.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
-import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult } from './backend.js';
+import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
 import {
   type AllPutOptions,
@@ -91,8 +91,7 @@ export class Kv {
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = this.#checkPut('put', key, value, options);
-    const isPlain = !isGuarded(taken) && taken.keepLease !== true && taken.previous !== true;
-    const direct = isPlain ? this.#backend.put?.(key, value, taken) : undefined;
+    const direct = isPlain(taken) ? this.#backend.put?.(key, value, taken) : undefined;
     if (direct !== undefined) return await direct;
     const { revision, results, first } = await this.#put(ownBytes(key), value, taken, []);
     if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
@@ -104,7 +103,7 @@ export class Kv {
   /** Writes a value only if the key does not exist. `created` is true if the value was written. */
   async create(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = this.#checkPut('create', key, value, options);
-    const { succeeded, revision } = await this.#put(ownBytes(key), value, taken, [when.absent(key)]);
+    const { succeeded, revision } = await this.#putIf(key, 0, value, taken);
     return { revision, created: succeeded };
   }
 
@@ -112,8 +111,7 @@ export class Kv {
   async compareAndSet(key: Bytes, expectedModRevision: number, value: Bytes, options?: PutOptions): Promise<SetResult> {
     const taken = this.#checkPut('compareAndSet', key, value, options);
     this.#dialect.check(checks.count, 'expectedModRevision', expectedModRevision);
-    const expected = when.modRevision(key, '=', expectedModRevision);
-    const { succeeded, revision } = await this.#put(ownBytes(key), value, taken, [expected]);
+    const { succeeded, revision } = await this.#putIf(key, expectedModRevision, value, taken);
     return { succeeded, revision };
   }
 
@@ -190,6 +188,12 @@ export class Kv {
     return taken;
   }
 
+  /** Writes a value if the key has this modRevision, which is 0 for a missing key. */
+  #putIf(key: Bytes, modRevision: number, value: Bytes, options: AllPutOptions): Promise<TxnResult> {
+    const direct = isPlain(options) ? this.#backend.putIf?.(key, modRevision, value, options) : undefined;
+    return direct ?? this.#put(ownBytes(key), value, options, [when.modRevision(key, '=', modRevision)]);
+  }
+
   #put(key: Uint8Array, value: Bytes, options: AllPutOptions, compare: readonly Condition[]): Promise<GuardedResult> {
     const put = putOf(key, ownBytes(value), options);
     // Use a count-only read to find out whether the key existed, without transferring its old value.
@@ -248,6 +252,11 @@ function isSerializable({ consistency }: GetOptions): boolean {
 
 function isGuarded({ fence, once }: Guards): boolean {
   return fence !== undefined || once !== undefined;
+}
+
+/** Whether a put may take a backend's fast path. */
+function isPlain(options: AllPutOptions): boolean {
+  return !isGuarded(options) && options.keepLease !== true && options.previous !== true;
 }
 
 function deletedRangeOf(owner: string, options: SelectionOptions): KeyRange {

@@ -63,18 +63,11 @@ export class LeaseKeeper implements LeaseBackend {
   readonly #renewed = new Set<Kept>();
   /** A time before which no lease expires. */
   #firstEndMs = Infinity;
-  #lostCount = 0;
-  #hasLeases = false;
   #isClosed = false;
 
   constructor(clock: Clock, calls: LeaseCalls) {
     this.#clock = clock;
     this.#calls = calls;
-  }
-
-  /** Whether this process has ever been granted a lease. */
-  get hasLeases(): boolean {
-    return this.#hasLeases;
   }
 
   async grant(ttlSeconds: number, options: Parameters<LeaseBackend['grant']>[1]): Promise<GrantedLease> {
@@ -127,16 +120,15 @@ export class LeaseKeeper implements LeaseBackend {
     return seconds;
   }
 
-  /** Aborts the signal of each expired lease, without waiting for its timer. Returns the number of leases that were ever lost. */
-  endExpired(): number {
-    if (this.#firstEndMs === Infinity || this.#clock.nowMs() < this.#firstEndMs) return this.#lostCount;
+  /** Aborts the signal of each expired lease, without waiting for its timer. */
+  endExpired(): void {
+    if (this.#firstEndMs === Infinity || this.#clock.nowMs() < this.#firstEndMs) return;
     let firstEndMs = Infinity;
     for (const lease of this.#kept.values()) {
       this.#checkTime(lease);
       if (this.#has(lease)) firstEndMs = Math.min(firstEndMs, lease.endsMs);
     }
     this.#firstEndMs = firstEndMs;
-    return this.#lostCount;
   }
 
   /** Stops all renewals. Each lease's abort signal still fires when that lease ends. */
@@ -152,7 +144,6 @@ export class LeaseKeeper implements LeaseBackend {
     const endsMs = askedMs + ttlMs * COUNTED;
     const lease = { id, ttlMs, lost: new AbortController(), endsMs, askedMs, problem: undefined };
     this.#kept.set(id, lease);
-    this.#hasLeases = true;
     this.#firstEndMs = Math.min(this.#firstEndMs, lease.endsMs);
     this.#watchTime(lease);
     return lease;
@@ -229,8 +220,6 @@ export class LeaseKeeper implements LeaseBackend {
 
   #lose(lease: Kept, loss: Loss): void {
     if (!this.#has(lease)) return;
-    // Count first, because an abort listener may send a request, which calls endExpired().
-    this.#lostCount += 1;
     this.#forget(lease);
     const options = lease.problem === undefined ? {} : { cause: lease.problem };
     lease.lost.abort(

@@ -26,6 +26,7 @@ import {
   isReadOnly,
   type LongAnswer,
   NO_LEASE,
+  type PutOperation,
   putOf,
   type Response,
   rangeOf,
@@ -60,6 +61,7 @@ export interface MemberBackendOptions {
 
 /** The options of a write. `limits` comes from the dialect of MemberKv. */
 type WriteOptions = CallOptions & { readonly limits?: Limits };
+type PutOptions = WriteOptions & { readonly lease?: bigint; readonly ttlMs?: number };
 
 /** First cluster version in which a put can have a time to live. */
 const TTL_VERSION = 3;
@@ -123,21 +125,22 @@ export class MemberBackend implements Backend {
     });
   }
 
-  put(
-    key: Bytes,
-    value: Bytes,
-    options: WriteOptions & { readonly lease?: bigint; readonly ttlMs?: number },
-  ): Promise<PutResult> | undefined {
-    const { lease = NO_LEASE, ttlMs } = options;
-    // The store behind rights() is the member's own, whichever door this is.
-    if (ttlMs !== undefined && (this.#door.rights() as Store).clusterVersion < TTL_VERSION) return undefined;
-    const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
-    const bytes = typeof value === 'string' ? Buffer.from(value) : value;
-    return this.#write(
-      putOf(toKey('key', key), bytes, { lease, returnPrevious: true, ...update }),
-      options,
-      putResultOf,
-    );
+  put(key: Bytes, value: Bytes, options: PutOptions): Promise<PutResult> | undefined {
+    const put = this.#putOf(key, value, options, true);
+    return put && this.#write(put, options, putResultOf);
+  }
+
+  putIf(key: Bytes, modRevision: number, value: Bytes, options: PutOptions): Promise<TxnResult> | undefined {
+    const put = this.#putOf(key, value, options, false);
+    if (put === undefined) return undefined;
+    const compare = {
+      key: put.key,
+      rangeEnd: undefined,
+      result: 'equal',
+      target: 'mod',
+      operand: modRevision,
+    } as const;
+    return this.#write({ kind: 'txn', compares: [compare], success: [put], failure: [] }, options, txnResultOf);
   }
 
   delete(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult> {
@@ -186,6 +189,16 @@ export class MemberBackend implements Backend {
         }
       }),
     );
+  }
+
+  /** Returns undefined if the cluster cannot give a key a time to live yet. */
+  #putOf(key: Bytes, value: Bytes, options: PutOptions, returnPrevious: boolean): PutOperation | undefined {
+    const { lease = NO_LEASE, ttlMs } = options;
+    // The store behind rights() is the member's own, whichever door this is.
+    if (ttlMs !== undefined && (this.#door.rights() as Store).clusterVersion < TTL_VERSION) return undefined;
+    const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
+    const bytes = typeof value === 'string' ? Buffer.from(value) : value;
+    return putOf(toKey('key', key), bytes, { lease, returnPrevious, ...update });
   }
 
   #write<Value>(
