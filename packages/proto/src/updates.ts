@@ -24,12 +24,20 @@ export const UPDATE_REFUSALS: Readonly<Record<UpdateRefusal, string>> = {
 };
 
 const NUMBER_CHARS_MAX = 17;
+const MINUS = 0x2d;
+const ZERO = 0x30;
 
 /** Parses a value as a decimal integer. Returns NaN if the value is malformed. */
 export function numberIn(value: Uint8Array): number {
-  if (value.length > NUMBER_CHARS_MAX) return Number.NaN;
-  const text = String.fromCharCode(...value);
-  return /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
+  const first = value[0] === MINUS ? 1 : 0;
+  if (value.length > NUMBER_CHARS_MAX || value.length === first) return Number.NaN;
+  let number = 0;
+  for (let at = first; at < value.length; at++) {
+    const digit = (value[at] as number) - ZERO;
+    if (digit < 0 || digit > 9) return Number.NaN;
+    number = 10 * number + digit;
+  }
+  return first === 0 ? number : -number;
 }
 
 function sumOf(present: Uint8Array | undefined, by: Uint8Array): Uint8Array | UpdateRefusal {

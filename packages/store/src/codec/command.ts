@@ -196,8 +196,9 @@ export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const operation = (flags & RESERVE) === 0 ? readOperation(reader) : withReserve(readOperation(reader));
   const author = readAnyAuthor(reader, flags);
   reader.finish();
-  let command: Command = author === undefined ? { operation, limits } : { operation, limits, author };
-  if (timeMs !== undefined) command = { ...command, timeMs };
+  const command: { -readonly [Field in keyof Command]: Command[Field] } = { operation, limits };
+  if (author !== undefined) command.author = author;
+  if (timeMs !== undefined) command.timeMs = timeMs;
   checkLimits(command);
   if (versionOf(command) !== version) throw new StoreCodecError(`this ${operation.kind} is not of version ${version}`);
   if ((extentOf(operation) === 'timed') !== (timeMs !== undefined))

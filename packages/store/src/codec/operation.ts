@@ -318,7 +318,9 @@ function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation 
   const ttlMs = reader.varint();
   const update = code === TAKE_SLOT ? { computation, ttlMs, slots: reader.varint() } : { computation, ttlMs };
   checkUpdate(operation, update);
-  return { ...operation, update };
+  // A literal is several times faster than a spread that adds a field.
+  const { key, value, lease, returnPrevious, ignoreValue, ignoreLease } = operation;
+  return { kind: 'put', key, value, lease, returnPrevious, ignoreValue, ignoreLease, update };
 }
 
 /**

@@ -118,13 +118,22 @@ function updatingPut(request: PutRequest): PutOperation {
   // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
-  const update = updateOf({ change, value, ttlMs: safeInteger(ttlMs) });
-  if (update === undefined) {
+  const made = updateOf({ change, value, ttlMs: safeInteger(ttlMs) });
+  if (made === undefined) {
     if (change === 'TAKE_SLOT')
       throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
     throw new Refused(invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE and TAKE_SLOT`));
   }
-  return { kind: 'put', key: keyOf(key), value, returnPrevious, ignoreValue, ...update };
+  return {
+    kind: 'put',
+    key: keyOf(key),
+    value,
+    lease: made.lease,
+    returnPrevious,
+    ignoreValue,
+    ignoreLease: false,
+    update: made.update,
+  };
 }
 
 export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
