@@ -25,7 +25,7 @@ export const memory: readonly Mutant[] = [
     ...found,
     name: 'writes-are-charged-by-their-request',
     planted: 'quota: a put that keeps, appends to or merges into a value is charged only the bytes that were sent',
-    edits: [inStore('write/cost', 'key.length + keptBytes + newBytes', 'key.length + newBytes')],
+    edits: [inStore('write/cost', 'keyBytes + keptBytes + newBytes', 'keyBytes + newBytes')],
   },
   {
     ...found,

@@ -60,10 +60,10 @@ export class ClusterVersion {
   /** True if the command needs a later cluster version, and no member is known to lack that version. */
   isEarly(data: Uint8Array): boolean {
     const needed = versionOf(data);
-    const { clusterVersion } = this.#owner.store();
-    if (needed <= clusterVersion || needed > this.#versionMax) return false;
+    const reached = this.#owner.store().clusterVersion;
+    if (needed <= reached || needed > this.#versionMax) return false;
     // Clients have a fallback for commands of version 5, so a member that restarts during an upgrade must not delay these commands.
-    if (needed === FIFTH_VERSION && clusterVersion > FIRST_VERSION) return false;
+    if (needed === FIFTH_VERSION && reached > FIRST_VERSION) return false;
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 
