@@ -15,7 +15,7 @@
  *
  * A date that jumps during a term only changes the recorded epoch. The exception is a machine that was suspended, as its uptime proves.
  */
-import type { MemberId } from '@quorate/raft';
+import type { ConfigState, MemberId } from '@quorate/raft';
 import { type DateMark, FIFTH_VERSION, type Store } from '@quorate/store';
 import type { Calendar, Clock } from '../../seams/index.js';
 import type { DateMessage } from '../../wire/index.js';
@@ -26,8 +26,8 @@ import type { ClusterTime } from './cluster-time.js';
 const JUMP_MS = 100;
 /** Allowance for dates and stamps, which are rounded to milliseconds. */
 const ROUNDING_MS = 2;
-/** Allowance for the uptime, which some systems round to hundredths of a second. */
-const UPTIME_ROUNDING_MS = 10;
+/** Allowance for the uptime, which some systems round to seconds. */
+const UPTIME_ROUNDING_MS = 1_000;
 
 export interface DateMarksOwner {
   readonly self: MemberId;
@@ -35,7 +35,7 @@ export interface DateMarksOwner {
   readonly calendar: Calendar;
   readonly time: ClusterTime;
   store(): Pick<Store, 'clusterVersion' | 'epochMs'>;
-  voters(): readonly MemberId[];
+  config(): ConfigState;
   send(to: MemberId, message: DateMessage): void;
   /** Returns false if the proposal is not accepted. */
   propose(date: DateMark): boolean;
@@ -60,8 +60,8 @@ export class DateMarks {
   readonly #offsets = new Map<MemberId, Offset>();
   /** Monotonic time of the latest request for dates, which also identifies the responses to that request. */
   #askedMs: number | undefined;
-  /** The voters at the time of that request. */
-  #asked: readonly MemberId[] = [];
+  /** The configuration at the time of that request. */
+  #asked: ConfigState | undefined;
   #hasNewOffsets = false;
   #marked: Marked | undefined;
 
@@ -80,12 +80,12 @@ export class DateMarks {
     const owner = this.#owner;
     const askedMs = Math.floor(owner.clock.nowMs());
     const isRecent =
-      this.#askedMs !== undefined && askedMs - this.#askedMs < TIME_MARK_MS && this.#asked === owner.voters();
+      this.#askedMs !== undefined && askedMs - this.#askedMs < TIME_MARK_MS && this.#asked === owner.config();
     if (isRecent || owner.store().clusterVersion < FIFTH_VERSION) return;
     this.#askedMs = askedMs;
-    this.#asked = owner.voters();
+    this.#asked = owner.config();
     this.#hasNewOffsets = true;
-    for (const voter of this.#asked) {
+    for (const voter of this.#asked.voters) {
       if (voter !== owner.self) owner.send(voter, { kind: 'date-request', requestId: askedMs });
     }
   }
@@ -142,7 +142,9 @@ export class DateMarks {
   /** Returns an offset that a majority of the voters has reached, and one that a majority has not passed. */
   #ofMajority(own: Offset): Offset | undefined {
     const { self } = this.#owner;
-    const voters = this.#owner.voters();
+    const { voters, votersOutgoing } = this.#owner.config();
+    // A majority of the new voters need not share a member with a majority of the old ones.
+    if (votersOutgoing.length > 0) return undefined;
     const known = voters.flatMap((voter) => (voter === self ? own : this.#offsets.get(voter)) ?? []);
     const last = Math.floor(voters.length / 2);
     const leastMs = known.map((offset) => offset.leastMs).toSorted((one, other) => other - one)[last];

@@ -117,7 +117,7 @@ export class StoreDuties {
     this.dates = new DateMarks({
       ...owner,
       self: options.memberId,
-      voters: () => owner.raft.config.voters,
+      config: () => owner.raft.config,
       propose: (date) => this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, () => {}),
     });
     this.overdue = new OverdueKeys({
