@@ -105,6 +105,8 @@ function openShared(mode: Mode): Promise<Opened> {
   });
 }
 
+type Flags = Readonly<Record<string, string>>;
+
 interface Served {
   /** Options that reach the servers, without a user. */
   readonly reach: ClientOptions;
@@ -112,11 +114,17 @@ interface Served {
 }
 
 /** Starts a server. With users, the server has only `root`. */
-async function serve(cleanUp: CleanUp, command: readonly string[], mode: Mode, ca?: TestCa): Promise<Served> {
+async function serve(
+  cleanUp: CleanUp,
+  command: readonly string[],
+  mode: Mode,
+  ca?: TestCa,
+  flags: Flags = {},
+): Promise<Served> {
   const pair = ca?.issue('server', 'server');
   const secured =
     pair && ({ scheme: 'https', flags: { 'cert-file': pair.certFile, 'key-file': pair.keyFile } } as const);
-  const servers = await EtcdServers.start({ command, ...secured });
+  const servers = await EtcdServers.start({ command, ...secured, flags: { ...secured?.flags, ...flags } });
   cleanUp.after(() => servers.stop());
   const reach = { endpoints: servers.endpoints, ...(ca && { tls: { caFile: ca.caFile } }) };
   const anonymous = cleanUp.closes(await connect(reach));
@@ -145,9 +153,16 @@ export async function addUser(
 export function openClients(
   command: readonly string[],
   mode: Mode = 'plain',
+  flags: Flags = {},
 ): Promise<Opened & Served & { readonly endpoints: readonly string[] }> {
   return CleanUp.around(async (cleanUp) => {
-    const { reach, root } = await serve(cleanUp, command, mode, mode === 'plain' ? undefined : new TestCa(cleanUp));
+    const { reach, root } = await serve(
+      cleanUp,
+      command,
+      mode,
+      mode === 'plain' ? undefined : new TestCa(cleanUp),
+      flags,
+    );
     const { endpoints } = reach;
     const prefixes = command === QUORATE_ETCD ? OWN_KEYS : OWN_KEYS_AT_ETCD;
     const user = mode === 'plain' ? undefined : { ...reach, ...(await addUser(root, 'anna', prefixes)) };

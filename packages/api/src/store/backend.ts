@@ -91,6 +91,8 @@ export interface WatchSettings {
   readonly noDelete: boolean;
   /** Makes the watch wait for its turn in a lock's queue, as `holders_max` of WatchCreateRequest describes. Only recipes set it. */
   readonly holdersMax?: number;
+  /** Lets the backend leave out the values. Only recipes set it. */
+  readonly keysOnly?: boolean;
   /** Aborted whenever the watch ends. */
   readonly signal: AbortSignal;
 }
@@ -114,11 +116,16 @@ export interface GrantedLease {
   resumeKeepAlive(): boolean;
 }
 
+export interface GrantCall extends CallOptions {
+  /** Lets a full store grant the lease, as `use_reserve` of LeaseGrantRequest describes. Only recipes set it. */
+  readonly useReserve?: boolean;
+}
+
 export interface LeaseBackend {
   /** Grants a lease. If `id` is 0n, the store chooses the ID. */
   grant(
     ttlSeconds: number,
-    options: CallOptions & { readonly id: bigint; readonly keepAlive: boolean },
+    options: GrantCall & { readonly id: bigint; readonly keepAlive: boolean },
   ): Promise<GrantedLease>;
   revoke(id: bigint, call: CallOptions): Promise<void>;
   timeToLive(id: bigint, options: CallOptions & { readonly keys: boolean }): Promise<TimeToLive>;

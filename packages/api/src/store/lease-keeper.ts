@@ -9,7 +9,7 @@ import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { punctual } from '../common/signals.js';
-import type { GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
+import type { GrantCall, GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
 
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
 const RENEWALS_PER_TTL = 3;
@@ -33,7 +33,7 @@ type Granted = Pick<GrantedLease, 'id' | 'ttlSeconds'>;
 /** A store's requests about leases. */
 export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
   /** Grants a lease. May call `onSend` before each attempt, so that the time spent connecting does not count against the lease. */
-  grant(ttlSeconds: number, id: bigint, call: CallOptions, onSend: () => void): Promise<Granted>;
+  grant(ttlSeconds: number, id: bigint, call: GrantCall, onSend: () => void): Promise<Granted>;
   /** Renews a lease in the background, and may give up after `patienceMs`. Default: keepAliveOnce(). */
   renew?(id: bigint, patienceMs: number): Promise<number>;
   /** Called when no lease is left to renew. */

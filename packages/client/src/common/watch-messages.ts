@@ -17,11 +17,11 @@ const GO_ERROR_PREFIX = /^rpc error: code = \w+ desc = /;
 
 export function createRequestOf(
   { key, rangeEnd }: KeyRange,
-  { previous, noPut, noDelete, holdersMax }: WatchSettings,
+  { previous, noPut, noDelete, holdersMax, keysOnly }: WatchSettings,
   startRevision: number,
 ): MessageInit<WatchCreateRequest> & { readonly startRevision: number } {
   const filters = [...(noPut ? (['NOPUT'] as const) : []), ...(noDelete ? (['NODELETE'] as const) : [])];
-  return { key, rangeEnd, startRevision, prevKv: previous, filters, progressNotify: true, holdersMax };
+  return { key, rangeEnd, startRevision, prevKv: previous, filters, progressNotify: true, holdersMax, keysOnly };
 }
 
 export function eventsOf(events: readonly WireEvent[]): readonly WatchEvent[] {

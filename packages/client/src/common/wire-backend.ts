@@ -87,7 +87,12 @@ export class WireBackend implements Backend {
 export function leaseCallsOf(wire: Pick<Wire, 'call'>): Omit<LeaseCalls, 'keepAliveOnce'> {
   return {
     async grant(ttlSeconds, id, call, onSend) {
-      const { ID, TTL } = await wire.call(LEASE.LeaseGrant, { TTL: ttlSeconds, ID: id }, call, onSend);
+      const { ID, TTL } = await wire.call(
+        LEASE.LeaseGrant,
+        { TTL: ttlSeconds, ID: id, useReserve: call.useReserve },
+        call,
+        onSend,
+      );
       return { id: ID, ttlSeconds: TTL };
     },
     async revoke(id, call) {

@@ -15,7 +15,10 @@ export function leaseCallsOf(owner: LeaseOwner, door: MemberDoor, newLeaseId: ()
     async grant(ttlSeconds, id, call) {
       const lease = id === 0n ? newLeaseId() : id;
       // The leader fills in `timeMs` when it proposes the command.
-      await owner.write({ kind: 'lease-grant', lease, ttlSeconds, timeMs: 0 }, call);
+      await owner.write(
+        { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0, ...(call.useReserve === true && { useReserve: true }) },
+        call,
+      );
       return { id: lease, ttlSeconds };
     },
 

@@ -44,11 +44,17 @@ export function rangeOperation(request: MessageInit<RangeRequest>): RangeOperati
 }
 
 export function txnOperation(
-  { compare = [], success = [], failure = [] }: MessageInit<TxnRequest>,
+  { compare = [], success = [], failure = [], useReserve }: MessageInit<TxnRequest>,
   newLeaseId: () => LeaseId,
 ): TxnOperation {
   const own = (operation: MessageInit<RequestOp>): Operation => operationOf(operation, newLeaseId);
-  return { kind: 'txn', compares: compare.map(compareOf), success: success.map(own), failure: failure.map(own) };
+  const txn = {
+    kind: 'txn',
+    compares: compare.map(compareOf),
+    success: success.map(own),
+    failure: failure.map(own),
+  } as const;
+  return useReserve === true ? { ...txn, useReserve } : txn;
 }
 
 function operationOf(

@@ -9,6 +9,11 @@ import type { BasicStore } from '../../store/basic-store.js';
 import type { KeyName, QueueKeys } from './keys.js';
 import { NOT_READY, type Ranked } from './ready-jobs.js';
 
+/** A claim or a mark. Unlike a KeyValue, it keeps no response in memory. */
+export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
+  readonly key: string;
+}
+
 /** The keys of one job. */
 export class Entry implements Ranked {
   readonly id: string;
@@ -20,10 +25,10 @@ export class Entry implements Ranked {
   changedRevision = 0;
   priority = 0;
   isDelayed = false;
-  claim: KeyValue | undefined;
-  ranked: KeyValue | undefined;
-  alone: KeyValue | undefined;
-  shared: KeyValue | undefined;
+  claim: KeyState | undefined;
+  ranked: KeyState | undefined;
+  alone: KeyState | undefined;
+  shared: KeyState | undefined;
   place: number = NOT_READY;
   /** The worker leaves the job alone until `changedRevision` exceeds this revision. */
   afterRevision = 0;
@@ -45,7 +50,7 @@ export class Entry implements Ranked {
 export interface Changes {
   readonly entries: Iterable<Entry>;
   /** Marks that have outlived their job, because a process of release 0.3.0 has finished it. */
-  readonly leftovers: readonly KeyValue[];
+  readonly leftovers: readonly KeyState[];
 }
 
 export class Backlog {
@@ -54,7 +59,7 @@ export class Backlog {
   isPaused = false;
   readonly #keys: QueueKeys;
   readonly #entries = new Map<string, Entry>();
-  #leftovers: KeyValue[] = [];
+  #leftovers: KeyState[] = [];
 
   constructor(keys: QueueKeys) {
     this.#keys = keys;
@@ -125,11 +130,12 @@ export class Backlog {
       this.#entries.set(name.id, entry);
     }
     entry.changedRevision = found.modRevision;
-    this.#record(entry, name, exists ? found : undefined);
+    const { createRevision, modRevision, version, lease } = found;
+    this.#record(entry, name, exists ? { key, createRevision, modRevision, version, lease } : undefined);
     return entry;
   }
 
-  #record(entry: Entry, { kind, priority }: KeyName, found: KeyValue | undefined): void {
+  #record(entry: Entry, { kind, priority }: KeyName, found: KeyState | undefined): void {
     if (kind === 'jobs') {
       entry.addedRevision = found?.createRevision ?? 0;
       entry.modRevision = found?.modRevision ?? 0;
@@ -146,7 +152,7 @@ export class Backlog {
     }
   }
 
-  #rank(entry: Entry, mark: KeyValue | undefined, priority: number): void {
+  #rank(entry: Entry, mark: KeyState | undefined, priority: number): void {
     entry.ranked = mark;
     entry.priority = priority;
   }

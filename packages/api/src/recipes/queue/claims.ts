@@ -1,12 +1,12 @@
 /** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
 import { StoreError } from '../../common/errors.js';
-import type { Condition, KeyValue, Operation, OperationResult, TxnResult } from '../../store/backend.js';
+import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import type { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { isPassingSomeDay, persist, warn } from '../retry.js';
-import type { Entry } from './backlog.js';
+import type { Entry, KeyState } from './backlog.js';
 import { type Company, jobIn, type QueueKeys, type StoredJob } from './keys.js';
 import { commit } from './reserve.js';
 
@@ -136,7 +136,7 @@ export class Claims {
   }
 
   /** Deletes marks that have outlived their jobs. */
-  async sweep(marks: readonly KeyValue[], signal: AbortSignal): Promise<void> {
+  async sweep(marks: readonly KeyState[], signal: AbortSignal): Promise<void> {
     const deletions = marks.map(({ key, modRevision }) =>
       op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),
     );

@@ -7,7 +7,7 @@ import { op } from '../../store/operations.js';
 import type { Claims } from './claims.js';
 import type { WorkedQueue } from './options.js';
 import { register } from './registry.js';
-import { commit } from './reserve.js';
+import { commit, leasesOf } from './reserve.js';
 
 /** A running call of work(), with its settings. */
 export interface QueueWorker {
@@ -62,7 +62,7 @@ export class Presence {
     const { store, queue, claims } = this.#owner;
     const { ttlMs } = this.#worker;
     while (!signal.aborted) {
-      const lease = await claims.persist(signal, () => store.leases.unused({ ttlMs, signal }));
+      const lease = await claims.persist(signal, () => leasesOf(store).unused({ ttlMs, signal }));
       if (lease === undefined) return;
       this.#granted = lease;
       const held = linked(signal, lease.signal);

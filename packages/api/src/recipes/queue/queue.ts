@@ -42,7 +42,7 @@ import {
 } from './options.js';
 import type { QueueWorker } from './presence.js';
 import { register, unregistering } from './registry.js';
-import { commit } from './reserve.js';
+import { commit, leasesOf } from './reserve.js';
 import { work } from './worker.js';
 
 /** A job that failed on every attempt. */
@@ -76,7 +76,7 @@ export class Queue<Type> {
     }
     const keys = new QueueKeys(checks.name('name', name));
     const codec = schema && (checkedBy(schema) as Codec<Type, Type>);
-    const memory = new Memory(store.leases, store.clock, taken.rememberMs ?? HOUR_MS);
+    const memory = new Memory(leasesOf(store), store.clock, taken.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
     this.#queue = { keys, codec, memory, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs };

@@ -3,14 +3,15 @@
  * claims the next in the same transaction, so a busy worker makes one request per job.
  */
 import { checks } from '../../arguments/kinds.js';
+import { prefixRange } from '../../arguments/selection.js';
 import { StoreError } from '../../common/errors.js';
+import { octets } from '../../common/octets.js';
 import { type Linked, linked, onAbort } from '../../common/signals.js';
-import type { KeyValue } from '../../store/backend.js';
-import type { BasicStore } from '../../store/basic-store.js';
+import { BasicStore } from '../../store/basic-store.js';
 import { deadlineOf } from '../deadline.js';
 import { persist, warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
-import { Backlog, type Changes, type Entry } from './backlog.js';
+import { Backlog, type Changes, type Entry, type KeyState } from './backlog.js';
 import { type Choice, type Claim, Claims, type Crashes } from './claims.js';
 import { Isolation, type Neighbour } from './isolation.js';
 import { jobIn, type StoredJob } from './keys.js';
@@ -53,6 +54,8 @@ const SUSPECT_CRASHES = 2;
 const DROPPED_MS = 10_000;
 /** Number of leftover marks that one transaction deletes. etcd allows 128 operations. */
 const SWEPT_MAX = 100;
+
+const KEYS_ONLY = { keysOnly: true, previous: false, noPut: false, noDelete: false } as const;
 
 /** A job that is done, and not yet recorded. */
 interface Done {
@@ -119,7 +122,7 @@ class Worker<Type> implements Neighbour {
 
   /** Keeps the backlog up to date until the worker stops. */
   async #follow(reached: () => void): Promise<void> {
-    const { store, queue } = this.#place;
+    const { store } = this.#place;
     const { signal } = this.#ends;
     const backlog = this.#backlog;
     while (!signal.aborted) {
@@ -128,14 +131,30 @@ class Worker<Type> implements Neighbour {
         if (read === undefined) return;
         reached();
         this.#see(read);
-        const watch = store.watch({ prefix: queue.keys.prefix, startRevision: backlog.revision + 1, signal });
-        for await (const { events } of watch.batches()) {
-          const last = events.at(-1);
-          if (last !== undefined) this.#see(backlog.apply(events, last.keyValue.modRevision));
-        }
+        await this.#watch();
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
       }
+    }
+  }
+
+  /** Watches the keys without their values, which store.watch() cannot do. */
+  async #watch(): Promise<void> {
+    const { store, queue } = this.#place;
+    const backlog = this.#backlog;
+    const ends = linked(this.#ends.signal);
+    const settings = { ...KEYS_ONLY, startRevision: backlog.revision + 1, signal: ends.signal };
+    try {
+      for await (const { events } of BasicStore.backendOf(store).watch(
+        prefixRange(octets(queue.keys.prefix)),
+        settings,
+      )) {
+        const last = events.at(-1);
+        if (last !== undefined) this.#see(backlog.apply(events, last.keyValue.modRevision));
+      }
+    } finally {
+      ends.abort();
+      ends.end();
     }
   }
 
@@ -145,7 +164,7 @@ class Worker<Type> implements Neighbour {
     this.fill();
   }
 
-  #sweep(marks: readonly KeyValue[]): void {
+  #sweep(marks: readonly KeyState[]): void {
     this.#sweeping = this.#sweeping.then(() => this.#place.claims.sweep(marks, this.#ends.signal)).catch(this.#stop);
   }
 
@@ -292,7 +311,7 @@ const NO_CRASHES: Crashes = { alone: 0, shared: 0, wasAlone: false };
 /** Counts a job's crashes. The start that belongs to a present claim is none. */
 function crashesOf({ alone, shared, claim }: Entry): Crashes {
   if (alone === undefined && shared === undefined) return NO_CRASHES;
-  const count = (mark: KeyValue | undefined): number =>
+  const count = (mark: KeyState | undefined): number =>
     mark === undefined ? 0 : mark.version - (mark.modRevision === claim?.createRevision ? 1 : 0);
   const wasAlone = count(alone) > 0 && (count(shared) === 0 || (alone?.modRevision ?? 0) > (shared?.modRevision ?? 0));
   return { alone: count(alone), shared: count(shared), wasAlone: wasAlone && claim === undefined };

@@ -1,10 +1,13 @@
 /** Tests what a queue costs, and how it behaves at the limits of a real store. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import net from 'node:net';
 import { test } from 'node:test';
 import { op, type StoreError, when } from '@quorate/api';
+import { connect } from '@quorate/client';
 import { testStore } from '@quorate/replica/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
-import { openClients } from '../../stores.js';
+import { MODES, openClients, openMember } from '../../stores.js';
 
 test('a worker makes one write for each job, whatever the length of the queue', async () => {
   for (const [jobs, parallel] of [
@@ -66,3 +69,68 @@ test('a job just below the size limit is retried and fails like any other', asyn
   await queue.pause();
   assert.deepEqual([await queue.retry('ours'), await queue.retry('olds')], [true, true]);
 });
+
+test("a job's value reaches one worker, once, whatever the number of workers and jobs", async (t) => {
+  const opened = await openClients(QUORATE_ETCD);
+  const [host = '', port] = (opened.endpoints[0] ?? '').replace(/^\w+:\/\//, '').split(':');
+  const received: Buffer[][] = [];
+  const relay = net.createServer((client) => {
+    const chunks: Buffer[] = [];
+    received.push(chunks);
+    const server = net.connect(Number(port), host).on('data', (chunk: Buffer) => chunks.push(chunk));
+    for (const socket of [client, server]) socket.on('error', () => {});
+    client.pipe(server).pipe(client);
+  });
+  t.after(() => Promise.all([relay.close(), opened.close()]));
+  await once(relay.listen(0, '127.0.0.1'), 'listening');
+  for (const [workers, jobs] of [
+    [1, 10],
+    [8, 40],
+  ] as const) {
+    const name = `q${workers}`;
+    const queue = opened.store.queue(name);
+    const values = Array.from({ length: jobs }, (_, job) => `<value ${job} of ${name}>`);
+    // Half of the jobs are there before the workers start, and the other half come while they watch.
+    for (const value of values.slice(0, jobs / 2)) await queue.add(value);
+    const address = `127.0.0.1:${(relay.address() as net.AddressInfo).port}`;
+    const stores = await Promise.all(Array.from({ length: workers }, () => connect(address)));
+    let done = 0;
+    for (const store of stores) void store.queue(name).work(() => void (done += 1), { parallel: 2 });
+    await waitUntil(async () => (await queue.counts()).workers === workers && done === jobs / 2, 'all workers wait');
+    for (const value of values.slice(jobs / 2)) await queue.add(value, { priority: 1 });
+    await waitUntil(() => done === jobs, 'all jobs are done');
+    await Promise.all(stores.map((store) => store.close()));
+    const text = Buffer.concat(received.splice(0).flat()).toString('latin1');
+    assert.deepEqual(text.match(/<value \d+ of q\d>/g)?.toSorted(), values.toSorted());
+  }
+});
+
+const QUOTA_BYTES = 4 * 2 ** 20;
+
+for (const mode of MODES) {
+  const kinds = {
+    'in this process': () => openMember(mode, { quotaBytes: QUOTA_BYTES }),
+    'through a client': () => openClients(QUORATE_ETCD, mode, { 'quota-backend-bytes': String(QUOTA_BYTES) }),
+  };
+  for (const [kind, open] of Object.entries(kinds)) {
+    test(`a backlog that fills the quota is worked off ${kind}, ${mode}`, async (t) => {
+      const opened = await open();
+      t.after(() => opened.close());
+      const queue = opened.store.queue<string>('app/q', { attempts: 2, retryAfterMs: 1, keepFailedMs: 600_000 });
+      let added = 0;
+      await assert.rejects(
+        async () => {
+          for (; ; added += 1) await queue.add('x'.repeat(200_000), { id: String(added) });
+        },
+        { kind: 'no-space' },
+      );
+      await queue.pause();
+      await queue.resume();
+      // Every job fails once, so that the workers write more than the reserve holds.
+      void queue.work(({ id, attempt }) => assert.ok(attempt > 1 && id !== '0'), { parallel: 4 });
+      const done = async (): Promise<number> => (await opened.store.kv.range({ prefix: 'app/q/done/' })).count;
+      await waitUntil(async () => (await done()) === added - 1 && (await queue.counts()).failed === 1, 'all jobs end');
+      await waitUntil(() => queue.add('more').then(() => true), 'the store takes jobs again');
+    });
+  }
+}
