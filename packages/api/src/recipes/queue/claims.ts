@@ -38,6 +38,13 @@ export interface Claim extends Choice {
   readonly stored: Uint8Array;
 }
 
+/** A job that is done, and the job that its slot runs next. */
+export interface Step {
+  readonly claim: Claim;
+  readonly job: StoredJob;
+  readonly next: Choice;
+}
+
 /** Where a job goes after a failed attempt. */
 export type Outcome = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
 
@@ -65,14 +72,18 @@ export class Claims {
   }
 
   /**
-   * Deletes a job that is done, and claims the next one in the same transaction. Returns 'apart' if the store has not confirmed the
-   * deletion: the caller must then call finish() and take(), which find out the reason.
+   * Deletes jobs that are done, and claims the next ones in the same transaction. Returns the result of each claim, or undefined if the
+   * store has not confirmed all deletions.
    */
-  async finishAndTake(done: Claim, job: StoredJob, next: Choice): Promise<Claim | undefined | 'apart'> {
-    const write = (lease: bigint): Promise<TxnResult> =>
-      commit(this.#store, [this.#isMine(done)], [this.#taking(next), ...this.#finishing(done, job, lease)]);
-    const result = await this.#memory.use(() => ({}), write).catch(() => undefined);
-    return result?.succeeded === true ? claimIn(next, result.revision, result.results[0]) : 'apart';
+  async finishAndTake(steps: readonly Step[]): Promise<readonly (Claim | undefined)[] | undefined> {
+    const compare = steps.map(({ claim }) => this.#isMine(claim));
+    const write = (lease: bigint): Promise<TxnResult> => {
+      const operations = steps.map(({ next }) => this.#taking(next));
+      for (const { claim, job } of steps) operations.push(...this.#finishing(claim, job, lease));
+      return commit(this.#store, compare, operations);
+    };
+    const { succeeded, revision, results } = await this.#memory.use(() => ({}), write);
+    return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
   }
 
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */

@@ -1,6 +1,6 @@
 /**
  * A queue's worker. It follows the queue's keys (backlog.ts) and runs jobs in up to `parallel` *slots*. A slot records one job as done and
- * claims the next in the same transaction, so a busy worker makes one request per job.
+ * claims the next in the same transaction, so a busy worker makes at most one request per job.
  */
 import { checks } from '../../arguments/kinds.js';
 import { prefixRange } from '../../arguments/selection.js';
@@ -18,6 +18,7 @@ import { jobIn, type StoredJob } from './keys.js';
 import { type JobWork, WORK, type WorkedQueue, type WorkOptions } from './options.js';
 import { Presence } from './presence.js';
 import { ReadyJobs } from './ready-jobs.js';
+import { Steps } from './steps.js';
 
 export async function work<Type>(
   store: BasicStore,
@@ -57,12 +58,6 @@ const SWEPT_MAX = 100;
 
 const KEYS_ONLY = { keysOnly: true, previous: false, noPut: false, noDelete: false } as const;
 
-/** A job that is done, and not yet recorded. */
-interface Done {
-  readonly claim: Claim;
-  readonly job: StoredJob;
-}
-
 class Worker<Type> implements Neighbour {
   readonly parallel: number;
   readonly #place: Workplace<Type>;
@@ -70,6 +65,7 @@ class Worker<Type> implements Neighbour {
   readonly #backlog: Backlog;
   readonly #presence: Presence;
   readonly #isolation: Isolation;
+  readonly #steps: Steps;
   readonly #ready = new ReadyJobs<Entry>();
   readonly #slots = new Set<Promise<void>>();
   readonly #attempts = new Map<Entry, Attempt<Type>>();
@@ -83,6 +79,7 @@ class Worker<Type> implements Neighbour {
     this.#ends = ends;
     this.#backlog = new Backlog(place.queue.keys);
     this.#presence = new Presence(place, { parallel, ttlMs });
+    this.#steps = new Steps(place.claims);
     this.#isolation = Isolation.of(place.store);
   }
 
@@ -226,14 +223,14 @@ class Worker<Type> implements Neighbour {
     while (claim !== undefined) {
       const job = await this.#attempt(claim);
       if (job === undefined) return this.#release(claim, claim.revision);
-      claim = await this.#advance({ claim, job }, this.#choose());
+      claim = await this.#advance(claim, job, this.#choose());
     }
   }
 
   /** Records a job as done, and claims the next one. */
-  async #advance({ claim, job }: Done, next: Choice | undefined): Promise<Claim | undefined> {
+  async #advance(claim: Claim, job: StoredJob, next: Choice | undefined): Promise<Claim | undefined> {
     const { claims } = this.#place;
-    const taken = next === undefined ? 'apart' : await claims.finishAndTake(claim, job, next);
+    const taken = next === undefined ? 'apart' : await this.#steps.take({ claim, job, next });
     if (taken === 'apart') await claims.finish(claim, job).catch((error: unknown) => this.#drop(claim, error));
     this.#release(claim, claim.revision);
     if (next === undefined) return undefined;
