@@ -7,7 +7,7 @@ import { textOf } from '../../arguments/values.js';
 import type { KeyValue, WatchEvent } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { KeyName, QueueKeys } from './keys.js';
-import { NOT_READY, type Ranked } from './ready-jobs.js';
+import { NOT_READY, type Ranked, ReadyJobs } from './ready-jobs.js';
 
 /** A claim or a mark. Unlike a KeyValue, it keeps no response in memory. */
 export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
@@ -57,6 +57,8 @@ export class Backlog {
   /** Revision up to which the copy is complete. */
   revision = 0;
   isPaused = false;
+  /** The jobs that the worker may claim. An entry is taken out before it changes, because a change may alter its rank. */
+  readonly ready: ReadyJobs<Entry> = new ReadyJobs();
   readonly #keys: QueueKeys;
   readonly #entries = new Map<string, Entry>();
   #leftovers: KeyState[] = [];
@@ -77,6 +79,7 @@ export class Backlog {
       ),
     );
     for (const entry of this.#entries.values()) {
+      this.ready.delete(entry);
       Object.assign(entry, { addedRevision: 0, priority: 0, isDelayed: false });
       entry.claim = entry.ranked = entry.alone = entry.shared = undefined;
     }
@@ -129,6 +132,7 @@ export class Backlog {
       entry = new Entry(name.id);
       this.#entries.set(name.id, entry);
     }
+    this.ready.delete(entry);
     entry.changedRevision = found.modRevision;
     const { createRevision, modRevision, version, lease } = found;
     this.#record(entry, name, exists ? { key, createRevision, modRevision, version, lease } : undefined);

@@ -26,9 +26,9 @@ export class ReadyJobs<Job extends Ranked> {
     return this.#heap[index];
   }
 
-  /** Adds a job, or moves it to the place that its rank now demands. */
-  set(job: Job): void {
-    this.#settle(job, job.place === NOT_READY ? this.#heap.push(job) - 1 : job.place);
+  /** Adds a job unless it is there. Its rank must not change until it is deleted. */
+  add(job: Job): void {
+    if (job.place === NOT_READY) this.#settle(job, this.#heap.push(job) - 1);
   }
 
   delete(job: Job): void {

@@ -17,7 +17,6 @@ import { Isolation, type Neighbour } from './isolation.js';
 import { jobIn, type StoredJob } from './keys.js';
 import { type JobWork, WORK, type WorkedQueue, type WorkOptions } from './options.js';
 import { Presence } from './presence.js';
-import { ReadyJobs } from './ready-jobs.js';
 import { Steps } from './steps.js';
 
 export async function work<Type>(
@@ -66,7 +65,6 @@ class Worker<Type> implements Neighbour {
   readonly #presence: Presence;
   readonly #isolation: Isolation;
   readonly #steps: Steps;
-  readonly #ready = new ReadyJobs<Entry>();
   readonly #slots = new Set<Promise<void>>();
   readonly #attempts = new Map<Entry, Attempt<Type>>();
   #sweeping: Promise<void> = Promise.resolve();
@@ -177,8 +175,8 @@ class Worker<Type> implements Neighbour {
     // A claim with this worker's lease stems from a request whose response was lost. No other worker can run that job.
     const isFree = claim === undefined ? !entry.isDelayed : claim.lease === this.#presence.lease?.id;
     const isNew = entry.changedRevision > entry.afterRevision && entry.modRevision !== entry.skippedRevision;
-    if (entry.addedRevision > 0 && isFree && isNew) this.#ready.set(entry);
-    else this.#ready.delete(entry);
+    if (entry.addedRevision > 0 && isFree && isNew) this.#backlog.ready.add(entry);
+    else this.#backlog.ready.delete(entry);
     this.#backlog.prune(entry);
   }
 
@@ -187,13 +185,13 @@ class Worker<Type> implements Neighbour {
     const isolation = this.#isolation;
     const { lease } = this.#presence;
     const isWorking = lease !== undefined && !this.#backlog.isPaused && !this.#ends.signal.aborted;
-    const first = isWorking ? this.#ready.at(0) : undefined;
+    const first = isWorking ? this.#backlog.ready.at(0) : undefined;
     const isSuspect = first !== undefined && this.#isSuspect(first);
     if (!isSuspect) isolation.withdraw(this);
     if (first === undefined || lease === undefined) return undefined;
     if (isSuspect ? !isolation.request(this, first) : !isolation.isOpen) return undefined;
     const entry = isSuspect ? first : this.#near(first);
-    this.#ready.delete(entry);
+    this.#backlog.ready.delete(entry);
     entry.isBusy = true;
     const heldRevision = entry.claim?.createRevision ?? 0;
     const isAlone = heldRevision > 0 ? entry.alone?.modRevision === heldRevision : isSuspect || isolation.isSingle;
@@ -205,8 +203,8 @@ class Worker<Type> implements Neighbour {
   /** Returns the first ready job, or another of the same priority if this worker has lost races. */
   #near(first: Entry): Entry {
     if (this.#skipped === 0) return first;
-    const other = this.#ready.at(
-      Math.floor(this.#place.store.random() * Math.min(this.#skipped + 1, this.#ready.size)),
+    const other = this.#backlog.ready.at(
+      Math.floor(this.#place.store.random() * Math.min(this.#skipped + 1, this.#backlog.ready.size)),
     );
     return other?.priority === first.priority && !this.#isSuspect(other) ? other : first;
   }

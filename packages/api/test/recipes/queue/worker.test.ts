@@ -1,7 +1,7 @@
 /** Tests the order, the retries, the crashes and the stop of a queue's workers, under a virtual clock. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import type { FailedAttempt, Store } from '@quorate/api';
+import { type FailedAttempt, op, type Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 
 function sleep(store: Store, delayMs: number): Promise<void> {
@@ -26,7 +26,11 @@ test('jobs start by priority, and then in the order in which they were added', a
   await queue.pause();
   void queue.work(({ value }) => void started.push(value));
   await store.clock.advance(10);
-  for (const { index } of jobs) if (index % 3 === 0) await queue.remove(String(index));
+  const deletions = jobs.filter(({ index }) => index % 3 === 0).map(({ index }) => op.delete(`q/jobs/${index}`));
+  await store
+    .txn()
+    .do(...deletions)
+    .commit();
   await queue.resume();
   await store.clock.advance(10);
   const expected = jobs.filter(({ index }) => index % 3 !== 0).toSorted((one, other) => other.priority - one.priority);
