@@ -7,12 +7,13 @@
  *     quorate/queues/KEY          belongs to KEY, from cluster version 5 on
  *     quorate/once/RANGES#ID      belongs to all RANGES together; markers.ts in @quorate/api describes the name
  */
-import { FIFTH_VERSION } from '../codec/control.js';
 import { LIMITS_PREFIX } from '../keyspace/slots.js';
 import type { Key, KeyRange } from '../model/types.js';
 
 /** The first cluster version at which the records of recipes inherit permissions. */
 export const RECIPE_KEYS_VERSION = 4;
+/** The same for the records of queues. */
+const QUEUE_KEYS_VERSION = 5;
 
 const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
 const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
@@ -22,7 +23,9 @@ const MARKERS = 'quorate/once/';
 export function ownersOf(range: KeyRange, clusterVersion: number): readonly KeyRange[] | undefined {
   const { key, rangeEnd } = range;
   if (key.startsWith(MARKERS)) return rangeEnd === undefined ? writtenRangesOf(key) : undefined;
-  const mirror = (clusterVersion < FIFTH_VERSION ? FIRST_MIRRORS : MIRRORS).find((prefix) => isBelow(prefix, range));
+  const mirror = (clusterVersion < QUEUE_KEYS_VERSION ? FIRST_MIRRORS : MIRRORS).find((prefix) =>
+    isBelow(prefix, range),
+  );
   return mirror === undefined
     ? undefined
     : [{ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) }];
