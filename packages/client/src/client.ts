@@ -25,8 +25,8 @@ export function wireOf(client: Client): GrpcWire {
 }
 
 /**
- * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. Close the client when you
- * are done, because an open connection keeps the process alive.
+ * A client for a Quorate or etcd cluster. It connects on first use, and failed calls reject with a ClientError. The client keeps the
+ * process alive only while it has a call, a stream, a watch or a lease to renew.
  */
 export class Client {
   readonly kv: Kv;
