@@ -5,8 +5,9 @@ import { testStore } from '@quorate/replica/test-store';
 import { openMember } from '../stores.js';
 
 test('a full store still refuses a call beyond the limit, and fails only a call that needs a slot', async (t) => {
-  const { store, close } = await openMember('plain', { quotaBytes: 1024 * 1024 });
-  t.after(close);
+  const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
+  t.after(() => opened.close());
+  const { store } = opened;
   const limit = { count: 1, perMs: 600_000 };
   await store.rateLimit('reached', limit);
   const fill = async (): Promise<void> => {
