@@ -3,9 +3,10 @@ import cluster from 'node:cluster';
 
 if (cluster.isPrimary) {
   cluster.on('listening', (_, { port }) => console.log(`listening ${port}`));
-  cluster.on('exit', () => {
+  cluster.on('exit', (_worker, _code, signal) => {
     console.log('exit');
-    cluster.fork();
+    // A worker that fails by itself would fail again.
+    if (signal === 'SIGKILL') cluster.fork();
   });
   for (let count = 0; count < 4; count += 1) cluster.fork();
 } else {
