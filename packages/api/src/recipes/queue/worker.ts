@@ -30,7 +30,7 @@ export async function work<Type>(
   const handler = checks.callback<JobWork<Type>>()('handler', given);
   const ends = linked(signal, store.draining);
   const interrupted = linked(store.closing);
-  const cleanUps = [ends.end, interrupted.end];
+  const cleanUps = [() => ends.end(), () => interrupted.end()];
   onAbort(ends.signal, () => {
     if (graceMs === 0) interrupted.abort(ends.signal.reason);
     else cleanUps.push(store.clock.after(graceMs, () => interrupted.abort(ends.signal.reason), true));

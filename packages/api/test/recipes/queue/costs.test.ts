@@ -81,7 +81,8 @@ test("a job's value reaches one worker, once, whatever the number of workers and
     for (const socket of [client, server]) socket.on('error', () => {});
     client.pipe(server).pipe(client);
   });
-  t.after(() => Promise.all([relay.close(), opened.close()]));
+  t.after(() => void relay.close());
+  t.after(() => opened.close());
   await once(relay.listen(0, '127.0.0.1'), 'listening');
   for (const [workers, jobs] of [
     [1, 10],
