@@ -20,7 +20,7 @@ const ORDER: Readonly<Record<string, string>> = {
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
   store: 'model bytes keyspace auth codec read write snapshot history store.ts watch reference .',
-  api: 'common arguments store recipes recipes/queue .',
+  api: 'common arguments store recipes recipes/queue recipes/schedule .',
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/boot core
     adapters/system adapters/disk adapters/tcp adapters/tls
@@ -31,7 +31,7 @@ const ORDER: Readonly<Record<string, string>> = {
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
     metrics run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes cli .',
-  cli: 'common connection cluster backup keys queue users certificates migrate serve etcd-command sharing .',
+  cli: 'common connection cluster backup keys queue schedule users certificates migrate serve etcd-command sharing .',
   testkit: 'common contracts processes . servers',
 };
 

@@ -27,7 +27,9 @@ export type { FailedAttempt, Job, JobWork, NewJobOptions, QueueOptions, WorkOpti
 export type { QueueWorker } from './recipes/queue/presence.js';
 export type { FailedJob, Queue } from './recipes/queue/queue.js';
 export type { RateLimitOptions, RateLimitResult } from './recipes/rate-limit.js';
-export type { Run, ScheduleOptions } from './recipes/schedule.js';
+export type { Run, ScheduleOptions } from './recipes/schedule/options.js';
+export type { Schedule, ScheduleStatus } from './recipes/schedule/schedule.js';
+export type { EndedRun, ScheduleProcess, StartedRun } from './recipes/schedule/state.js';
 export type { SemaphoreOptions } from './recipes/semaphore.js';
 export type { BytesValue, FollowSettings, Initial, Value } from './recipes/value.js';
 export type {

@@ -19,7 +19,9 @@ import type { QueueOptions } from './recipes/queue/options.js';
 import { Queue } from './recipes/queue/queue.js';
 import { type QueuesOptions, queues } from './recipes/queue/registry.js';
 import { type RateLimitOptions, type RateLimitResult, rateLimit } from './recipes/rate-limit.js';
-import { type Run, type ScheduleOptions, schedule } from './recipes/schedule.js';
+import type { Run, ScheduleOptions } from './recipes/schedule/options.js';
+import { Schedule, type SchedulesOptions, schedules } from './recipes/schedule/schedule.js';
+import { schedule } from './recipes/schedule/scheduler.js';
 import { standardSchema } from './recipes/schemas.js';
 import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
@@ -146,6 +148,16 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    */
   async schedule(name: string, pattern: string, work: (run: Run) => unknown, options?: ScheduleOptions): Promise<void> {
     await this.task(schedule(this, name, pattern, work, options));
+  }
+
+  /** Returns a handle that shows, triggers and pauses a schedule, without taking part in it. */
+  scheduled(name: string): Schedule {
+    return new Schedule(this, name);
+  }
+
+  /** Returns the names of the schedules in which a process has taken part, in order. */
+  async schedules(options?: SchedulesOptions): Promise<readonly string[]> {
+    return await schedules(this, options);
   }
 
   /** Returns an in-memory Map of the keys under a prefix, kept up to date by a watch. Reads are local and synchronous. */

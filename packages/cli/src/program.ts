@@ -14,6 +14,7 @@ import { neighbours } from './connection/endpoints.js';
 import { chooseLoginFirst } from './connection/login.js';
 import { addStoreCommands } from './keys/store-program.js';
 import { addQueues } from './queue/queue-program.js';
+import { addSchedules } from './schedule/schedule-program.js';
 import type { ServeModules } from './serve/serve.js';
 import { addUsers } from './users/users-program.js';
 
@@ -90,6 +91,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addUsers(program, io);
   addStoreCommands(program, io, exit);
   addQueues(program, io);
+  addSchedules(program, io);
   addSimulate(program, io, exit);
   addHelp(program);
   pointToHelp(program, program.name());

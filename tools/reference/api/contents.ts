@@ -38,7 +38,7 @@ export const PAGES: readonly Page[] = [
       Locks: ['AnyStore.lock', 'AnyStore.semaphore', 'AnyStore.barrier'],
       Elections: ['AnyStore.lead', 'AnyStore.leader'],
       Queues: ['AnyStore.queue', 'AnyStore.queues'],
-      Schedules: ['AnyStore.schedule'],
+      Schedules: ['AnyStore.schedule', 'AnyStore.scheduled', 'AnyStore.schedules'],
       'Rate limits': ['AnyStore.rateLimit'],
       Caches: ['AnyStore.cache'],
     },

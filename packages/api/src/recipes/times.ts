@@ -1,4 +1,4 @@
-/** Evaluates cron patterns. Loaded lazily by schedule.ts. */
+/** Evaluates cron patterns. Schedules load this module lazily. */
 import { Cron } from 'croner';
 import { invalid } from '../common/errors.js';
 

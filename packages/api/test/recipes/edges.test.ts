@@ -133,7 +133,9 @@ test('a worker and a schedule continue after their fence is refused', async () =
     await store.kv.append('runs', String(runs), { fence: run });
   });
   assert.equal(await after(store, 2_500, Promise.race([working, scheduled])), 'pending');
-  for (const key of ['attempts', 'runs']) assert.equal(String((await store.kv.get(key))?.value), '2');
+  assert.equal(String((await store.kv.get('attempts'))?.value), '2');
+  // The first run is repeated, and then the next one is due.
+  assert.equal(String((await store.kv.get('runs'))?.value), '23');
   await store.close();
 });
 

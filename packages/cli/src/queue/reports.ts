@@ -9,6 +9,7 @@ import {
 } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { durationOf, timeOf } from '../common/times.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
 
@@ -127,20 +128,4 @@ function jobRow({ id, state, addedAt, priority, failures, value, error = '' }: Q
     text.length > CELL_CHARS ? `${text.slice(0, CELL_CHARS - 3)}...` : text,
   );
   return [id, state, timeOf(addedAt), String(priority), String(failures), ...texts];
-}
-
-function timeOf(dateMs: number | undefined): string {
-  const date = new Date(dateMs ?? Number.NaN);
-  return Number.isNaN(date.getTime()) ? '-' : date.toISOString().replace(/\.\d+/, '');
-}
-
-const UNITS = [
-  ['h', 3_600_000],
-  ['m', 60_000],
-  ['s', 1_000],
-] as const;
-
-function durationOf(durationMs: number): string {
-  const [unit, unitMs] = UNITS.find(([, ms]) => durationMs > 0 && durationMs % ms === 0) ?? ['ms', 1];
-  return `${durationMs / unitMs}${unit}`;
 }

@@ -54,11 +54,20 @@ export function queue(setting: Setting): Crew {
   };
 }
 
-/** Checks that scheduled runs never overlap and that they continue after faults stop. */
+/** Checks that scheduled runs never overlap, that a begun run is finished before the next begins, and that runs continue after faults stop. */
 export function schedule(setting: Setting): Crew {
   const holders = new Holders('schedule', 1);
   /** Number of scheduled runs completed since fault injection ended. */
   const later = { runs: 0 };
+  /** Planned times of the run that began last, and of the runs that have finished. */
+  let begunMs = 0;
+  const finished = new Set([begunMs]);
+  const begin = (plannedMs: number): void => {
+    const isInOrder = plannedMs === begunMs || (plannedMs > begunMs && finished.has(begunMs));
+    require(isInOrder, 'schedule', () =>
+      `the run of ${plannedMs} began after that of ${begunMs}, which is later or unfinished`);
+    begunMs = plannedMs;
+  };
   return {
     processes: 4,
     program: async (store) => {
@@ -68,10 +77,15 @@ export function schedule(setting: Setting): Crew {
         '*/5 * * * * *',
         async (run) => {
           const work = (): Promise<void> => setting.sleep(store, 1_000);
-          await (setting.areClocksRight ? holders.during(run, work).catch(setting.fail) : work());
+          const checked = async (): Promise<void> => {
+            begin(run.plannedAt.getTime());
+            await holders.during(run, work);
+          };
+          await (setting.areClocksRight ? checked().catch(setting.fail) : work());
+          finished.add(run.plannedAt.getTime());
           if (setting.isOver && !run.signal.aborted) later.runs += 1;
         },
-        { ttlMs: TTL_MS, signal: stopping.signal },
+        { ttlMs: TTL_MS, attempts: 1_000, signal: stopping.signal },
       );
       while (!setting.isOver || later.runs === 0) await setting.sleep(store, 1_000);
       stopping.abort();

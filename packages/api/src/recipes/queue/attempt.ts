@@ -120,7 +120,7 @@ function pauseOf<Type>({ retryAfterMs, retryAfterMaxMs }: WorkedQueue<Type>, fai
   return Math.min(retryAfterMs * 2 ** Math.min(failures - 1, 64), retryAfterMaxMs);
 }
 
-function messageOf(error: unknown): string {
+export function messageOf(error: unknown): string {
   try {
     return String(error instanceof Error ? error.message : error).slice(0, ERROR_CHARS_MAX);
   } catch {

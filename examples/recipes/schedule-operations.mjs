@@ -1,0 +1,16 @@
+import { testStore } from 'quorate/testing';
+
+const store = testStore({ startDate: new Date('2030-01-01T12:00:00Z') });
+const billing = store.schedule('billing', '0 3 * * *', () => Promise.reject(new Error('no bank')), { onError() {} });
+await store.clock.advance(1_000);
+
+console.log(await store.schedules()); // => [ 'billing' ]
+const schedule = store.scheduled('billing');
+await schedule.trigger();
+await store.clock.advance(1_000);
+
+const { nextAt, runs } = await schedule.status();
+console.log(new Date(nextAt).toISOString()); // => 2030-01-02T03:00:00.000Z
+console.log(runs[0].triggered, runs[0].error); // => true no bank
+await store.close();
+await billing;

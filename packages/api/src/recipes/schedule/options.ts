@@ -1,0 +1,41 @@
+/** The options of schedule(), and what its function receives. */
+import { CALL } from '../../arguments/call-options.js';
+import type { Table } from '../../arguments/checks.js';
+import { checks } from '../../arguments/kinds.js';
+import type { Hold } from '../wait-queue.js';
+
+export interface ScheduleOptions {
+  /** Time zone of the cron pattern, such as `Europe/Berlin`. Default: UTC, because the processes may be in different time zones. */
+  readonly timeZone?: string;
+  /** Milliseconds until another process takes over if this process dies. Default: 10,000. */
+  readonly ttlMs?: number;
+  /** Number of times that a run may lose its process or its lock before the run counts as failed. Default: 10. */
+  readonly attempts?: number;
+  /** Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits. Default: no limit. */
+  readonly deadlineMs?: number;
+  /** Ends the schedule in this process when aborted. */
+  readonly signal?: AbortSignal;
+  /** Called when a run throws, or has used up its `attempts`. The schedule continues. Default: emits a process warning. */
+  readonly onError?: (error: unknown) => void;
+}
+
+export const SCHEDULE: Table<ScheduleOptions> = {
+  timeZone: checks.text,
+  ttlMs: checks.storedTime(1),
+  attempts: checks.integer(1),
+  ...CALL,
+  onError: checks.callback(),
+};
+
+/**
+ * One scheduled run, which also acts as a lock. Pass the run as the `fence` option of writes, and throw when its `signal` is aborted.
+ * Releasing the run records it as done.
+ */
+export interface Run extends Hold {
+  /** The run's scheduled start time, or the time of the call to trigger(). */
+  readonly plannedAt: Date;
+  /** 1, or more if the run is repeated after an interruption. */
+  readonly attempt: number;
+  /** Whether trigger() asked for the run. */
+  readonly triggered: boolean;
+}

@@ -1,0 +1,63 @@
+/** Decides which time of the pattern a process waits for, and skips the times that need no run. */
+import type { Cron } from 'croner';
+import type { ScheduleState } from './state.js';
+
+/** Maximum tolerated clock skew between processes, in milliseconds. */
+const CLOCKS_DIFFER_MS = 60_000;
+
+export class Plan {
+  /** The planned time of the next run, in milliseconds since 1970; Infinity if the pattern has no further time. */
+  nextMs: number;
+  readonly #name: string;
+  readonly #times: Cron;
+  /** Start of the process, until the first update. */
+  #startedAt: number | undefined;
+  /** Revision of the key `last` at the first read after `nextMs`; undefined until that read. */
+  #lastWhenDue: number | undefined;
+
+  constructor(name: string, times: Cron, startedAt: number) {
+    this.#name = name;
+    this.#times = times;
+    this.#startedAt = startedAt;
+    this.nextMs = this.#after(startedAt);
+  }
+
+  /** Whether the run at `nextMs` is due, and neither done nor skipped. */
+  get isDue(): boolean {
+    return this.#lastWhenDue !== undefined;
+  }
+
+  /** Takes in a state that was requested at `askedMs` and arrived at `nowMs`. */
+  update(state: ScheduleState, askedMs: number, nowMs: number): void {
+    if (this.#startedAt !== undefined) this.#adopt(state, this.#startedAt);
+    this.#startedAt = undefined;
+    const lastRevision = state.last?.modRevision ?? 0;
+    // A time in the future is ignored. Otherwise one process with a wrong clock could make all processes skip their runs.
+    const isWrong = state.lastMs > nowMs + CLOCKS_DIFFER_MS;
+    while (this.isDue || this.nextMs <= askedMs) {
+      if (isWrong && !this.isDue) this.#warn(state.lastMs);
+      this.#lastWhenDue ??= lastRevision;
+      const isCovered = !isWrong && state.lastMs >= this.nextMs;
+      // A write to `last` after the planned time ends a run that was in progress then, whatever time its process wrote.
+      if (!isCovered && !state.paused && lastRevision === this.#lastWhenDue) return;
+      this.nextMs = this.#after(Math.max(this.nextMs, isCovered && state.isLastAnEnd ? state.lastMs : askedMs));
+      this.#lastWhenDue = undefined;
+    }
+  }
+
+  /** A process of release 0.3.0 does not mark its run as begun. If one holds the lock, wait for the latest planned time, as it does. */
+  #adopt({ holder, begun, last }: ScheduleState, startedAt: number): void {
+    if (holder === undefined || begun !== undefined || holder.createRevision < (last?.modRevision ?? 0)) return;
+    const [previous] = this.#times.previousRuns(1, new Date(startedAt + 1));
+    if (previous !== undefined) this.nextMs = Math.min(this.nextMs, previous.getTime());
+  }
+
+  #after(dateMs: number): number {
+    return this.#times.nextRun(new Date(dateMs))?.getTime() ?? Infinity;
+  }
+
+  #warn(lastMs: number): void {
+    const date = new Date(lastMs).toISOString();
+    globalThis.process?.emitWarning(`the schedule ${this.#name} was run by a process whose clock says ${date}`);
+  }
+}

@@ -1,0 +1,57 @@
+/** The keys that show a schedule and its processes to people. No run depends on them. */
+import { StoreError } from '../../common/errors.js';
+import { linked, onAbort } from '../../common/signals.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import type { Lease } from '../../store/leases.js';
+import { op } from '../../store/operations.js';
+import { commit } from '../queue/reserve.js';
+import { isPassingSomeDay, persist } from '../retry.js';
+import type { ScheduleKeys, ScheduleProcess } from './state.js';
+
+/** Milliseconds for which a dead process is still shown. Most schedules are idle for hours, so their renewals should be rare. */
+const SHOWN_MS = 60_000;
+/** Longest wait in milliseconds for the revocation of a lease, which otherwise expires. */
+const REVOKE_MS = 1_000;
+
+/** Shows this process until the signal is aborted, and again whenever its lease is lost. */
+export async function show(
+  store: BasicStore,
+  keys: ScheduleKeys,
+  settings: ScheduleProcess,
+  signal: AbortSignal,
+): Promise<void> {
+  const value = JSON.stringify(settings);
+  const during = async (lease: Lease, held: AbortSignal): Promise<void> => {
+    const puts = [
+      op.put(`${keys.processes}${lease.id.toString(16)}`, value, { lease: lease.id }),
+      op.put(keys.settings, value),
+    ];
+    await persist(store, held, () => commit(store, [], puts, [], { signal: held }), isPassingSomeDay);
+    await new Promise<void>((resolve) => void onAbort(held, resolve));
+  };
+  while (!signal.aborted) await withLease(store, SHOWN_MS, signal, during);
+}
+
+/**
+ * Waits for a lease, calls `use`, and revokes the lease. `held` is aborted with the signal or when the lease ends. A write that finds the
+ * lease gone just ends the call.
+ */
+export async function withLease(
+  store: BasicStore,
+  ttlMs: number,
+  signal: AbortSignal,
+  use: (lease: Lease, held: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const lease = await persist(store, signal, () => store.leases.unused({ ttlMs, signal }), isPassingSomeDay);
+  if (lease === undefined) return;
+  const held = linked(signal, lease.signal);
+  try {
+    await use(lease, held.signal);
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
+  } finally {
+    held.end();
+    lease.stopKeepAlive();
+    await lease.revoke({ deadlineMs: REVOKE_MS }).catch(() => {});
+  }
+}

@@ -1,0 +1,180 @@
+/** One attempt at a run: takes the lock, calls the function, and records the result. */
+import { textOf } from '../../arguments/values.js';
+import { StoreError } from '../../common/errors.js';
+import { octets } from '../../common/octets.js';
+import { type Linked, linked, onAbort } from '../../common/signals.js';
+import type { Condition, Operation } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import type { Lease } from '../../store/leases.js';
+import { op, when } from '../../store/operations.js';
+import { type Change, idOf } from '../follow.js';
+import { messageOf } from '../queue/attempt.js';
+import { firstOf } from '../queue/inspection.js';
+import { commit } from '../queue/reserve.js';
+import { isPassingSomeDay, persist } from '../retry.js';
+import type { Run } from './options.js';
+import { withLease } from './presence.js';
+import { type BegunRun, type EndedRun, type ScheduleKeys, type ScheduleState, startedOf } from './state.js';
+
+/** Number of ended runs that are kept. */
+const RUNS_MAX = 10;
+const CRASHED = 'the process ended before the run did';
+
+export interface Participant {
+  readonly store: BasicStore;
+  readonly name: string;
+  readonly keys: ScheduleKeys;
+  readonly work: (run: Run) => unknown;
+  readonly onError: (error: unknown) => void;
+  readonly ttlMs: number;
+  readonly attempts: number;
+  /** Aborted when no run may start any more. */
+  readonly stopping: AbortSignal;
+  /** Aborted when a running function must end too. */
+  readonly interrupted: AbortSignal;
+}
+
+/** A run that is to start, or to be repeated. */
+export type Wanted = Pick<BegunRun, 'plannedAt' | 'triggered'> & Partial<Pick<BegunRun, 'attempt' | 'counted'>>;
+
+interface Claim {
+  readonly key: string;
+  readonly revision: number;
+  readonly isHeld: Condition;
+  readonly lease: Lease;
+  readonly begun: BegunRun;
+  readonly earlier: readonly EndedRun[];
+  /** The run's signal. */
+  readonly ends: Linked;
+}
+
+export class Runner {
+  readonly #participant: Participant;
+  #claim: Claim | undefined;
+
+  constructor(participant: Participant) {
+    this.#participant = participant;
+  }
+
+  /** Aborts the current run if its lock has been deleted. */
+  notice({ state, revision }: Change): void {
+    const claim = this.#claim;
+    if (claim === undefined || revision < claim.revision || state.has(idOf(octets(claim.key)))) return;
+    claim.ends.abort(new StoreError('lock-lost', 'rejected', `${claim.key} was deleted`));
+  }
+
+  /** Executes a run, unless the schedule has changed since `state`, in which the lock was free. */
+  async run(state: ScheduleState, wanted: Wanted): Promise<void> {
+    const { store, ttlMs, attempts, stopping } = this.#participant;
+    if (state.begun !== undefined && state.begun.counted >= attempts) return await this.#giveUp(state, state.begun);
+    await withLease(store, ttlMs, stopping, async (lease, held) => {
+      const claim = await this.#take(state, wanted, lease, held);
+      if (claim === undefined) return;
+      this.#claim = claim;
+      try {
+        await store.running(this.#attempt(claim));
+      } finally {
+        this.#claim = undefined;
+        claim.ends.abort(new StoreError('lock-lost', 'rejected', 'the run has ended'));
+        claim.ends.end();
+      }
+    });
+  }
+
+  /** Takes the lock and marks the run as begun, in one transaction. */
+  async #take(state: ScheduleState, wanted: Wanted, lease: Lease, signal: AbortSignal): Promise<Claim | undefined> {
+    const { store, keys, interrupted } = this.#participant;
+    const key = `${keys.lock}/${lease.id.toString(16)}`;
+    const begun: BegunRun = {
+      plannedAt: wanted.plannedAt,
+      startedAt: store.clock.dateMs(),
+      process: store.processName,
+      attempt: (wanted.attempt ?? 0) + 1,
+      triggered: wanted.triggered,
+      key,
+      counted: (wanted.counted ?? 0) + 1,
+      lastVersion: state.last?.version ?? 0,
+    };
+    const writes = [op.put(key, store.processName, { lease: lease.id }), op.put(keys.begun, JSON.stringify(begun))];
+    if (begun.triggered && begun.attempt === 1) writes.push(op.delete(keys.trigger));
+    // The failure branch finds the key of an earlier try whose response was lost.
+    const take = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [op.get(key)], { signal });
+    const result = await persist(store, signal, take, isPassingSomeDay);
+    const revision = result?.succeeded === true ? result.revision : firstOf(result?.results[0])?.createRevision;
+    if (revision === undefined) return undefined;
+    const isHeld = when.createRevision(key, '=', revision);
+    return { key, revision, isHeld, lease, begun, earlier: state.runs, ends: linked(lease.signal, interrupted) };
+  }
+
+  async #attempt(claim: Claim): Promise<void> {
+    const { store, keys, work, onError, stopping, interrupted } = this.#participant;
+    const { key, revision, begun } = claim;
+    const { signal } = claim.ends;
+    // An aborted signal fires no further event, so a function that started now could wait for ever.
+    if (stopping.aborted || signal.aborted) return await this.#excuse(claim);
+    const startedMs = store.clock.nowMs();
+    let recorded: Promise<boolean> | undefined;
+    const end = (failure?: { readonly error: string }): Promise<boolean> =>
+      (recorded ??= this.#record(claim, { durationMs: Math.round(store.clock.nowMs() - startedMs), ...failure }));
+    const release = async (): Promise<void> => {
+      if (!signal.aborted) await end().catch(() => {});
+      claim.ends.abort(new StoreError('lock-lost', 'rejected', 'the lock was released'));
+    };
+    const hold = { name: keys.lock, key, revision, signal, release, [Symbol.asyncDispose]: release };
+    const run = { ...hold, plannedAt: new Date(begun.plannedAt), attempt: begun.attempt, triggered: begun.triggered };
+    // The excuse is written at once, because the process may exit before the function ends.
+    let excused: Promise<void> | undefined;
+    const forget = onAbort(interrupted, () => {
+      excused = this.#excuse(claim);
+    });
+    let failure: { readonly error: unknown } | undefined;
+    try {
+      await work(run);
+    } catch (error) {
+      failure = { error };
+    }
+    forget();
+    await excused;
+    // An error after an abort is no failure of the run, which stays begun and is repeated.
+    if (failure !== undefined && signal.aborted && recorded === undefined) return;
+    // A failed run is recorded too. Otherwise each process would repeat the run and hit the same error.
+    const isRecorded = await end(failure && { error: messageOf(failure.error) });
+    if (isRecorded && failure !== undefined) onError(failure.error);
+  }
+
+  /** Takes the attempt off the count, so that a deployment of many processes cannot use up the attempts of a long run. */
+  async #excuse({ begun, isHeld }: Claim): Promise<void> {
+    const { store, keys } = this.#participant;
+    const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));
+    await commit(store, [isHeld, when.exists(keys.begun)], [put]).catch(() => {});
+  }
+
+  /** Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. */
+  async #record(claim: Claim, result: Pick<EndedRun, 'durationMs' | 'error'>): Promise<boolean> {
+    const { store, keys } = this.#participant;
+    const runs = JSON.stringify([{ ...startedOf(claim.begun), ...result }, ...claim.earlier].slice(0, RUNS_MAX));
+    const writes = [...this.#ending(claim.begun, runs), op.delete(claim.key)];
+    // The failure branch finds the record of an earlier try whose response was lost.
+    const record = (): ReturnType<typeof commit> => commit(store, [claim.isHeld], writes, [op.get(keys.runs)]);
+    const done = await persist(store, claim.lease.signal, record, isPassingSomeDay);
+    const stored = firstOf(done?.results[0]);
+    return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
+  }
+
+  /** Records a run as failed. Without a limit, a run that kills its process would do so after every restart. */
+  async #giveUp(state: ScheduleState, begun: BegunRun): Promise<void> {
+    const { store, name, onError, stopping: signal } = this.#participant;
+    const runs = JSON.stringify([{ ...startedOf(begun), error: CRASHED }, ...state.runs].slice(0, RUNS_MAX));
+    const writes = this.#ending(begun, runs);
+    const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
+    if ((await persist(store, signal, record, isPassingSomeDay))?.succeeded !== true) return;
+    onError(new Error(`${CRASHED}; ${name} gives the run up after ${begun.attempt} attempts`));
+  }
+
+  /** Returns the writes that end a run. `last` gets the present time, so every process skips the runs that fell due meanwhile. */
+  #ending({ plannedAt, triggered }: BegunRun, runs: string): readonly Operation[] {
+    const { store, keys } = this.#participant;
+    const last = new Date(Math.max(store.clock.dateMs(), triggered ? 0 : plannedAt));
+    return [op.put(keys.last, last.toISOString()), op.put(keys.runs, runs), op.delete(keys.begun)];
+  }
+}

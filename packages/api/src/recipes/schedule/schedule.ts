@@ -1,0 +1,145 @@
+/** Shows schedules to people, and lets them trigger, pause and destroy one. None of these calls takes part in a schedule. */
+import { CALL, type CallOptions } from '../../arguments/call-options.js';
+import type { Table } from '../../arguments/checks.js';
+import { checks } from '../../arguments/kinds.js';
+import { textOf } from '../../arguments/values.js';
+import { budget } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { commit } from '../queue/reserve.js';
+import { certain } from '../retry.js';
+import {
+  type EndedRun,
+  keysOf,
+  nameIn,
+  PREFIX,
+  type ScheduleKeys,
+  type ScheduleProcess,
+  type StartedRun,
+  startedOf,
+  stateOf,
+} from './state.js';
+
+export interface SchedulesOptions extends CallOptions {
+  /** Beginning of the names. A user needs the permission to read all keys with this prefix. Default: every schedule. */
+  readonly prefix?: string;
+}
+
+const SCHEDULES: Table<SchedulesOptions> = { ...CALL, prefix: checks.text };
+
+/** A schedule at one revision. Times are milliseconds since 1970. */
+export interface ScheduleStatus {
+  readonly name: string;
+  /** Pattern of the newest process. Absent if only processes of release 0.3.0 have taken part. */
+  readonly pattern?: string;
+  readonly timeZone?: string;
+  readonly paused: boolean;
+  /** Next time of the pattern, by the caller's clock. Absent while the schedule is paused. */
+  readonly nextAt?: number;
+  /** Time of a call to trigger() whose run has not begun. */
+  readonly triggeredAt?: number;
+  /** The run in progress. A process of release 0.3.0 reports only its name. */
+  readonly running?: Pick<StartedRun, 'process'> & Partial<StartedRun>;
+  /** A run that has lost its process, and waits to be repeated. */
+  readonly interrupted?: StartedRun;
+  /** The last ten runs that have ended, newest first. */
+  readonly runs: readonly EndedRun[];
+  /** The processes that take part, oldest first. A process that has died stays for up to a minute. */
+  readonly processes: readonly ScheduleProcess[];
+}
+
+export async function schedules(store: BasicStore, options?: SchedulesOptions): Promise<readonly string[]> {
+  const { prefix = '', ...call } = checks.optionsOf('schedules', options, SCHEDULES);
+  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  return [...new Set(keyValues.flatMap(({ key }) => nameIn(textOf(key)) ?? []))].toSorted();
+}
+
+export class Schedule {
+  readonly #store: BasicStore;
+  readonly #name: string;
+  readonly #keys: ScheduleKeys;
+
+  /** Created by Store.scheduled(). */
+  constructor(store: BasicStore, name: string) {
+    this.#store = store;
+    this.#name = checks.name('name', name);
+    this.#keys = keysOf(name);
+  }
+
+  /** Reads the schedule's settings, processes and runs. Returns undefined if no schedule has this name. */
+  async status(options?: CallOptions): Promise<ScheduleStatus | undefined> {
+    const state = await stateOf(this.#store, this.#keys, checks.optionsOf('status', options, CALL));
+    const { holder, paused, triggeredAt, runs, processes } = state;
+    const settings = processes.at(-1) ?? state.settings;
+    if ((settings ?? state.last ?? holder) === undefined) return undefined;
+    const begun = state.begun && startedOf(state.begun);
+    const optional = {
+      pattern: settings?.pattern,
+      timeZone: settings?.timeZone,
+      nextAt: settings === undefined || paused ? undefined : await this.#nextAt(settings),
+      triggeredAt,
+      running: holder && ((state.isBegunHeld ? begun : undefined) ?? { process: textOf(holder.value) }),
+      interrupted: state.isBegunHeld ? undefined : begun,
+    };
+    const present = Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined));
+    return { name: this.#name, ...present, paused, runs, processes };
+  }
+
+  /**
+   * Asks for a run now, also of a paused schedule. The run waits for a run in progress, or for a process to take part. Calls before its
+   * start share the run. Returns false if no process has recorded a schedule of this name.
+   */
+  async trigger(options?: CallOptions): Promise<boolean> {
+    const call = checks.optionsOf('trigger', options, CALL);
+    return await this.#put(this.#keys.trigger, String(this.#store.clock.dateMs()), call);
+  }
+
+  /**
+   * Makes all processes skip the planned runs until resume(). A run that has begun goes on. Returns false if no process has recorded a
+   * schedule of this name.
+   */
+  async pause(options?: CallOptions): Promise<boolean> {
+    const left = budget(this.#store.clock, checks.optionsOf('pause', options, CALL));
+    return (await certain(() => this.#put(this.#keys.paused, '', left()))).result;
+  }
+
+  /** Lets a paused schedule go on with its next planned time. */
+  async resume(options?: CallOptions): Promise<void> {
+    const left = budget(this.#store.clock, checks.optionsOf('resume', options, CALL));
+    await certain(() => this.#store.kv.delete(this.#keys.paused, left()));
+  }
+
+  /** Deletes all that is stored about the schedule, including an interrupted run. Rejects with `conflict` while a process takes part. */
+  async destroy(options?: CallOptions): Promise<void> {
+    const [store, keys] = [this.#store, this.#keys];
+    const left = budget(store.clock, checks.optionsOf('destroy', options, CALL));
+    const deletions = [op.delete(keys.last), op.delete({ prefix: keys.own })];
+    for (;;) {
+      const { holder, processes, unchanged } = await stateOf(store, keys, left());
+      const process = holder === undefined ? processes[0]?.process : textOf(holder.value);
+      if (process !== undefined) {
+        throw new StoreError(
+          'conflict',
+          'rejected',
+          `${process} takes part in the schedule ${this.#name}: stop its processes first`,
+        );
+      }
+      if ((await commit(store, unchanged, deletions, [], left())).succeeded) return;
+    }
+  }
+
+  async #put(key: string, value: string, call: CallOptions): Promise<boolean> {
+    return (await commit(this.#store, [when.exists(this.#keys.settings)], [op.put(key, value)], [], call)).succeeded;
+  }
+
+  async #nextAt({ pattern, timeZone }: ScheduleProcess): Promise<number | undefined> {
+    const { timesOf } = await import('../times.js');
+    try {
+      return timesOf(pattern, timeZone).nextRun(new Date(this.#store.clock.dateMs()))?.getTime();
+    } catch {
+      // The pattern has no further time, or this runtime lacks the time zone.
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Cron schedules: each run is executed by one of the processes that take part. state.ts describes what is stored.
+ *
+ * A process reads the schedule whenever a run falls due or a key changes. If the lock is free, the process tries to start the first of
+ * these: a run that has begun and not ended, the run that is due, a triggered run. The transaction that starts a run requires that nothing
+ * was written since the read, so only one process succeeds.
+ */
+import type { Cron } from 'croner';
+import { checks } from '../../arguments/kinds.js';
+import { pause } from '../../common/clock.js';
+import { StoreError } from '../../common/errors.js';
+import { linked, onAbort } from '../../common/signals.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { deadlineOf } from '../deadline.js';
+import { follow } from '../follow.js';
+import { persist, warn } from '../retry.js';
+import { type Run, SCHEDULE, type ScheduleOptions } from './options.js';
+import { Plan } from './plan.js';
+import { show } from './presence.js';
+import { type Participant, Runner, type Wanted } from './runner.js';
+import { keysOf, type ScheduleState, stateOf } from './state.js';
+
+/** Maximum sleep in milliseconds before rereading the wall clock, which may have been adjusted. */
+const WAIT_MS_MAX = 60_000;
+
+/** Runs `work` on a cron schedule until the signal is aborted or the store is closed. */
+export async function schedule(
+  store: BasicStore,
+  name: string,
+  pattern: string,
+  work: (run: Run) => unknown,
+  options?: ScheduleOptions,
+): Promise<void> {
+  const {
+    timeZone = 'UTC',
+    signal,
+    deadlineMs,
+    ttlMs = 10_000,
+    attempts = 10,
+    onError = (error: unknown) => warn(`the schedule ${name}`, error),
+  } = checks.optionsOf('schedule', options, SCHEDULE);
+  // Import lazily: few programs need the cron library.
+  const { timesOf } = await import('../times.js');
+  const times = timesOf(checks.text('pattern', pattern), timeZone);
+  checks.callback()('work', work);
+  const keys = keysOf(checks.name('name', name));
+  const startedAt = store.clock.dateMs();
+  if (deadlineMs !== undefined) await reach(store, name, deadlineMs, signal);
+  const interrupted = linked(signal, store.closing);
+  const stopping = linked(interrupted.signal, store.draining);
+  const signals = { stopping: stopping.signal, interrupted: interrupted.signal };
+  const scheduler = new Scheduler({ store, name, keys, work, onError, ttlMs, attempts, ...signals }, times, startedAt);
+  const settings = { process: store.processName, startedAt, pattern, timeZone, ttlMs, attempts };
+  const errors: unknown[] = [];
+  const failed = (error: unknown): void => {
+    if (!stopping.signal.aborted || !(error instanceof StoreError)) errors.push(error);
+    interrupted.abort(error);
+  };
+  await Promise.all([
+    scheduler.run().then(() => interrupted.abort(), failed),
+    scheduler.watch().catch(failed),
+    show(store, keys, settings, interrupted.signal).catch(failed),
+  ]);
+  stopping.end();
+  interrupted.end();
+  if (errors.length > 0) throw errors[0];
+}
+
+/** Rejects if the store does not answer before the deadline. */
+async function reach(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
+  const ends = linked(signal, store.draining);
+  const deadline = deadlineOf(store, name, ends, deadlineMs);
+  try {
+    await persist(store, ends.signal, () => store.kv.get(keysOf(name).last, { signal: ends.signal }));
+    deadline.throwIfMissed();
+  } finally {
+    deadline.clear();
+    ends.end();
+  }
+}
+
+class Scheduler {
+  readonly #participant: Participant;
+  readonly #plan: Plan;
+  readonly #runner: Runner;
+  /** Aborted when a key has changed since the last read began. */
+  #changed = new AbortController();
+
+  constructor(participant: Participant, times: Cron, startedAt: number) {
+    this.#participant = participant;
+    this.#plan = new Plan(participant.name, times, startedAt);
+    this.#runner = new Runner(participant);
+  }
+
+  async watch(): Promise<void> {
+    const { store, keys, interrupted } = this.#participant;
+    for await (const change of follow(store, { prefix: keys.prefix }, { signal: interrupted, keysOnly: true })) {
+      this.#runner.notice(change);
+      this.#changed.abort(null);
+    }
+  }
+
+  /** Resolves when the process stops, or the pattern has no further time. */
+  async run(): Promise<void> {
+    const { store, keys, stopping: signal } = this.#participant;
+    const forget = onAbort(signal, () => this.#changed.abort(null));
+    try {
+      while (!signal.aborted) {
+        this.#changed = new AbortController();
+        const askedMs = store.clock.dateMs();
+        const state = await persist(store, signal, () => stateOf(store, keys, { signal }));
+        if (state === undefined) return;
+        const wanted = this.#wanted(state, askedMs);
+        if (wanted === undefined && this.#plan.nextMs === Infinity) return;
+        if (wanted !== undefined && state.holder === undefined) await this.#runner.run(state, wanted);
+        else await this.#sleep(this.#plan.isDue ? Infinity : this.#plan.nextMs);
+      }
+    } finally {
+      forget();
+    }
+  }
+
+  #wanted(state: ScheduleState, askedMs: number): Wanted | undefined {
+    const plan = this.#plan;
+    plan.update(state, askedMs, this.#participant.store.clock.dateMs());
+    if (state.begun !== undefined) return state.begun;
+    if (plan.isDue) return { plannedAt: plan.nextMs, triggered: false };
+    return state.triggeredAt === undefined ? undefined : { plannedAt: state.triggeredAt, triggered: true };
+  }
+
+  /** Waits until the wall clock shows `untilMs`, or a key changes. */
+  async #sleep(untilMs: number): Promise<void> {
+    const { clock } = this.#participant.store;
+    const { signal } = this.#changed;
+    while (!signal.aborted && clock.dateMs() < untilMs) {
+      await pause(clock, Math.min(untilMs - clock.dateMs(), WAIT_MS_MAX), signal);
+      // Reading once a minute finds a free lock even if the watch is stuck at a member that has lost its cluster.
+      if (untilMs === Infinity) return;
+    }
+  }
+}

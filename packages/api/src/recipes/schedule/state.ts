@@ -1,0 +1,191 @@
+/**
+ * The keys of a schedule, below `quorate/schedules/<name>/`, and what they say.
+ *
+ *     last           a time in ISO format; every run that was due until then is done or skipped
+ *     run/<lease>    the lock of a run, in the layout of wait-queue.ts; the value names the process
+ *
+ * Processes of release 0.3.0 share a schedule through the keys above. They wait in line for the lock, write the planned time of their run
+ * to `last`, and ignore the keys below.
+ *
+ *     .schedule/begun               the run that has begun and not ended (BegunRun); outlives its process
+ *     .schedule/runs                the last runs that have ended, newest first; written together with `last`
+ *     .schedule/trigger             the time at which somebody asked for a run
+ *     .schedule/paused              planned runs are skipped
+ *     .schedule/settings            the settings of the process that joined last
+ *     .schedule/processes/<lease>   the settings of a process that takes part; ends with the process
+ */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { textOf } from '../../arguments/values.js';
+import type { Condition, KeyValue } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { queueOf } from '../wait-queue.js';
+
+/** Key prefix, so that a schedule does not collide with a lock of the same name. */
+export const PREFIX = 'quorate/schedules/';
+
+/** A run that has begun. Times are milliseconds since 1970, by the clock of the process that wrote them. */
+export interface StartedRun {
+  readonly plannedAt: number;
+  /** Start of the latest attempt. */
+  readonly startedAt: number;
+  /** Host name and process id. */
+  readonly process: string;
+  /** 1, or more if the run was repeated after an interruption. */
+  readonly attempt: number;
+  /** Whether trigger() asked for the run. */
+  readonly triggered: boolean;
+}
+
+/** A run that has ended. */
+export interface EndedRun extends StartedRun {
+  /** Duration of the last attempt; absent if its process died. */
+  readonly durationMs?: number;
+  /** Message of the error, if the run failed. */
+  readonly error?: string;
+}
+
+export interface BegunRun extends StartedRun {
+  /** The key with which the attempt holds the lock. */
+  readonly key: string;
+  /** Number of attempts that count towards the limit, including this one. An attempt whose process was told to stop does not count. */
+  readonly counted: number;
+  /** Version of the key `last` when the attempt began. */
+  readonly lastVersion: number;
+}
+
+/** A running call of schedule(), with its settings. */
+export interface ScheduleProcess {
+  /** Host name and process id. */
+  readonly process: string;
+  /** Time at which schedule() was called, in milliseconds since 1970. */
+  readonly startedAt: number;
+  readonly pattern: string;
+  readonly timeZone: string;
+  readonly ttlMs: number;
+  readonly attempts: number;
+}
+
+export type ScheduleKeys = ReturnType<typeof keysOf>;
+
+export function keysOf(
+  name: string,
+): Readonly<
+  Record<
+    'prefix' | 'last' | 'lock' | 'own' | 'begun' | 'runs' | 'trigger' | 'paused' | 'settings' | 'processes',
+    string
+  >
+> {
+  const prefix = `${PREFIX}${name}/`;
+  const own = `${prefix}.schedule/`;
+  return {
+    prefix,
+    last: `${prefix}last`,
+    lock: `${prefix}run`,
+    own,
+    begun: `${own}begun`,
+    runs: `${own}runs`,
+    trigger: `${own}trigger`,
+    paused: `${own}paused`,
+    settings: `${own}settings`,
+    processes: `${own}processes/`,
+  };
+}
+
+/** Returns the name of the schedule whose existence a key shows. */
+export function nameIn(key: string): string | undefined {
+  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(key.slice(PREFIX.length))?.[1];
+}
+
+/** A schedule at one revision. A value that is not understood counts as absent. */
+export interface ScheduleState {
+  /** The conditions under which no key of the schedule has been written since. */
+  readonly unchanged: readonly Condition[];
+  readonly last: KeyValue | undefined;
+  /** The time in `last`; NaN without one. */
+  readonly lastMs: number;
+  /** Whether `lastMs` is the end of a run. Release 0.3.0 writes the planned time. */
+  readonly isLastAnEnd: boolean;
+  /** The key that holds the lock. */
+  readonly holder: KeyValue | undefined;
+  readonly begun: BegunRun | undefined;
+  /** Whether the holder of the lock works on `begun`. */
+  readonly isBegunHeld: boolean;
+  readonly runs: readonly EndedRun[];
+  readonly triggeredAt: number | undefined;
+  readonly paused: boolean;
+  readonly settings: ScheduleProcess | undefined;
+  /** Oldest first. */
+  readonly processes: readonly ScheduleProcess[];
+}
+
+export async function stateOf(store: BasicStore, keys: ScheduleKeys, call: CallOptions): Promise<ScheduleState> {
+  const ranges = [{ key: keys.last }, { from: `${keys.lock}/0`, to: `${keys.lock}/g` }, { prefix: keys.own }];
+  const { results, revision } = await store
+    .txn()
+    .do(...ranges.map((range) => op.range(range)))
+    .commit(call);
+  const [[last] = [], places = [], own = []] = results.map((result) =>
+    result.kind === 'range' ? result.keyValues : [],
+  );
+  const at = (key: string): KeyValue | undefined => own.find((found) => textOf(found.key) === key);
+  const [holder] = queueOf(keys.lock, places);
+  const lastMs = last === undefined ? Number.NaN : Date.parse(textOf(last.value));
+  const [begun, runs, triggeredAt, settings] = [keys.begun, keys.runs, keys.trigger, keys.settings].map(at).map(parsed);
+  return {
+    unchanged: ranges.map((range) => when.modRevision(range, '<', revision + 1)),
+    last,
+    lastMs,
+    isLastAnEnd: last?.modRevision === at(keys.runs)?.modRevision,
+    holder,
+    begun: isBegun(begun) && !wasRepeated(begun, last?.version ?? 0, lastMs) ? begun : undefined,
+    isBegunHeld: holder !== undefined && isBegun(begun) && textOf(holder.key) === begun.key,
+    runs: Array.isArray(runs) ? runs.filter(isRun) : [],
+    triggeredAt: typeof triggeredAt === 'number' ? triggeredAt : undefined,
+    paused: at(keys.paused) !== undefined,
+    settings: isProcess(settings) ? settings : undefined,
+    processes: own
+      .filter(({ key }) => textOf(key).startsWith(keys.processes))
+      .toSorted((one, other) => one.createRevision - other.createRevision)
+      .map(parsed)
+      .filter(isProcess),
+  };
+}
+
+/**
+ * Whether a process of release 0.3.0 may have repeated the run, which leaves `begun` in place. After two writes to `last`, nothing tells
+ * what the first was for, and the run must not be doubled.
+ */
+function wasRepeated(begun: BegunRun, lastVersion: number, lastMs: number): boolean {
+  const writes = lastVersion - begun.lastVersion;
+  return !begun.triggered && (writes > 1 || (writes === 1 && lastMs === begun.plannedAt));
+}
+
+function parsed(found: KeyValue | undefined): unknown {
+  try {
+    return found && JSON.parse(textOf(found.value));
+  } catch {
+    return undefined;
+  }
+}
+
+function has(value: unknown, type: 'string' | 'number', ...fields: readonly string[]): boolean {
+  return fields.every((field) => typeof (value as Record<string, unknown> | null | undefined)?.[field] === type);
+}
+
+function isRun(value: unknown): value is EndedRun {
+  return has(value, 'number', 'plannedAt', 'startedAt', 'attempt') && has(value, 'string', 'process');
+}
+
+function isBegun(value: unknown): value is BegunRun {
+  return isRun(value) && has(value, 'number', 'counted', 'lastVersion');
+}
+
+function isProcess(value: unknown): value is ScheduleProcess {
+  return has(value, 'string', 'process', 'pattern', 'timeZone');
+}
+
+/** Leaves out the fields that only the schedule itself needs. */
+export function startedOf({ plannedAt, startedAt, process, attempt, triggered }: StartedRun): StartedRun {
+  return { plannedAt, startedAt, process, attempt, triggered };
+}

@@ -1,0 +1,250 @@
+/** Tests which runs of a schedule happen when its processes come and go, and what is recorded about them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Run, ScheduleOptions } from '@quorate/api';
+import { pause } from '@quorate/api/common/clock';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { waitUntil } from '@quorate/testkit';
+import { STORES } from '../stores.js';
+
+const START = Date.UTC(2030, 0, 1);
+const MINUTE_MS = 60_000;
+
+/** Processes that take part in one schedule, which is due every minute. */
+class Deployment {
+  readonly store = testStore();
+  readonly schedule = this.store.scheduled('s');
+  /** `planned second/attempt` of each start, and of each run whose fenced write succeeded. */
+  readonly started: string[] = [];
+  readonly finished: string[] = [];
+  readonly errors: string[] = [];
+
+  /** Starts a process whose runs take `durationMs`. */
+  start(durationMs: number, options: ScheduleOptions = {}, store: TestStore = this.store.another()): TestStore {
+    const work = async (run: Run): Promise<void> => {
+      const label = `${(run.plannedAt.getTime() - START) / 1_000}/${run.attempt}`;
+      this.started.push(label);
+      await pause(store.clock, durationMs, run.signal);
+      run.signal.throwIfAborted();
+      await store.kv.put('result', label, { fence: run });
+      this.finished.push(label);
+    };
+    void store.schedule('s', '* * * * *', work, { onError: (error) => this.errors.push(String(error)), ...options });
+    return store;
+  }
+
+  async until(second: number): Promise<void> {
+    await this.store.clock.advance(START + 1_000 * second - this.store.clock.dateMs());
+  }
+}
+
+test('a process that started after the planned time repeats the run of one that dies', async () => {
+  const all = new Deployment();
+  const first = all.start(20_000);
+  await all.until(65);
+  all.start(1_000);
+  await all.until(70);
+  first.crash();
+  await all.until(125);
+  assert.deepEqual(all.finished, ['60/2', '120/1']);
+});
+
+test('a run waits for the next process, however late that starts', async () => {
+  const all = new Deployment();
+  const first = all.start(20_000);
+  await all.until(65);
+  first.crash();
+  await all.until(610);
+  const { interrupted, running, processes } = (await all.schedule.status()) ?? assert.fail();
+  assert.deepEqual([interrupted?.plannedAt, running, processes], [START + MINUTE_MS, undefined, []]);
+  all.start(1_000);
+  await all.until(665);
+  assert.deepEqual(all.finished, ['60/2', '660/1']);
+});
+
+test('the only process repeats a run whose lock it lost in a stall', async () => {
+  const all = new Deployment();
+  const only = all.start(5_000);
+  await all.until(61);
+  only.pause();
+  await all.until(76);
+  only.resume();
+  await all.until(119);
+  assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
+});
+
+test('a run whose lock is deleted is aborted at once, and repeated', async () => {
+  const all = new Deployment();
+  all.start(30_000);
+  await all.until(61);
+  await all.store.kv.deleteRange({ prefix: 'quorate/schedules/s/run/' });
+  await all.until(62);
+  assert.deepEqual(all.started, ['60/1', '60/2']);
+});
+
+test('runs that fall due during a run are skipped, also by processes that start meanwhile', async () => {
+  const all = new Deployment();
+  for (const second of [0, 70, 130, 209]) {
+    await all.until(second);
+    all.start(150_000);
+  }
+  await all.until(430);
+  assert.deepEqual(all.started, ['60/1', '240/1', '420/1']);
+});
+
+test('a run that keeps killing its process is given up, and the schedule goes on', async () => {
+  const all = new Deployment();
+  for (const second of [61, 75]) {
+    const process = all.start(20_000, { attempts: 2 });
+    await all.until(second);
+    process.crash();
+  }
+  all.start(0, { attempts: 2 });
+  await all.until(121);
+  assert.deepEqual(all.started, ['60/1', '60/2', '120/1']);
+  assert.match(all.errors.join('\n'), /^Error: the process ended before the run did; .* after 2 attempts$/);
+  assert.equal((await all.schedule.status())?.runs[1]?.error, 'the process ended before the run did');
+});
+
+test('processes that are told to stop hand a run over at once, and use up no attempt', async () => {
+  const all = new Deployment();
+  for (const second of [61, 62, 63]) {
+    const stopping = new AbortController();
+    all.start(20_000, { attempts: 1, signal: stopping.signal });
+    await all.until(second);
+    stopping.abort();
+  }
+  all.start(0, { attempts: 1 });
+  await all.until(64);
+  assert.deepEqual([all.finished, all.errors], [['60/4'], []]);
+});
+
+test('close() lets a run finish, and hands it over when the timeout is too short', async () => {
+  for (const [timeoutMs, finished] of [
+    [30_000, '60/1'],
+    [5_000, '60/2'],
+  ] as const) {
+    const all = new Deployment();
+    const first = all.start(20_000, { attempts: 1 });
+    await all.until(61);
+    all.start(0, { attempts: 1 });
+    const closed = first.close({ timeoutMs });
+    await all.until(81);
+    await closed;
+    assert.deepEqual([all.finished, (await all.schedule.status())?.processes.length], [[finished], 1]);
+  }
+});
+
+test('a run that releases its lock is done', async () => {
+  const store = testStore();
+  let runs = 0;
+  void store.schedule('s', '* * * * *', async (run) => {
+    runs += 1;
+    await run.release();
+    assert.equal(run.signal.aborted, true);
+  });
+  await store.clock.advance(119_000);
+  const status = await store.scheduled('s').status();
+  assert.deepEqual([runs, status?.runs.map(({ error }) => error)], [1, [undefined]]);
+  await store.close();
+});
+
+test('every run happens once although responses are lost', async () => {
+  const all = new Deployment();
+  for (const _ of [1, 2, 3]) all.start(0, {}, all.store.another({ losses: 0.2 }));
+  await all.until(30 * 60 + 59);
+  assert.deepEqual(
+    all.started,
+    Array.from({ length: 30 }, (_, index) => `${60 * (index + 1)}/1`),
+  );
+});
+
+test('triggers share one run after the run in progress, also in a pause, and wait for a process', async () => {
+  const all = new Deployment();
+  assert.deepEqual([await all.schedule.trigger(), await all.schedule.pause()], [false, false]);
+  const stopping = new AbortController();
+  for (const _ of [1, 2]) all.start(10_000, { signal: stopping.signal });
+  for (const second of [61, 62]) {
+    await all.until(second);
+    assert.equal(await all.schedule.trigger(), true);
+  }
+  await all.schedule.pause();
+  await all.until(130);
+  await all.schedule.trigger();
+  await all.until(190);
+  await all.schedule.resume();
+  await all.until(255);
+  stopping.abort();
+  await all.until(260);
+  await all.schedule.trigger();
+  all.start(0);
+  await all.until(261);
+  assert.deepEqual(all.finished, ['60/1', '62/1', '130/1', '240/1', '260/1']);
+});
+
+test('the status has the settings, the processes, the next run and the last ten runs', async () => {
+  const store = testStore();
+  const work = async ({ plannedAt }: Run): Promise<void> => {
+    await pause(store.clock, 1_500);
+    if (plannedAt.getUTCMinutes() === 11) throw new Error('x'.repeat(5_000));
+  };
+  const settings = { timeZone: 'Asia/Tokyo', ttlMs: 5_000, attempts: 3 };
+  void store.schedule('s', '* 9 * * *', work, { ...settings, onError: () => {} });
+  await store.clock.advance(12 * MINUTE_MS + 500);
+  const at = (minute: number): number => START + minute * MINUTE_MS;
+  const process = store.processName;
+  const run = (minute: number): object => ({
+    plannedAt: at(minute),
+    startedAt: at(minute),
+    process,
+    attempt: 1,
+    triggered: false,
+  });
+  assert.deepEqual(await store.scheduled('s').status(), {
+    name: 's',
+    pattern: '* 9 * * *',
+    timeZone: 'Asia/Tokyo',
+    paused: false,
+    nextAt: at(13),
+    running: run(12),
+    runs: [11, 10, 9, 8, 7, 6, 5, 4, 3, 2].map((minute) => ({
+      ...run(minute),
+      durationMs: 1_500,
+      ...(minute === 11 && { error: 'x'.repeat(500) }),
+    })),
+    processes: [{ process, startedAt: START, pattern: '* 9 * * *', ...settings }],
+  });
+});
+
+test('nested names and values that are not understood disturb no schedule', async () => {
+  const store = testStore();
+  for (const key of ['last', 'run/ab', ...['begun', 'runs', 'trigger', 'processes/1'].map((own) => `.schedule/${own}`)])
+    await store.kv.put(`quorate/schedules/a/${key}`, key.endsWith('s') ? '[null]' : '{');
+  const names = ['a', 'a/last', 'a/run', 'a/run/b'];
+  const ran: string[] = [];
+  for (const name of names) void store.schedule(name, '* * * * *', () => ran.push(name));
+  await store.clock.advance(MINUTE_MS);
+  assert.deepEqual([ran.toSorted(), await store.schedules()], [names, names]);
+  assert.equal((await store.scheduled('a').status())?.runs.length, 1);
+  await store.close();
+});
+
+for (const kind of STORES) {
+  test(`a schedule is listed, triggered and destroyed: ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const { store, other, close } = await kind.open();
+    t.after(close);
+    const schedule = other.scheduled('app/report');
+    const stopping = new AbortController();
+    const work = (run: Run): Promise<unknown> => store.kv.put('app/ran', String(run.triggered), { fence: run });
+    const scheduled = store.schedule('app/report', '0 3 29 2 *', work, { signal: stopping.signal });
+    await waitUntil(() => schedule.trigger(), 'the schedule is recorded');
+    await waitUntil(async () => (await schedule.status())?.runs.length === 1, 'the run ends');
+    assert.equal(String((await other.kv.get('app/ran'))?.value), 'true');
+    assert.deepEqual(await other.schedules({ prefix: 'app/' }), ['app/report']);
+    await assert.rejects(schedule.destroy(), { kind: 'conflict' });
+    stopping.abort();
+    await scheduled;
+    await schedule.destroy();
+    assert.deepEqual([await schedule.status(), await other.schedules({ prefix: 'app/' })], [undefined, []]);
+  });
+}

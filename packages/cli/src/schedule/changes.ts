@@ -1,0 +1,25 @@
+/** `quorate schedule trigger`, `pause`, `resume` and `destroy`. */
+import { printable } from '@quorate/server/common/printable';
+import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
+import { withStore } from '../connection/client.js';
+import type { ClientOptions } from '../connection/client-command.js';
+import { requireSchedule } from './reports.js';
+
+const CHANGES = { trigger: 'triggered', pause: 'paused', resume: 'resumed', destroy: 'destroyed' } as const;
+
+export async function changeSchedule(
+  io: CliIo,
+  change: keyof typeof CHANGES,
+  name: string,
+  options: ClientOptions,
+): Promise<void> {
+  await withStore(io, options, async (store) => {
+    const { processes } = await requireSchedule(store, name);
+    if ((await store.scheduled(name)[change]()) === false) {
+      const reason = `no process of ${printable(name)} can be ${CHANGES[change]}: that needs release 0.5.0 or later`;
+      throw new CliFailure(EXIT.notFound, reason);
+    }
+    if (change === 'trigger' && processes.length === 0) io.err('no process takes part; the run waits for one\n');
+  });
+  print(io, options, { [CHANGES[change]]: name }, `${CHANGES[change]} ${printable(name)}\n`);
+}

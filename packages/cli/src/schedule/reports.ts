@@ -1,0 +1,79 @@
+/** `quorate schedule list` and `show`. All stored text goes through table(), which escapes control characters. */
+import type { ClientStore, EndedRun, ScheduleProcess, ScheduleStatus } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { durationOf, timeOf } from '../common/times.js';
+import { withStore } from '../connection/client.js';
+import type { ClientOptions } from '../connection/client-command.js';
+
+/** Number of schedules that are read at a time. */
+const READ_MAX = 32;
+const HEAD = ['SCHEDULE', 'STATE', 'PATTERN', 'ZONE', 'LAST RUN', 'RESULT', 'NEXT RUN', 'PROCESSES'];
+const RUNS_HEAD = ['PLANNED', 'STARTED', 'BY', 'ATTEMPT', 'PROCESS', 'DURATION', 'RESULT'];
+const PROCESSES_HEAD = ['PROCESS', 'SINCE', 'PATTERN', 'ZONE', 'ATTEMPTS', 'TTL'];
+
+export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+  await withStore(io, options, async (store) => {
+    const names = await store.schedules({ prefix });
+    const all: ScheduleStatus[] = [];
+    for (let from = 0; from < names.length; from += READ_MAX) {
+      const page = names.slice(from, from + READ_MAX).map((name) => store.scheduled(name).status());
+      all.push(...(await Promise.all(page)).filter((status) => status !== undefined));
+    }
+    print(io, options, all, all.length === 0 ? 'no schedules\n' : table([HEAD, ...all.map(summaryRow)]));
+  });
+}
+
+export async function show(io: CliIo, name: string, options: ClientOptions): Promise<void> {
+  const status = await withStore(io, options, (store) => requireSchedule(store, name));
+  const { triggeredAt, running, interrupted } = status;
+  const runs = [
+    ...(triggeredAt === undefined ? [] : [runRow({ plannedAt: triggeredAt, triggered: true }, 'waiting')]),
+    ...(running === undefined ? [] : [runRow(running, 'running')]),
+    ...(interrupted === undefined ? [] : [runRow(interrupted, 'interrupted')]),
+    ...status.runs.map((run) => runRow(run, run.error === undefined ? 'done' : `failed: ${run.error}`)),
+  ];
+  const tables = [
+    [HEAD, summaryRow(status)],
+    [RUNS_HEAD, ...runs],
+    [PROCESSES_HEAD, ...status.processes.map(processRow)],
+  ].filter((rows) => rows.length > 1);
+  print(io, options, status, tables.map(table).join('\n'));
+}
+
+export async function requireSchedule(store: ClientStore, name: string): Promise<ScheduleStatus> {
+  const status = await store.scheduled(name).status();
+  if (status === undefined) throw new CliFailure(EXIT.notFound, `there is no schedule ${printable(name)}`);
+  return status;
+}
+
+function stateOf({ running, interrupted, paused, pattern, processes }: ScheduleStatus): string {
+  if (running !== undefined) return 'running';
+  if (interrupted !== undefined) return 'interrupted';
+  if (paused) return 'paused';
+  if (pattern === undefined) return 'unknown';
+  return processes.length === 0 ? 'no processes' : 'active';
+}
+
+function summaryRow(status: ScheduleStatus): readonly string[] {
+  const { name, pattern = '-', timeZone = '-', nextAt, runs, processes } = status;
+  const [last] = runs;
+  const result = last === undefined ? '-' : last.error === undefined ? 'done' : 'failed';
+  const times = [timeOf(last?.startedAt), result, timeOf(nextAt)];
+  return [name, stateOf(status), pattern, timeZone, ...times, String(processes.length)];
+}
+
+function runRow(run: Partial<EndedRun>, result: string): readonly string[] {
+  const { plannedAt, startedAt, triggered, attempt = '-', process = '-', durationMs } = run;
+  const by = triggered === true ? 'trigger' : 'pattern';
+  return [timeOf(plannedAt), timeOf(startedAt), by, String(attempt), process, elapsedOf(durationMs), result];
+}
+
+function elapsedOf(durationMs: number | undefined): string {
+  if (durationMs === undefined) return '-';
+  return durationMs < 1_000 ? `${durationMs}ms` : `${(durationMs / 1_000).toFixed(1)}s`;
+}
+
+function processRow({ process, startedAt, pattern, timeZone, attempts, ttlMs }: ScheduleProcess): readonly string[] {
+  return [process, timeOf(startedAt), pattern, timeZone, String(attempts), durationOf(ttlMs)];
+}
