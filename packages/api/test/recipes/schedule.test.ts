@@ -73,6 +73,27 @@ test('the only process repeats a run whose lock it lost in a stall', async () =>
   assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
 });
 
+test('a run that outlasts its lock in a stall is done, unless it may have returned because of its signal', async () => {
+  for (const [readsSignal, expected] of [
+    [false, [1]],
+    [true, [1, 2]],
+  ] as const) {
+    const store = testStore();
+    const attempts: number[] = [];
+    void store.schedule('s', '* * * * *', async (run) => {
+      attempts.push(run.attempt);
+      await pause(store.clock, 5_000, readsSignal ? run.signal : undefined);
+    });
+    await store.clock.advance(61_000);
+    store.pause();
+    await store.clock.advance(15_000);
+    store.resume();
+    await store.clock.advance(30_000);
+    assert.deepEqual([attempts, (await store.scheduled('s').status())?.runs.length], [expected, 1]);
+    await store.close();
+  }
+});
+
 test('a run whose lock is deleted is aborted at once, and repeated', async () => {
   const all = new Deployment();
   all.start(30_000);

@@ -114,14 +114,31 @@ export class Runner {
     if (stopping.aborted || signal.aborted) return await this.#excuse(claim);
     const startedMs = store.clock.nowMs();
     let recorded: Promise<boolean> | undefined;
-    const end = (failure?: { readonly error: string }): Promise<boolean> =>
-      (recorded ??= this.#record(claim, { durationMs: Math.round(store.clock.nowMs() - startedMs), ...failure }));
+    let isSignalRead = false;
+    const end = (failure?: { readonly error: string }): Promise<boolean> => {
+      const durationMs = Math.round(store.clock.nowMs() - startedMs);
+      // A function that never read its signal cannot have returned early because of it.
+      recorded ??= this.#record(claim, { durationMs, ...failure }, !isSignalRead && failure === undefined);
+      return recorded;
+    };
     const release = async (): Promise<void> => {
       if (!signal.aborted) await end().catch(() => {});
       claim.ends.abort(new StoreError('lock-lost', 'rejected', 'the lock was released'));
     };
-    const hold = { name: keys.lock, key, revision, signal, release, [Symbol.asyncDispose]: release };
-    const run = { ...hold, plannedAt: new Date(begun.plannedAt), attempt: begun.attempt, triggered: begun.triggered };
+    const run: Run = {
+      name: keys.lock,
+      key,
+      revision,
+      plannedAt: new Date(begun.plannedAt),
+      attempt: begun.attempt,
+      triggered: begun.triggered,
+      get signal() {
+        isSignalRead = true;
+        return signal;
+      },
+      release,
+      [Symbol.asyncDispose]: release,
+    };
     // The excuse is written at once, because the process may exit before the function ends.
     let excused: Promise<void> | undefined;
     const forget = onAbort(interrupted, () => {
@@ -149,16 +166,25 @@ export class Runner {
     await commit(store, [isHeld, when.exists(keys.begun)], [put]).catch(() => {});
   }
 
-  /** Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. */
-  async #record(claim: Claim, result: Pick<EndedRun, 'durationMs' | 'error'>): Promise<boolean> {
-    const { store, keys } = this.#participant;
-    const runs = JSON.stringify([{ ...startedOf(claim.begun), ...result }, ...claim.earlier].slice(0, RUNS_MAX));
-    const writes = [...this.#ending(claim.begun, runs), op.delete(claim.key)];
-    // The failure branch finds the record of an earlier try whose response was lost.
-    const record = (): ReturnType<typeof commit> => commit(store, [claim.isHeld], writes, [op.get(keys.runs)]);
-    const done = await persist(store, claim.lease.signal, record, isPassingSomeDay);
-    const stored = firstOf(done?.results[0]);
-    return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
+  /**
+   * Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. Work that is complete needs no lock
+   * until somebody repeats it: a function that blocks its process for longer than `ttlMs` would otherwise run again and again.
+   */
+  async #record(claim: Claim, result: Pick<EndedRun, 'durationMs' | 'error'>, isComplete: boolean): Promise<boolean> {
+    const { store, keys, interrupted } = this.#participant;
+    const { begun, revision } = claim;
+    const runs = JSON.stringify([{ ...startedOf(begun), ...result }, ...claim.earlier].slice(0, RUNS_MAX));
+    const writes = [...this.#ending(begun, runs), op.delete(claim.key)];
+    const record = async (conditions: readonly Condition[], signal: AbortSignal): Promise<boolean> => {
+      // The failure branch finds the record of an earlier try whose response was lost.
+      const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
+      const done = await persist(store, signal, write, isPassingSomeDay);
+      const stored = firstOf(done?.results[0]);
+      return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
+    };
+    if (await record([claim.isHeld], claim.lease.signal)) return true;
+    const isUntouched = [when.modRevision(keys.begun, '=', revision), when.version(keys.last, '=', begun.lastVersion)];
+    return isComplete && (await record(isUntouched, interrupted));
   }
 
   /** Records a run as failed. Without a limit, a run that kills its process would do so after every restart. */
