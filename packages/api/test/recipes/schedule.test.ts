@@ -5,7 +5,7 @@ import type { Run, ScheduleOptions } from '@quorate/api';
 import { pause } from '@quorate/api/common/clock';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
-import { STORES } from '../stores.js';
+import { openMember, STORES } from '../stores.js';
 
 const START = Date.UTC(2030, 0, 1);
 const MINUTE_MS = 60_000;
@@ -248,6 +248,24 @@ test('nested names and values that are not understood disturb no schedule', asyn
   assert.deepEqual([ran.toSorted(), await store.schedules()], [names, names]);
   assert.equal((await store.scheduled('a').status())?.runs.length, 1);
   await store.close();
+});
+
+test('a run starts in a full store, and is recorded there', async (t) => {
+  const { store, close } = await openMember('with users', { quotaBytes: 4 * 2 ** 20 });
+  t.after(close);
+  const fill = async (): Promise<void> => {
+    for (let key = 0; ; key += 1) await store.kv.put(`app/old/${key}`, 'x'.repeat(200_000));
+  };
+  await assert.rejects(fill, { kind: 'no-space' });
+  const schedule = store.scheduled('app/clean');
+  void store.schedule('app/clean', '0 3 29 2 *', async (run) => {
+    await assert.rejects(store.kv.put('app/more', 'x'), { kind: 'no-space' });
+    await store.kv.deleteRange({ prefix: 'app/old/', fence: run });
+  });
+  await waitUntil(() => schedule.trigger(), 'the schedule is recorded');
+  await waitUntil(async () => (await schedule.status())?.runs.length === 1, 'the run ends');
+  const { count } = await store.kv.range({ prefix: 'app/old/', countOnly: true });
+  assert.deepEqual([(await schedule.status())?.runs[0]?.error, count], [undefined, 0]);
 });
 
 for (const kind of STORES) {

@@ -4,7 +4,7 @@ import { linked, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
-import { commit } from '../queue/reserve.js';
+import { commit, leasesOf } from '../queue/reserve.js';
 import { isPassingSomeDay, persist } from '../retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 
@@ -42,7 +42,7 @@ export async function withLease(
   signal: AbortSignal,
   use: (lease: Lease, held: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  const lease = await persist(store, signal, () => store.leases.unused({ ttlMs, signal }), isPassingSomeDay);
+  const lease = await persist(store, signal, () => leasesOf(store).unused({ ttlMs, signal }), isPassingSomeDay);
   if (lease === undefined) return;
   const held = linked(signal, lease.signal);
   try {
