@@ -251,8 +251,9 @@ test('nested names and values that are not understood disturb no schedule', asyn
 });
 
 test('a run starts in a full store, and is recorded there', async (t) => {
-  const { store, close } = await openMember('with users', { quotaBytes: 4 * 2 ** 20 });
-  t.after(close);
+  const opened = await openMember('with users', { quotaBytes: 4 * 2 ** 20 });
+  const { store } = opened;
+  t.after(() => opened.close());
   const fill = async (): Promise<void> => {
     for (let key = 0; ; key += 1) await store.kv.put(`app/old/${key}`, 'x'.repeat(200_000));
   };
@@ -270,8 +271,9 @@ test('a run starts in a full store, and is recorded there', async (t) => {
 
 for (const kind of STORES) {
   test(`a schedule is listed, triggered and destroyed: ${kind.name}`, { skip: kind.skip }, async (t) => {
-    const { store, other, close } = await kind.open();
-    t.after(close);
+    const opened = await kind.open();
+    const { store, other } = opened;
+    t.after(() => opened.close());
     const schedule = other.scheduled('app/report');
     const stopping = new AbortController();
     const work = (run: Run): Promise<unknown> => store.kv.put('app/ran', String(run.triggered), { fence: run });
