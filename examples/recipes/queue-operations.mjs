@@ -17,5 +17,5 @@ console.log(order.join(', ')); // => urgent, weekly
 
 console.log(await reports.remove('c')); // => true
 await reports.resume();
-console.log((await store.queues()).join(', ')); // => reports
+console.log((await store.queues()).includes('reports')); // => true
 await store.close();
