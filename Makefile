@@ -86,8 +86,8 @@ bench-jobs: build ## measure the client and the recipes beside Redis, in 6 minut
 	@sh tools/install-test-tools.sh redis
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 
-mutants: build ## plant bugs in copies of the code, see which of them the simulator finds, and write the table (half an hour)
-	@node packages/simulator/dist/mutants/bin.js --jobs 2 --write docs/internals/mutants.md
+mutants: build ## plant bugs in copies of the code, check that each is still found, and write the table
+	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay docs/internals/mutants.md --write docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
 	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules $(GENERATED) tools/dist bench/dist bench/results node1 node2 node3

@@ -3,7 +3,7 @@ import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { mutants, withoutMutant } from './catalogue.js';
 import { type Limits, runTest, simulate } from './hunt.js';
 import type { Mutant } from './mutant.js';
-import { describeTable, isDetected, summary, type Verdict, writeTable } from './table.js';
+import { describeTable, isDetected, type Recorded, readTable, summary, type Verdict, writeTable } from './table.js';
 import { Workshop } from './workshop.js';
 
 const USAGE = `mutants: plants known defects in a copy of the compiled packages, and shows what notices them
@@ -16,6 +16,7 @@ const USAGE = `mutants: plants known defects in a copy of the compiled packages,
   --seconds S     most seconds of real time for one mutant (default 1200; with --quick 30)
   --seed N        the first seed (default 1)
   --jobs J        number of mutants at the same time, each in its own copy (default 1)
+  --replay FILE   first tries the seed or test that the table in this file names, and searches only if that misses
   --write FILE    writes the table into this file, between its two marks
   --json          one line of JSON for each mutant instead of a table
 `;
@@ -29,6 +30,7 @@ const OPTIONS = {
   seconds: { type: 'string' },
   seed: { type: 'string', default: '1' },
   jobs: { type: 'string', default: '1' },
+  replay: { type: 'string' },
   write: { type: 'string' },
   json: { type: 'boolean', default: false },
   help: { type: 'boolean', default: false },
@@ -43,6 +45,7 @@ interface Values {
   readonly limits: Limits;
   readonly otherRuns: number;
   readonly jobs: number;
+  readonly recorded: ReadonlyMap<string, Recorded>;
   readonly write: string | undefined;
   readonly json: boolean;
   readonly help: boolean;
@@ -80,7 +83,7 @@ async function judgeAll(values: Values): Promise<readonly Verdict[]> {
         const [index, mutant] = next;
         const { limits, otherRuns } = values;
         const runsMax = mutant.kind === 'safety' ? limits.runsMax : otherRuns;
-        const verdict = await judge(workshop, mutant, { ...limits, runsMax });
+        const verdict = await judge(workshop, mutant, { ...limits, runsMax }, values.recorded.get(mutant.name));
         verdicts[index] = verdict;
         tell(verdict, values.json);
       }
@@ -114,6 +117,7 @@ function parse(args: readonly string[]): Values {
     },
     otherRuns: positive('other-runs', values['other-runs'] ?? defaults.otherRuns),
     jobs: positive('jobs', values.jobs),
+    recorded: values.replay === undefined ? new Map() : readTable(values.replay),
     write: values.write,
     json: values.json,
     help: values.help,
@@ -126,12 +130,24 @@ function positive(name: string, text: string): number {
   throw new RangeError(`--${name}: "${text}" is not a positive whole number`);
 }
 
-async function judge(workshop: Workshop, mutant: Mutant, limits: Limits): Promise<Verdict> {
+async function judge(workshop: Workshop, mutant: Mutant, limits: Limits, recorded?: Recorded): Promise<Verdict> {
   workshop.plant(mutant);
+  const replayed = recorded === undefined ? undefined : await replay(workshop, mutant, limits, recorded);
+  if (replayed !== undefined && isDetected(replayed)) return replayed;
   const hunt = mutant.outOfReach === undefined ? await simulate(workshop.folder, limits) : undefined;
   const isTested = hunt?.found === undefined && mutant.test !== undefined;
   const failedTest = isTested ? await runTest(workshop.folder, mutant.test) : undefined;
   return { mutant, hunt, failedTest };
+}
+
+async function replay({ folder }: Workshop, mutant: Mutant, limits: Limits, recorded: Recorded): Promise<Verdict> {
+  if (recorded === 'test')
+    return { mutant, hunt: undefined, failedTest: mutant.test && (await runTest(folder, mutant.test)) };
+  return {
+    mutant,
+    hunt: await simulate(folder, { ...limits, firstSeed: recorded, runsMax: 1 }),
+    failedTest: undefined,
+  };
 }
 
 /** Reports a verdict. Progress goes to the standard error, and the table or JSON to the standard output. */

@@ -81,8 +81,8 @@ export const storage: readonly Mutant[] = [
       ),
       inReplica(
         'core/maintenance/stop-conditions',
-        "if (taken === '' || taken === directoryOfGivenId)",
-        'if (taken !== undefined)',
+        "return taken === '' || taken === directoryOfGivenId ?",
+        'return taken !== undefined ?',
       ),
     ],
     test: replicaTest('core/boot/static-bootstrap'),

@@ -1,11 +1,11 @@
-/** Writes the results as the table in docs/internals/mutants.md. */
+/** Reads and writes the results as the table in docs/internals/mutants.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Hunt } from './hunt.js';
 import type { Inexpressible, Mutant } from './mutant.js';
 
 export interface Verdict {
   readonly mutant: Mutant;
-  /** Undefined if the mutant is marked as undetectable by the simulator (see Mutant.outOfReach). */
+  /** Undefined if the simulator did not run: the mutant is out of its reach, or was replayed with its test. */
   readonly hunt: Hunt | undefined;
   /** Name of the failing test, or undefined if the tests passed or were not run. */
   readonly failedTest: string | undefined;
@@ -33,8 +33,8 @@ export function describeTable(
     '',
     `Measured on ${date} with Node.js ${process.versions.node}: \`${command}\`.`,
     '',
-    '| | bug | mutant | what is planted | where | kind | detected by | runs | steps |',
-    '|---|---|---|---|---|---|---|---|---|',
+    '| | bug | mutant | what is planted | where | kind | detected by |',
+    '|---|---|---|---|---|---|---|',
     ...rows,
     '',
     'Known bugs that the design rules out:',
@@ -53,28 +53,27 @@ export function writeTable(file: string, table: string): void {
   writeFileSync(file, `${before}${BEGIN}\n\n${table}\n\n${END}${after}`);
 }
 
+/** What detected a mutant: a seed of the simulator, or the mutant's test. */
+export type Recorded = number | 'test';
+
+/** Reads the table of mutants in the Markdown file. */
+export function readTable(file: string): ReadonlyMap<string, Recorded> {
+  const rows = readFileSync(file, 'utf8').matchAll(/^\| \d+ \| \S+ \| `([\w-]+)` .*(?:\(seed (\d+)\) \||\| test: )/gm);
+  return new Map(Array.from(rows, ([, name = '', seed]) => [name, seed === undefined ? 'test' : Number(seed)]));
+}
+
 export function summary(verdicts: readonly Verdict[]): string {
-  const simulated = verdicts.filter(({ hunt }) => hunt !== undefined);
-  const bySimulator = simulated.filter(({ hunt }) => hunt?.found !== undefined);
-  const byTest = verdicts.filter((verdict) => verdict.hunt?.found === undefined && verdict.failedTest !== undefined);
-  const runs = median(bySimulator.map(({ hunt }) => hunt?.runs ?? 0));
-  const steps = median(bySimulator.map(({ hunt }) => hunt?.steps ?? 0));
+  const seeds = verdicts.flatMap(({ hunt }) => hunt?.found?.seed ?? []);
+  const byTest = verdicts.filter(({ failedTest }) => failedTest !== undefined);
   const open = verdicts.filter((verdict) => !isDetected(verdict)).map(({ mutant }) => mutant.name);
   return (
-    `${verdicts.length} mutants planted; ${simulated.length} given to the simulator, ${bySimulator.length} detected by it ` +
-    `(median ${runs} runs, ${steps} steps), ${safetyText(simulated)}; ${byTest.length} detected by a test only; ` +
-    `${open.length} not detected${open.length === 0 ? '' : `: ${open.join(', ')}`}`
+    `${verdicts.length} mutants planted; ${seeds.length} detected by the simulator (half of them by seed ${median(seeds)}); ` +
+    `${byTest.length} detected by a test only; ${open.length} not detected${open.length === 0 ? '' : `: ${open.join(', ')}`}`
   );
 }
 
-function safetyText(simulated: readonly Verdict[]): string {
-  const safety = simulated.filter(({ mutant }) => mutant.kind === 'safety');
-  const found = safety.filter(({ hunt }) => hunt?.found !== undefined);
-  return `of the ${safety.length} that break safety ${found.length}`;
-}
-
 function row(number: number, verdict: Verdict): string {
-  const { mutant, hunt } = verdict;
+  const { mutant } = verdict;
   const cells = [
     number,
     mutant.bug === 'own' ? mutant.bug : linkTo(mutant.bug),
@@ -84,8 +83,7 @@ function row(number: number, verdict: Verdict): string {
     mutant.kind,
     detectedBy(verdict),
   ];
-  const counts = hunt === undefined ? ['', ''] : [`${hunt.found === undefined ? '> ' : ''}${hunt.runs}`, hunt.steps];
-  return `| ${[...cells, ...counts].join(' | ')} |`;
+  return `| ${cells.join(' | ')} |`;
 }
 
 function linkTo(bug: string): string {
