@@ -62,6 +62,12 @@ test('testStore() works under the fake timers of Vitest, Sinon and node:test', a
   for (const file of ['sinon.js', 'node-test.js']) assert.equal(await application.node([file]), 'passed\n', file);
 });
 
+test("Keyv's official suite passes with the adapter", async (t) => {
+  const application = await installApplication(t, 'keyv');
+  if (application === undefined) return;
+  assert.match(await application.node(['node_modules/vitest/vitest.mjs', 'run']), /Tests +\d\d passed/);
+});
+
 const TOUR = `${QUORATE_VERSION}\n${'cached worked scheduled\n'.repeat(3)}`;
 /** Webpack's minifier takes longer than all other builds together, and Next.js's build is minified too. */
 const BUILDS = [
