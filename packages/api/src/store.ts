@@ -3,6 +3,7 @@
 import { checks } from './arguments/kinds.js';
 import type { Bytes } from './arguments/values.js';
 import { invalid } from './common/errors.js';
+import { WAITS } from './common/tracing.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
 import { Cache, type CacheOptions } from './recipes/cache.js';
 import { asBytes, checkedBy, type Schema } from './recipes/codecs.js';
@@ -84,7 +85,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     // Reject a callback argument that is explicitly undefined. Treating that argument as omitted would return a lock that the caller does
     // not know to release.
     const todo = given.length < 2 && work === undefined ? undefined : workOf<Result>('work', work);
-    const held = await lock(this, name, options as LockOptions | undefined);
+    const held = await WAITS.run({ kind: 'lock', name }, () => lock(this, name, options as LockOptions | undefined));
     return todo === undefined ? held.keep() : await this.task(during(held, todo));
   }
 
@@ -98,7 +99,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   ): Promise<Result | Lock> {
     checkOrder('semaphore', [options, ...given]);
     const todo = given.length === 0 ? undefined : workOf<Result>('work', given[0]);
-    const held = await semaphore(this, name, options);
+    const held = await WAITS.run({ kind: 'semaphore', name }, () => semaphore(this, name, options));
     return todo === undefined ? held.keep() : await this.task(during(held, todo));
   }
 
@@ -109,7 +110,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    * same barrier again without waiting.
    */
   async barrier(name: string, options: BarrierOptions): Promise<Lock> {
-    return (await barrier(this, name, options)).keep();
+    return (await WAITS.run({ kind: 'barrier', name }, () => barrier(this, name, options))).keep();
   }
 
   /**

@@ -80,7 +80,15 @@ after(() => {
 
 /** Writes the program into a directory of its own, and returns the directory. */
 function installed(program: string): string {
-  const folder = userFolder(['express', 'express-rate-limit', 'express-session', 'keyv', 'unstorage', 'zod']);
+  const folder = userFolder([
+    '@opentelemetry',
+    'express',
+    'express-rate-limit',
+    'express-session',
+    'keyv',
+    'unstorage',
+    'zod',
+  ]);
   folders.push(folder);
   writeFileSync(path.join(folder, 'program.mjs'), program);
   return folder;

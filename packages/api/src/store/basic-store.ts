@@ -7,6 +7,7 @@ import type { Backend } from './backend.js';
 import { withClosedErrors } from './closed.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
+import { withTracing } from './traced.js';
 import { Txn } from './txn.js';
 import { StoreWatch, type StoreWatchOptions } from './watches.js';
 import { Writes } from './writes.js';
@@ -49,7 +50,7 @@ export class BasicStore {
 
   /** Subclasses can pass `kvOf` to supply an extended `kv`. */
   constructor(given: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
-    const backend = withClosedErrors(given);
+    const backend = withTracing(withClosedErrors(given));
     this.#backend = backend;
     this.leases = new Leases(backend.leases);
     this.#writes = new Writes(backend, this.leases);

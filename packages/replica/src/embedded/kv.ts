@@ -13,6 +13,7 @@ import {
 } from '@quorate/api';
 import { CALL } from '@quorate/api/arguments/call-options';
 import { Dialect } from '@quorate/api/arguments/index';
+import { withTracing } from '@quorate/api/store/traced';
 import type { Command, Response } from '@quorate/store';
 import { LIMITS } from '../member/arguments/calls.js';
 import { commandOf } from '../member/arguments/commands.js';
@@ -48,7 +49,7 @@ export class MemberKv extends Kv {
   readonly #backend: MemberBackend;
 
   constructor(backend: MemberBackend, writes: Writer) {
-    super(backend, writes, DIALECT);
+    super(withTracing(backend), writes, DIALECT);
     this.#backend = backend;
   }
 

@@ -1,6 +1,8 @@
 /** One attempt at a claimed job: calls the handler, and records a failure. */
+
 import { octets } from '../../common/octets.js';
 import { type Linked, linked } from '../../common/signals.js';
+import { JOBS } from '../../common/tracing.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { warn } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
@@ -86,7 +88,8 @@ export class Attempt<Type> {
       },
     };
     try {
-      await handler({ id, value, attempt, key: queue.keys.of('claims', id), revision }, context);
+      const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
+      await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
     } finally {
       hasEnded = true;
       this.#ends?.end();

@@ -3,6 +3,7 @@ import { textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type Linked, linked, onAbort } from '../../common/signals.js';
+import { RUNS } from '../../common/tracing.js';
 import type { Condition, Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
@@ -146,7 +147,7 @@ export class Runner {
     });
     let failure: { readonly error: unknown } | undefined;
     try {
-      await work(run);
+      await RUNS.run({ name: this.#participant.name }, () => work(run));
     } catch (error) {
       failure = { error };
     }

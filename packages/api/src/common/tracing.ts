@@ -1,0 +1,57 @@
+/** Publishes calls, lock waits, jobs and scheduled runs on the tracing channels of `node:diagnostics_channel`. docs/guide/tracing.md lists them. */
+import type * as Diagnostics from 'node:diagnostics_channel';
+
+// An import would keep this package out of browsers, which have no such module.
+const diagnostics = globalThis.process?.getBuiltinModule?.('node:diagnostics_channel') as
+  | typeof Diagnostics
+  | undefined;
+
+export class Tracing<Event extends object> {
+  readonly #channel: Diagnostics.TracingChannel<unknown, Event> | undefined;
+
+  constructor(name: string) {
+    this.#channel = diagnostics?.tracingChannel?.<unknown, Event>(name);
+  }
+
+  /** Whether anybody listens. Deno and Bun have this property only on the single channels. */
+  get isOn(): boolean {
+    const channel = this.#channel;
+    return (
+      channel !== undefined &&
+      (channel.start.hasSubscribers ||
+        channel.asyncEnd.hasSubscribers ||
+        channel.error.hasSubscribers ||
+        channel.end.hasSubscribers ||
+        channel.asyncStart.hasSubscribers)
+    );
+  }
+
+  /** Runs `work`, and publishes its start and end if anybody listens. */
+  run<Result>(event: Event, work: () => Result | Promise<Result>): Promise<Result> {
+    return this.isOn ? this.#trace(event, work) : Promise.resolve(work());
+  }
+
+  /** The result bypasses the channel, which would show it to subscribers, with any values in it. */
+  async #trace<Result>(event: Event, work: () => Result | Promise<Result>): Promise<Result> {
+    let result: Result | undefined;
+    await this.#channel?.tracePromise(async () => {
+      result = await work();
+    }, event);
+    return result as Result;
+  }
+}
+
+export interface CallEvent {
+  readonly operation: string;
+  /** The key, or the first key of a range. */
+  readonly key?: string | undefined;
+}
+
+export const CALLS: Tracing<CallEvent> = new Tracing('quorate.call');
+export const WAITS: Tracing<{ readonly kind: 'lock' | 'semaphore' | 'barrier'; readonly name: string }> = new Tracing(
+  'quorate.lock',
+);
+export const JOBS: Tracing<{ readonly name: string; readonly id: string; readonly attempt: number }> = new Tracing(
+  'quorate.job',
+);
+export const RUNS: Tracing<{ readonly name: string }> = new Tracing('quorate.schedule');
