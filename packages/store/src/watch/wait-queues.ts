@@ -91,6 +91,38 @@ export class WaitQueues {
 
 interface Place extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
   isHolder: boolean;
+  /** The neighbours in the line, while the place waits. */
+  ahead: Place | undefined;
+  behind: Place | undefined;
+}
+
+/**
+ * The places that wait, oldest first. A Set would not do: a new iterator passes every deleted entry again, and a lasting one keeps all of
+ * the Set's earlier tables in memory.
+ */
+class Line {
+  size = 0;
+  first: Place | undefined;
+  #last: Place | undefined;
+
+  add(place: Place): void {
+    place.ahead = this.#last;
+    if (this.#last === undefined) this.first = place;
+    else this.#last.behind = place;
+    this.#last = place;
+    this.size += 1;
+  }
+
+  delete(place: Place): void {
+    const { ahead, behind } = place;
+    if (ahead === undefined) this.first = behind;
+    else ahead.behind = behind;
+    if (behind === undefined) this.#last = ahead;
+    else behind.ahead = ahead;
+    place.ahead = undefined;
+    place.behind = undefined;
+    this.size -= 1;
+  }
 }
 
 interface WaitQueueOwner {
@@ -108,10 +140,8 @@ class WaitQueue implements WatchSink {
   readonly #places = new Map<Key, Place>();
   /** The places by create revision. */
   readonly #created = new Map<number, Place>();
-  /** The places that are not holders, oldest first. */
-  readonly #waiting = new Set<Place>();
-  /** One iterator for all hand-overs, because a new one would pass every deleted entry again. It is never advanced beyond the last place. */
-  readonly #oldest: Iterator<Place, undefined> = this.#waiting.values();
+  /** The places that are not holders. */
+  readonly #waiting = new Line();
   /** The waiters by the create revision of their place. A place has several while a client reconnects. */
   readonly #waiters = new Map<number, Set<Waiter>>();
   #isEnded = false;
@@ -190,24 +220,24 @@ class WaitQueue implements WatchSink {
   }
 
   #enter({ key, createRevision, lease }: KeyValue): void {
-    const place = { key, createRevision, lease, isHolder: false };
+    const place = { key, createRevision, lease, isHolder: false, ahead: undefined, behind: undefined };
     this.#places.set(key, place);
     this.#created.set(createRevision, place);
     this.#waiting.add(place);
   }
 
   #leave(place: Place): void {
+    if (!place.isHolder) this.#waiting.delete(place);
     place.isHolder = false;
     this.#places.delete(place.key);
     this.#created.delete(place.createRevision);
-    this.#waiting.delete(place);
   }
 
   /** Makes the oldest waiting places holders while there is room, and returns them. */
   #admit(): readonly Place[] {
     const admitted: Place[] = [];
-    while (this.#waiting.size > 0 && this.#places.size - this.#waiting.size < this.holdersMax) {
-      const place = this.#oldest.next().value as Place;
+    while (this.#waiting.first !== undefined && this.#places.size - this.#waiting.size < this.holdersMax) {
+      const place = this.#waiting.first;
       this.#waiting.delete(place);
       place.isHolder = true;
       admitted.push(place);

@@ -1,6 +1,8 @@
 /** Tests the waiters of locks and semaphores: who is woken, when, and at what cost. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { putOf, type Watcher } from '../../src/index.js';
 import { Bench, type Recorder, watchOf } from './support.js';
 
@@ -145,4 +147,32 @@ test('waiters count towards the limit of watchers', () => {
   queue.join();
   for (let waiters = 0; waiters < 2; waiters += 1) queue.wait(queue.join().revision);
   assert.equal(queue.hub.isFull, true);
+});
+
+test('places that come and go behind a lasting holder leave nothing in memory', () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const heapBytes = (): number => {
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
+  const queue = new Queue();
+  queue.join();
+  queue.wait(queue.join().revision);
+  // The events bypass the store, whose history would grow too.
+  let { revision } = queue.store;
+  const publish = (type: 'put' | 'delete', createRevision: number): void => {
+    revision += 1;
+    const place = { key: 'lock/ffffff', lease: 0xff_ff_ffn, value: new Uint8Array(0), version: 1 };
+    const keyValue = { ...place, createRevision, modRevision: revision };
+    queue.hub.publish([{ type, keyValue, previous: undefined }], revision);
+  };
+  const before = heapBytes();
+  for (let tries = 0; tries < 50_000; tries += 1) {
+    publish('put', revision + 1);
+    publish('delete', 0);
+  }
+  const grownBytes = heapBytes() - before;
+  assert.ok(grownBytes < 1_000_000, `${grownBytes} bytes`);
+  assert.deepEqual([queue.hub.eventsDelivered, queue.faults], [100_000, []]);
 });
