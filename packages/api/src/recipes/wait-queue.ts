@@ -21,6 +21,7 @@ import { cancelled, linked, onAbort } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
+import { when } from '../store/operations.js';
 import { deadlineOf } from './deadline.js';
 import { deletion, discard, type Hold, isCompacted, Place } from './place.js';
 import { isPassing, persist } from './retry.js';
@@ -171,7 +172,7 @@ function enter(store: BasicStore, joining: Joining, signal: AbortSignal): Promis
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       // Anybody may revoke an idle lease, or spoil it by attaching a key that this user cannot write.
-      if (idle !== undefined && !signal.aborted && (isLeaseGone(error) || error.kind === 'denied'))
+      if (idle !== undefined && !signal.aborted && (needsNewLease(error) || error.kind === 'denied'))
         return await attempt(undefined);
       // Whatever was written goes away with its lease, so the application has nothing to check.
       throw error.outcome === 'unknown'
@@ -179,11 +180,12 @@ function enter(store: BasicStore, joining: Joining, signal: AbortSignal): Promis
         : error;
     }
   };
-  const mayPass = (error: unknown): boolean => isLeaseGone(error) || (joining.outlastsOutage && isPassing(error));
+  const mayPass = (error: unknown): boolean => needsNewLease(error) || (joining.outlastsOutage && isPassing(error));
   return persist(store, signal, () => attempt(pool.take(joining.ttlSeconds)), mayPass);
 }
 
-function isLeaseGone(error: unknown): boolean {
+/** Whether the error concerns one lease only, so that another lease may do. */
+function needsNewLease(error: unknown): boolean {
   return error instanceof StoreError && (error.code === 'lease-not-found' || error.kind === 'lock-lost');
 }
 
@@ -200,8 +202,11 @@ async function write(
     const put = { key: keyBytes, value: checks.bytes('value', value), lease: lease.granted.id };
     const success = [{ requestRange: { ...placesOf(name), countOnly: true } }, { requestPut: put }];
     // Closing the store ends a request anyway, so only another signal is worth a listener.
-    const request = BasicStore.backendOf(store).txn({ success }, signal === store.closing ? {} : { signal });
-    const { revision, results } = await lease.unlessLost(request);
+    const call = signal === store.closing ? {} : { signal };
+    // An existing key would keep its create revision, and so pass the places that came after it.
+    const request = BasicStore.backendOf(store).txn({ compare: [when.absent(keyBytes)], success }, call);
+    const { revision, succeeded, results } = await lease.unlessLost(request);
+    if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} exists already`);
     const keysAhead = results[0]?.kind === 'range' ? results[0].count : Infinity;
     return { place: new Place(store, { name, key, revision, keyBytes, lease }), keysAhead };
   } catch (error) {

@@ -136,6 +136,16 @@ test('a hold with a reused lease has its own fence, signal and release', async (
   assert.equal(copy.signal.aborted, true);
 });
 
+test('a key that exists already is not taken for a new place', async () => {
+  const store = testStore();
+  const listed = await store.lock('a', () => store.kv.range({ prefix: 'a/' }));
+  const { key } = listed.keyValues[0] ?? assert.fail('the lock has no key');
+  await store.kv.put(key, 'late');
+  await store.another().lock('a');
+  await assert.rejects(store.lock('a', { waitMs: 0 }), { kind: 'conflict' });
+  assert.equal(String((await store.kv.get(key))?.value), 'late');
+});
+
 test('a hold survives a pause of half its TTL, however long its lease was idle', async () => {
   for (const idleMs of [0, 1_900, 2_900, 5_000]) {
     const store = testStore();
