@@ -408,6 +408,7 @@ class Run {
   readonly leases: Map<LeaseId, LeaseInfo> = new Map();
   /** Leases from which a put or a single-key delete has detached a key. */
   readonly left: Set<LeaseId> = new Set();
+  readonly #putKeys = new Set<string>();
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;
 
@@ -598,6 +599,10 @@ class Run {
   }
 
   #put(operation: PutOperation): unknown {
+    if (this.#putKeys.has(operation.key)) {
+      throw new Refusal('duplicate-key');
+    }
+    this.#putKeys.add(operation.key);
     const before = this.state.get(operation.key);
     if (before === undefined && (operation.ignoreValue || operation.ignoreLease)) {
       throw new Refusal('key-not-found');

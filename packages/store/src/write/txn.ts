@@ -8,6 +8,8 @@
  * - A nested transaction may put a key that a later nested transaction deletes. The check compares each put only with the writes that it
  *   has already seen. Its order is: the branch's own deletes, each nested transaction in turn, and the branch's own puts.
  * - The check ignores a delete whose `rangeEnd` is '\0'.
+ *
+ * The slot of a rate limit has no key yet. The writer therefore refuses a second put of that key, and lets a delete pass.
  */
 import { compareBytes, unreachable } from '../bytes/bytes.js';
 import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';

@@ -114,6 +114,11 @@ export class Writer {
    */
   #mayFail = false;
   /**
+   * The keys put so far, if the command checks a rate limit. Validation cannot know the key of a slot, and a snapshot cannot hold two puts
+   * of a key in one revision.
+   */
+  #putKeys: Set<Key> | undefined;
+  /**
    * Deleting a range or a lease with at least this many keys may be lazy: the keys are marked as deleted, and their tombstones are written
    * later.
    */
@@ -254,7 +259,10 @@ export class Writer {
    * correct unless the transaction deletes the key before the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
-    this.#mayFail ||= operation.update?.slots !== undefined;
+    if (operation.update?.slots !== undefined) {
+      this.#mayFail = true;
+      this.#putKeys ??= new Set();
+    }
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;
     const head = this.#keyspace.tree.find(operation.key);
@@ -350,6 +358,8 @@ export class Writer {
   #put(operation: PutOperation): PutResponse | ErrorResponse {
     const keyspace = this.#keyspace;
     const { key } = operation;
+    if (this.#putKeys?.has(key) === true) return refusal('duplicate-key');
+    this.#putKeys?.add(key);
     const head = keyspace.tree.locate(key);
     let { value, lease } = operation;
     let previous: KeyValue | undefined;

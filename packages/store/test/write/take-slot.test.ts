@@ -62,11 +62,20 @@ test('the memory of a limit is within the cost of its checks, and ends with its 
   assert.deepEqual([store.keyCount, store.keyspace.slots.bytes], [0, 0]);
 });
 
-test('a transaction that cannot compute on the slot that it has just taken is refused as a whole', () => {
-  const store = newStore();
-  const add = put(`${LIMIT}0`, `${Number.MAX_SAFE_INTEGER}`, { update: { computation: 'increment', ttlMs: 0 } });
-  const { response } = store.apply({ operation: txn([], [take(1), add]), limits: undefined, timeMs: 0 });
-  assert.deepEqual([response, store.keyCount, store.leaseCount], [{ kind: 'error', code: 'not-a-number' }, 0, 0]);
+test('a transaction that puts the key of its own slot is refused as a whole', () => {
+  const add = put(`${LIMIT}0`, '1', { update: { computation: 'increment', ttlMs: 0 } });
+  for (const [taken, operations] of [
+    [0, [take(1), put(`${LIMIT}0`, 'x')]],
+    [0, [take(1), add]],
+    [0, [take(1), del(`${LIMIT}0`, '\0'), put(`${LIMIT}0`, 'x')]],
+    [10, [txn([], [take(11)]), put(`${LIMIT}10`, 'x')]],
+  ] as const) {
+    const store = newStore();
+    for (let slot = 0; slot < taken; slot++) check(store, take(taken));
+    const { response } = store.apply({ operation: txn([], operations), limits: undefined, timeMs: 0 });
+    assert.deepEqual(response, { kind: 'error', code: 'duplicate-key' });
+    assert.deepEqual([store.keyCount, store.leaseCount], [taken, taken]);
+  }
 });
 
 type Step = (timeMs: number, model: StoreModel) => Command;
@@ -122,6 +131,17 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
           limits: { keyBytesMax: 99, valueBytesMax: 99, keysMax: latest.size },
           timeMs,
         }),
+    ),
+  },
+  {
+    weight: 6,
+    arbitrary: fc.tuple(anySlot, anySlot, fc.shuffledSubarray([0, 1, 2, 3])).map(
+      ([one, other, order]): Step =>
+        (timeMs) => {
+          const writes = [put(one, ''), del(other), del(`${LIMIT}2`, '\0'), take(20, 300, `${LIMIT}1/`)];
+          const success = order.flatMap((at) => writes[at] ?? []).toSpliced(order.length / 2, 0, take(12));
+          return { ...plain(txn([], success)), timeMs };
+        },
     ),
   },
   {
