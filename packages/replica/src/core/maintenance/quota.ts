@@ -60,7 +60,7 @@ export class Quota {
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;
   /** Whether a write has needed more than half of the reserve since the last compaction. */
-  isReserveLow = false;
+  #isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
     this.#options = options;
@@ -86,7 +86,7 @@ export class Quota {
     const excessHeapBytes = store.heapBytes + reserved.heapBytes + cost.heapBytes - this.#heapBytesMax;
     if (cost.usesReserve === true) {
       const excessBytes = Math.max(cost.bytes - freeBytes, excessHeapBytes);
-      if (excessBytes > QUOTA_RESERVE_BYTES / 2) this.isReserveLow = true;
+      if (excessBytes > QUOTA_RESERVE_BYTES / 2) this.#isReserveLow = true;
       return excessBytes <= QUOTA_RESERVE_BYTES ? 'fits' : reserved.bytes > 0 ? 'wait' : 'refused';
     }
     const fitsHeap = excessHeapBytes <= 0;
@@ -97,6 +97,17 @@ export class Quota {
     // bytes are free. Without the cap, a huge write could keep the alarm active forever.
     this.#lackedBytes = Math.min(cost.bytes, COMMAND_BYTES_MAX, this.#bytesMax / 2);
     return 'full';
+  }
+
+  /** Whether the history must go, to make room in the reserve. It stays if the store has room, however much a write has asked for. */
+  isReserveLow(store: Store): boolean {
+    this.#isReserveLow &&= !this.#hasSpace(store, 0);
+    return this.#isReserveLow;
+  }
+
+  /** Call this when the leader proposes a compaction. */
+  compacted(): void {
+    this.#isReserveLow = false;
   }
 
   /** Call this when the leader's own alarm has been applied. The sweep may make room before review() has seen the store full. */

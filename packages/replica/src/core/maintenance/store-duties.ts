@@ -296,10 +296,10 @@ export class StoreDuties {
           this.#owner.clock.nowMs(),
           () => this.#needed(),
           this.quotaBytes,
-          this.#quota.isReserveLow,
+          this.#quota.isReserveLow(store),
         );
     if (revision === undefined) return;
-    this.#quota.isReserveLow = false;
+    this.#quota.compacted();
     const over = (): void => {
       this.#isCompacting = false;
     };

@@ -64,9 +64,18 @@ describe('the quota', () => {
         costOf(nodePlatform, data, () => 0),
         new Cost(),
       );
-      seen.push(`${found === 'fits' ? store.apply(command).response.kind : found}${quota.isReserveLow ? ' low' : ''}`);
+      seen.push(
+        `${found === 'fits' ? store.apply(command).response.kind : found}${quota.isReserveLow(store) ? ' low' : ''}`,
+      );
     }
     assert.deepEqual(seen, ['txn', 'txn', 'txn low', 'txn low', 'refused low']);
+  });
+
+  it('gives up no history for a huge write that asks for the reserve while the store has room', () => {
+    const store = filled(1_000, false);
+    const quota = new Quota({ quotaBytes: 8_192 * KiB }, store);
+    const huge = { bytes: 16_384 * KiB, heapBytes: 0, workBytes: 0, usesReserve: true };
+    assert.deepEqual([quota.check(store, huge, new Cost()), quota.isReserveLow(store)], ['refused', false]);
   });
 
   it('grows for a store that was already larger, up to a limit', () => {
