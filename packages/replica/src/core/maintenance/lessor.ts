@@ -21,7 +21,7 @@
 
 import type { LeaseId, Store } from '@quorate/store';
 import type { Clock } from '../../seams/index.js';
-import { EXPIRED_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
+import { EXPIRED_AT_ONCE_MAX, OVERDUE_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
 /** A gap between ticks longer than this many heartbeat intervals means that the process was paused [E31]. */
@@ -39,6 +39,8 @@ export interface LessorOwner {
   store(): Store;
   /** The current term if this member is the leader and has applied an entry of that term; otherwise undefined. */
   leaderTerm(): number | undefined;
+  /** True while requests wait for the deletion of overdue keys (overdue-keys.ts). */
+  isHolding(): boolean;
   /**
    * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal succeeds or fails.
    */
@@ -83,7 +85,8 @@ export class Lessor {
     if (store.nextLeaseDeadline() === undefined) return;
     const nowMs = time.nowMs;
     const isGrace = clockMs < this.#graceUntilMs;
-    const due = isGrace ? store.keyLeasesDue(nowMs, EXPIRED_AT_ONCE_MAX) : store.leasesDue(nowMs, EXPIRED_AT_ONCE_MAX);
+    const max = this.#owner.isHolding() ? OVERDUE_AT_ONCE_MAX : EXPIRED_AT_ONCE_MAX;
+    const due = isGrace ? store.keyLeasesDue(nowMs, max) : store.leasesDue(nowMs, max);
     due.push(...store.abandonedLeases(EXPIRED_AT_ONCE_MAX - due.length));
     if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
     this.#isUnderWay = this.#owner.propose(due, () => this.#over(due));

@@ -109,6 +109,7 @@ export class StoreDuties {
       time: owner.time,
       store: () => owner.store(),
       leaderTerm: () => this.#term(),
+      isHolding: () => this.overdue.isHolding,
       propose: (leases, over) => {
         const timeMs = owner.time.nowMs;
         return this.#propose({ kind: 'lease-expire', leases, timeMs }, over);

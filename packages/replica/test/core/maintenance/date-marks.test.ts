@@ -1,16 +1,25 @@
 /** Tests that the TTL of a key runs while no member does, and that wrong clocks end nothing early. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { putOf } from '@quorate/store';
+import { type PutOperation, putOf } from '@quorate/store';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 let lastLease = 100n;
 
-function putFor(member: VirtualMember, key: string, ttlMs: number): void {
+function lasting(key: string, ttlMs: number): PutOperation {
   lastLease += 1n;
-  member.ask(putOf(key, Buffer.from('x'), { lease: lastLease, update: { computation: undefined, ttlMs } }));
+  return putOf(key, Buffer.from('x'), { lease: lastLease, update: { computation: undefined, ttlMs } });
+}
+
+function putFor(member: VirtualMember, key: string, ttlMs: number): void {
+  member.ask(lasting(key, ttlMs));
+}
+
+function putMany(member: VirtualMember, count: number, ttlMs: number): void {
+  const success = Array.from({ length: count }, (_, key) => lasting(`brief/${key}`, ttlMs));
+  assert.equal(member.ask({ kind: 'txn', compares: [], success, failure: [] }).kind, 'txn');
 }
 
 /** Kills all members, and starts them after the outage. */
@@ -41,7 +50,7 @@ for (const size of [1, 3]) {
   it(`no member of ${size} shows a key whose time passed in an outage, and a granted lease loses nothing`, () => {
     const cluster = new VirtualCluster(size);
     // The leader needs several batches to delete this many keys.
-    for (let key = 0; key < 300; key++) putFor(cluster.theLeader, `brief/${key}`, MINUTE_MS);
+    putMany(cluster.theLeader, 2_500, MINUTE_MS);
     const putMs = cluster.nowMs;
     putFor(cluster.theLeader, 'lasting', 10 * MINUTE_MS);
     cluster.theLeader.grant(1n, 10);
@@ -62,6 +71,17 @@ for (const size of [1, 3]) {
     assert.deepEqual(response, { kind: 'put', revision: member.store.revision, previous: undefined });
   });
 }
+
+it('requests wait for few rounds of replication, although many keys are overdue', () => {
+  const cluster = new VirtualCluster(1);
+  const member = cluster.theLeader;
+  putMany(member, 6_000, MINUTE_MS);
+  const before = member.replica?.raft.lastIndex ?? 0;
+  restart(cluster, 2 * MINUTE_MS);
+  assert.deepEqual(firstCounts(cluster), [0]);
+  const entries = (member.replica?.raft.lastIndex ?? Number.NaN) - before;
+  assert.ok(entries < 10, `${entries} entries`);
+});
 
 it('a member whose date is wrong ends no key early, whether it leads before an outage or after it', () => {
   for (const errorMs of [DAY_MS, -DAY_MS]) {

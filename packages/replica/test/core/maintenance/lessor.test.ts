@@ -29,6 +29,7 @@ class Leader {
       time: { nowMs: 0 } as ClusterTime,
       store: () => store as unknown as Store,
       leaderTerm: () => 1,
+      isHolding: () => false,
       propose: () => {
         this.proposals += 1;
         return false;
