@@ -21,8 +21,9 @@ function listen(t: TestContext, topic: string): Event[] {
 
 for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' && !name.includes('etcd'))) {
   test(`each call of ${kind.name} is published once, without its values`, async (t) => {
-    const { store, close } = await kind.open();
-    t.after(close);
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    const { store } = opened;
     const calls = listen(t, 'call');
     assert.equal((await store.kv.put('a', 'secret')).created, true);
     assert.equal(String((await store.kv.get('a'))?.value), 'secret');

@@ -67,6 +67,7 @@ export async function programs(signal: AbortSignal): Promise<void> {
 
   const either: AnyStore = testStore();
   await either.close();
+  // oxlint-disable-next-line no-redundant-type-constituents -- the linter cannot resolve `quorate`, which the test installs
   const all: readonly (AnyStore & AnyClientStore & AnyTestStore)[] = [
     either,
     await open({ dir: 'a' }),

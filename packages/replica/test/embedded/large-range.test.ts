@@ -56,7 +56,7 @@ test('other work goes on while a deletion returns many previous values', async (
     ended = await Promise.race([deletion, setImmediatePromise()]);
     await kv.put('k9999', 'later');
   }
-  const { deleted, previous = [] } = ended.result;
+  const { deleted, previous } = ended.result;
   assert.ok(turns > 5, `${turns} turns of the event loop`);
   assert.deepEqual([deleted, previous.length, previous.at(-1)?.value.toString()], [KEYS, KEYS, '9999']);
   await member.close();
