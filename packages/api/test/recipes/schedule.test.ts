@@ -1,8 +1,9 @@
 /** Tests which runs of a schedule happen when its processes come and go, and what is recorded about them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Run, ScheduleOptions } from '@quorate/api';
+import { type Run, type ScheduleOptions, StoreError } from '@quorate/api';
 import { pause } from '@quorate/api/common/clock';
+import { TestProcess } from '@quorate/replica/embedded/test-process';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { openMember, STORES } from '../stores.js';
@@ -92,6 +93,68 @@ test('a run that outlasts its lock in a stall is done, unless it may have return
     assert.deepEqual([attempts, (await store.scheduled('s').status())?.runs.length], [expected, 1]);
     await store.close();
   }
+});
+
+test('a run that returned before its signal was aborted is done, although the store was away for longer than the lock lasts', async (t) => {
+  const store = testStore();
+  const attempts: number[] = [];
+  void store.schedule('s', '* * * * *', ({ attempt, signal }) => {
+    signal.throwIfAborted();
+    if (attempts.push(attempt) > 1) return;
+    t.mock.method(TestProcess.prototype, 'txn', () =>
+      Promise.reject(new StoreError('unavailable', 'rejected', 'no leader')),
+    );
+    store.pause();
+  });
+  await store.clock.advance(80_000);
+  t.mock.restoreAll();
+  store.resume();
+  await store.clock.advance(30_000);
+  assert.deepEqual([attempts, (await store.scheduled('s').status())?.runs.length], [[1], 1]);
+  await store.close();
+});
+
+test('a run that blocks every process for longer than its lock lasts is done once it has returned', async () => {
+  const store = testStore();
+  const attempts: number[] = [];
+  const errors: unknown[] = [];
+  for (const process of [store.another(), store.another()]) {
+    const block = async ({ attempt }: Run): Promise<void> => {
+      attempts.push(attempt);
+      process.pause();
+      await pause(store.clock, 15_000);
+      process.resume();
+    };
+    void process.schedule('s', '5 * * * *', block, { onError: (error) => errors.push(error) });
+  }
+  await store.clock.advance(10 * MINUTE_MS);
+  const { runs, interrupted } = (await store.scheduled('s').status()) ?? assert.fail();
+  assert.deepEqual([attempts, errors, runs.length, interrupted], [[1, 2], [], 1, undefined]);
+});
+
+test('a triggered run does not bring back a run that a process with a faster clock has done', async (t) => {
+  const all = new Deployment();
+  const fast = all.store.another();
+  t.mock.method(fast.clock, 'dateMs', () => all.store.clock.dateMs() + 20_000);
+  all.start(0, {}, fast);
+  all.start(0);
+  await all.until(45);
+  await fast.close();
+  await all.schedule.trigger();
+  await all.until(125);
+  assert.deepEqual(all.started, ['60/1', '45/1', '120/1']);
+});
+
+test('a process that is told to stop while it takes a run uses up no attempt', async () => {
+  const all = new Deployment();
+  const stopping = new AbortController();
+  all.start(0, { attempts: 1, signal: stopping.signal }, all.store.another({ delayMs: 500 }));
+  const begun = all.store.watch({ key: 'quorate/schedules/s/.schedule/begun' })[Symbol.asyncIterator]();
+  void begun.next().then(() => stopping.abort());
+  await all.until(65);
+  all.start(0, { attempts: 1 });
+  await all.until(80);
+  assert.deepEqual([all.finished, all.errors], [['60/2'], []]);
 });
 
 test('a run whose lock is deleted is aborted at once, and repeated', async () => {

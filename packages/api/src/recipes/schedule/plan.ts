@@ -5,6 +5,11 @@ import type { ScheduleState } from './state.js';
 /** Maximum tolerated clock skew between processes, in milliseconds. */
 const CLOCKS_DIFFER_MS = 60_000;
 
+/** Whether `last` is too far in the future to count. Otherwise one process with a wrong clock could make all processes skip their runs. */
+export function isLastWrong({ lastMs }: ScheduleState, nowMs: number): boolean {
+  return lastMs > nowMs + CLOCKS_DIFFER_MS;
+}
+
 export class Plan {
   /** The planned time of the next run, in milliseconds since 1970; Infinity if the pattern has no further time. */
   nextMs: number;
@@ -32,8 +37,7 @@ export class Plan {
     if (this.#startedAt !== undefined) this.#adopt(state, this.#startedAt);
     this.#startedAt = undefined;
     const lastRevision = state.last?.modRevision ?? 0;
-    // A time in the future is ignored. Otherwise one process with a wrong clock could make all processes skip their runs.
-    const isWrong = state.lastMs > nowMs + CLOCKS_DIFFER_MS;
+    const isWrong = isLastWrong(state, nowMs);
     while (this.isDue || this.nextMs <= askedMs) {
       if (isWrong && !this.isDue) this.#warn(state.lastMs);
       this.#lastWhenDue ??= lastRevision;

@@ -14,6 +14,7 @@ import { firstOf } from '../queue/inspection.js';
 import { commit } from '../queue/reserve.js';
 import { isPassingSomeDay, persist } from '../retry.js';
 import type { Run } from './options.js';
+import { isLastWrong } from './plan.js';
 import { withLease } from './presence.js';
 import { type BegunRun, type EndedRun, type ScheduleKeys, type ScheduleState, startedOf } from './state.js';
 
@@ -41,10 +42,10 @@ export type Wanted = Pick<BegunRun, 'plannedAt' | 'triggered'> & Partial<Pick<Be
 interface Claim {
   readonly key: string;
   readonly revision: number;
-  readonly isHeld: Condition;
   readonly lease: Lease;
   readonly begun: BegunRun;
-  readonly earlier: readonly EndedRun[];
+  /** The schedule just before the lock was taken. */
+  readonly state: ScheduleState;
   /** The run's signal. */
   readonly ends: Linked;
 }
@@ -84,7 +85,7 @@ export class Runner {
 
   /** Takes the lock and marks the run as begun, in one transaction. */
   async #take(state: ScheduleState, wanted: Wanted, lease: Lease, signal: AbortSignal): Promise<Claim | undefined> {
-    const { store, keys, interrupted } = this.#participant;
+    const { store, keys, stopping, interrupted } = this.#participant;
     const key = `${keys.lock}/${lease.id.toString(16)}`;
     const begun: BegunRun = {
       plannedAt: wanted.plannedAt,
@@ -101,10 +102,11 @@ export class Runner {
     // The failure branch finds the key of an earlier try whose response was lost.
     const take = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [op.get(key)], { signal });
     const result = await persist(store, signal, take, isPassingSomeDay);
+    // The transaction may have been applied although its process was told to stop.
+    if (result === undefined && stopping.aborted) await this.#excuse(begun);
     const revision = result?.succeeded === true ? result.revision : firstOf(result?.results[0])?.createRevision;
     if (revision === undefined) return undefined;
-    const isHeld = when.createRevision(key, '=', revision);
-    return { key, revision, isHeld, lease, begun, earlier: state.runs, ends: linked(lease.signal, interrupted) };
+    return { key, revision, lease, begun, state, ends: linked(lease.signal, interrupted) };
   }
 
   async #attempt(claim: Claim): Promise<void> {
@@ -112,14 +114,14 @@ export class Runner {
     const { key, revision, begun } = claim;
     const { signal } = claim.ends;
     // An aborted signal fires no further event, so a function that started now could wait for ever.
-    if (stopping.aborted || signal.aborted) return await this.#excuse(claim);
+    if (stopping.aborted || signal.aborted) return await this.#excuse(begun);
     const startedMs = store.clock.nowMs();
     let recorded: Promise<boolean> | undefined;
     let isSignalRead = false;
     const end = (failure?: { readonly error: string }): Promise<boolean> => {
       const durationMs = Math.round(store.clock.nowMs() - startedMs);
-      // A function that never read its signal cannot have returned early because of it.
-      recorded ??= this.#record(claim, { durationMs, ...failure }, !isSignalRead && failure === undefined);
+      const mayHaveQuit = isSignalRead && signal.aborted;
+      recorded ??= this.#record(claim, { durationMs, ...failure }, !mayHaveQuit && failure === undefined);
       return recorded;
     };
     const release = async (): Promise<void> => {
@@ -143,7 +145,7 @@ export class Runner {
     // The excuse is written at once, because the process may exit before the function ends.
     let excused: Promise<void> | undefined;
     const forget = onAbort(interrupted, () => {
-      excused = this.#excuse(claim);
+      excused = this.#excuse(begun);
     });
     let failure: { readonly error: unknown } | undefined;
     try {
@@ -161,21 +163,22 @@ export class Runner {
   }
 
   /** Takes the attempt off the count, so that a deployment of many processes cannot use up the attempts of a long run. */
-  async #excuse({ begun, isHeld }: Claim): Promise<void> {
+  async #excuse(begun: BegunRun): Promise<void> {
     const { store, keys } = this.#participant;
     const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));
-    await commit(store, [isHeld, when.exists(keys.begun)], [put]).catch(() => {});
+    await commit(store, [when.exists(begun.key), when.exists(keys.begun)], [put]).catch(() => {});
   }
 
   /**
-   * Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. Work that is complete needs no lock
-   * until somebody repeats it: a function that blocks its process for longer than `ttlMs` would otherwise run again and again.
+   * Ends the run and frees its lock. Returns false if the lock is lost, so that the run is repeated. Work that is complete needs no lock,
+   * even if another process repeats it by now: a function that blocks its process for longer than `ttlMs` would otherwise run again and
+   * again.
    */
   async #record(claim: Claim, result: Pick<EndedRun, 'durationMs' | 'error'>, isComplete: boolean): Promise<boolean> {
     const { store, keys, interrupted } = this.#participant;
-    const { begun, revision } = claim;
-    const runs = JSON.stringify([{ ...startedOf(begun), ...result }, ...claim.earlier].slice(0, RUNS_MAX));
-    const writes = [...this.#ending(begun, runs), op.delete(claim.key)];
+    const { key, revision, begun, state } = claim;
+    const runs = JSON.stringify([{ ...startedOf(begun), ...result }, ...state.runs].slice(0, RUNS_MAX));
+    const writes = [...this.#ending(state, begun, runs), op.delete(key)];
     const record = async (conditions: readonly Condition[], signal: AbortSignal): Promise<boolean> => {
       // The failure branch finds the record of an earlier try whose response was lost.
       const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
@@ -183,25 +186,32 @@ export class Runner {
       const stored = firstOf(done?.results[0]);
       return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
     };
-    if (await record([claim.isHeld], claim.lease.signal)) return true;
-    const isUntouched = [when.modRevision(keys.begun, '=', revision), when.version(keys.last, '=', begun.lastVersion)];
-    return isComplete && (await record(isUntouched, interrupted));
+    if (await record([when.createRevision(key, '=', revision)], claim.lease.signal)) return true;
+    const isStillBegun = [
+      when.exists(keys.begun),
+      when.createRevision(keys.begun, '<', revision + 1),
+      when.version(keys.last, '=', begun.lastVersion),
+    ];
+    return isComplete && (await record(isStillBegun, interrupted));
   }
 
   /** Records a run as failed. Without a limit, a run that kills its process would do so after every restart. */
   async #giveUp(state: ScheduleState, begun: BegunRun): Promise<void> {
     const { store, name, onError, stopping: signal } = this.#participant;
     const runs = JSON.stringify([{ ...startedOf(begun), error: CRASHED }, ...state.runs].slice(0, RUNS_MAX));
-    const writes = this.#ending(begun, runs);
+    const writes = this.#ending(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
     if ((await persist(store, signal, record, isPassingSomeDay))?.succeeded !== true) return;
     onError(new Error(`${CRASHED}; ${name} gives the run up after ${begun.attempt} attempts`));
   }
 
   /** Returns the writes that end a run. `last` gets the present time, so every process skips the runs that fell due meanwhile. */
-  #ending({ plannedAt, triggered }: BegunRun, runs: string): readonly Operation[] {
+  #ending(state: ScheduleState, { plannedAt, triggered }: BegunRun, runs: string): readonly Operation[] {
     const { store, keys } = this.#participant;
-    const last = new Date(Math.max(store.clock.dateMs(), triggered ? 0 : plannedAt));
+    const nowMs = store.clock.dateMs();
+    // `last` must not go back, or a run that a process with a faster clock has done would fall due again.
+    const doneMs = Number.isNaN(state.lastMs) || isLastWrong(state, nowMs) ? 0 : state.lastMs;
+    const last = new Date(Math.max(nowMs, doneMs, triggered ? 0 : plannedAt));
     return [op.put(keys.last, last.toISOString()), op.put(keys.runs, runs), op.delete(keys.begun)];
   }
 }
