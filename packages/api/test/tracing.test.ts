@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { tracingChannel } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
-import { op } from '@quorate/api';
+import { type Backend, op } from '@quorate/api';
+import { withTracing } from '@quorate/api/store/traced';
 import { testStore } from '@quorate/replica/test-store';
 import { STORES } from './stores.js';
 
@@ -38,6 +39,14 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' && !name.i
     assert.doesNotMatch(inspect(calls, { depth: 20 }), /secret|Buffer|Uint8Array/);
   });
 }
+
+test('a conditional put keeps its fast path, and is published', async (t) => {
+  const result = { revision: 2, succeeded: true, results: [] };
+  const backend: Partial<Backend> = { putIf: () => Promise.resolve(result) };
+  const calls = listen(t, 'call');
+  assert.equal(await withTracing(backend as Backend).putIf?.('a', 0, 'secret', {}), result);
+  assert.deepEqual(calls, [{ operation: 'put', key: 'a', result: undefined }]);
+});
 
 test("a lock's trace ends when its wait does, and a job's trace has its attempt and error", async (t) => {
   const store = testStore();

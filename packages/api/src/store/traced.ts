@@ -18,9 +18,15 @@ function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Ca
     : eventOf('delete', write.requestDeleteRange.key);
 }
 
+/** The fast path of a put may decline, so its trace begins just after the put does. */
+function tracedPut<Result>(key: Bytes, result: Promise<Result> | undefined): Promise<Result> | undefined {
+  return result !== undefined && CALLS.isOn ? CALLS.run(eventOf('put', key), () => result) : result;
+}
+
 export function withTracing(backend: Backend): Backend {
   const { clock, name, closed, leases } = backend;
-  const [get, put, remove] = [backend.get?.bind(backend), backend.put?.bind(backend), backend.delete?.bind(backend)];
+  const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
+  const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   return {
     clock,
     name,
@@ -45,13 +51,8 @@ export function withTracing(backend: Backend): Backend {
     ...(get && {
       get: (key, call) => (CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call)),
     }),
-    ...(put && {
-      put(key, value, call) {
-        // The fast path may decline, so its trace begins just after the put does.
-        const result = put(key, value, call);
-        return result !== undefined && CALLS.isOn ? CALLS.run(eventOf('put', key), () => result) : result;
-      },
-    }),
+    ...(put && { put: (key, value, call) => tracedPut(key, put(key, value, call)) }),
+    ...(putIf && { putIf: (key, modRevision, value, call) => tracedPut(key, putIf(key, modRevision, value, call)) }),
     ...(remove && {
       delete: (range, call) =>
         CALLS.isOn ? CALLS.run(eventOf('delete', range.key), () => remove(range, call)) : remove(range, call),
