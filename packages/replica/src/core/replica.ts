@@ -300,7 +300,7 @@ export class Replica implements NetworkInput {
     // A peer reports this member's removal on every connection attempt. Log only the first such report.
     const isNew = reason !== 'removed' || this.#peers.removalReportedBy(peer);
     if (isNew) this.#seams.trace.event('refused-by-peer', { peer, reason, why });
-    if (reason === 'other-directory') this.#hasToStop(true);
+    if (reason === 'other-directory') this.#hasToStop(peer);
     else this.#stopIfGivenUp();
   }
 
@@ -358,11 +358,11 @@ export class Replica implements NetworkInput {
   }
 
   /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
-  #hasToStop(isDisputed: boolean = false): boolean {
+  #hasToStop(disputedBy?: MemberId): boolean {
     if (this.#halted) return true;
     const reason =
       this.#storeDuties.reasonToStop ??
-      reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met, isDisputed);
+      reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met, disputedBy);
     // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
     // needs the response.
     if (reason === undefined || (reason === removed && this.#requests.forwarded > 0)) return false;

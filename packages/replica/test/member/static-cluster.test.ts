@@ -10,6 +10,9 @@ import { after, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
+import { QueryListener } from '../../src/adapters/tcp/query.js';
+import { encodePeerView } from '../../src/core/members/peer-view.js';
 import { type Member, type MemberStore, open, QuorateError, type StaticMember, staticIds } from '../../src/index.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
@@ -241,9 +244,33 @@ describe('a static cluster', () => {
       await published((await cluster.startAll())[2] as Member, 3);
       for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
       for (const name of ['node1', 'node2']) cluster.wipe(name);
-      const [first] = await Promise.all(['node1', 'node2'].map((name) => cluster.start(name, { electionMs: 60_000 })));
+      // node2 only answers queries. A real member would help node1 to confirm its new directory before node3 dials.
+      const { clusterId, members } = staticIds({ token: 'a token', members: cluster.list });
+      const { id: memberId = 0, peerUrls = [] } = members.find(({ name }) => name === 'node2') ?? {};
+      const view = encodePeerView({ isMember: false, clusterId, memberId, members: [], isRemoved: false });
+      const empty = new QueryListener(nodePlatform, () => view);
+      await empty.listen({ host: '127.0.0.1', port: Number(new URL(peerUrls[0] ?? '').port) });
+      const first = await cluster.start('node1').finally(() => empty.close());
       await cluster.start('node3');
-      assert.match(String(await (first as Member).stopped), /already been bootstrapped, from another data directory/);
+      assert.match(String(await first.stopped), /already been bootstrapped, from another data directory/);
+    }));
+
+  it('[M9] stops a member that has bootstrapped alone again when a member that it once added dials it', () =>
+    StaticMembers.use(2, async (cluster) => {
+      const [one, two] = cluster.list as [StaticMember, StaticMember];
+      const first = await cluster.start('node1', { list: [one] });
+      await published(first, 1);
+      await first.cluster.add({ peerUrls: two.peerUrls });
+      await published(await cluster.start('node2', { state: 'existing' }), 2);
+      for (const name of ['node2', 'node1']) await cluster.stop(name);
+      cluster.wipe('node1');
+      const again = await cluster.start('node1', { list: [one] });
+      await published(again, 1);
+      let reason: unknown;
+      void again.stopped.then((given) => (reason = given));
+      await cluster.start('node2');
+      await waitUntil(() => reason !== undefined, 'the empty member has stopped');
+      assert.match(String(reason), /belongs to this cluster and is unknown to member/);
     }));
 
   it('[M4] refuses a member that has lost its directory, and accepts it as a new member', () =>

@@ -34,21 +34,21 @@ type Applied = Pick<StateMachine, 'appliedIndex' | 'appliedTerm' | 'config' | 'd
 type Consensus = Pick<Raft, 'role' | 'term'> & { readonly core: Pick<Raft['core'], 'pendingConfigIndex'> };
 
 /**
- * Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. `isDisputed` says that a
- * peer knows this member's id with another data directory.
+ * Returns the reason why this member must stop, if any. `met` lists the peers that have connected since startup. `disputedBy` is a
+ * refused peer that knows this member's id with another data directory.
  */
 export function reasonToStop(
   self: Self,
   state: Applied,
   raft: Consensus,
   met: Iterable<MemberId>,
-  isDisputed: boolean = false,
+  disputedBy?: MemberId,
 ): Failure | undefined {
   const { directory } = state;
   // A removed leader keeps running until it has replicated its own removal.
   if (directory.isRemoved(self.memberId) && raft.role !== 'leader') return removed;
-  const impostor = isDisputed ? disputedImpostor(self, directory) : impostorOf(self, directory);
-  return impostor ?? strangerOf(self.memberId, state, raft, met);
+  const disputed = disputedBy === undefined ? undefined : disputeOf(self, state, raft, disputedBy);
+  return disputed ?? impostorOf(self, directory) ?? strangerOf(self.memberId, state, raft, met);
 }
 
 /** Whether this member should stop, given that the peers in `reporters` say it was removed. */
@@ -79,12 +79,19 @@ export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Di
 }
 
 /**
- * Returns a failure if this member must stop because a peer knows its id with another data directory. A member whose own log confirms its
- * directory keeps running, as does a restored one: the peer may be a leftover, which must not stop a working cluster.
+ * Returns a failure if this member must stop because `peer` knows its id with another data directory. A member whose own log confirms its
+ * directory keeps running, as does a restored one: the peer may be a leftover, which must not stop a working cluster. A sole voter confirms
+ * itself, though, so it still stops for a stranger.
  */
-function disputedImpostor({ memberId, directoryOfGivenId }: Self, directory: Directory): Failure | undefined {
+function disputeOf(
+  { memberId, directoryOfGivenId }: Self,
+  state: Applied,
+  raft: Consensus,
+  peer: MemberId,
+): Failure | undefined {
   if (directoryOfGivenId === undefined || directoryOfGivenId.startsWith(RESTORED_PREFIX)) return undefined;
-  return directory.get(memberId)?.instance === directoryOfGivenId ? undefined : alreadyBootstrapped(memberId);
+  const isConfirmed = state.directory.get(memberId)?.instance === directoryOfGivenId;
+  return isConfirmed ? strangerOf(memberId, state, raft, [peer]) : alreadyBootstrapped(memberId);
 }
 
 function alreadyBootstrapped(memberId: MemberId): Failure {
