@@ -106,6 +106,42 @@ test('members with certificates form a cluster, and whoever has none is cut off'
   await writeAndRead(members, 'two');
 });
 
+for (const distrusting of ['the empty members', 'the member with the data']) {
+  test(`[M9] a wiped majority does not bootstrap again beside a running member if TLS fails at ${distrusting}`, async (t) => {
+    const [old, next] = [new TestCa(t, 'old CA'), new TestCa(t, 'next CA')];
+    const ports = await freePorts(3);
+    const members = ports.map((port, n) => ({ name: `m${n}`, peerUrls: [`https://127.0.0.1:${port}`] }));
+    const optionsOf = (n: number, issuer: TestCa, caFile: string): Partial<OpenOptions> => ({
+      name: `m${n}`,
+      peer: { listen: `127.0.0.1:${ports[n]}` },
+      cluster: { token: 't', members, state: 'new' },
+      tls: { ...files(issuer, `m${n}`), caFile },
+    });
+    const all = await Promise.all([0, 1, 2].map((n) => start(optionsOf(n, old, old.caFile))));
+    await writeAndRead(all, 'old');
+    for (const { member } of all.slice(1)) await member.close({ timeoutMs: 500 });
+
+    const caFile = path.join(mkdtempSync(path.join(root, 'certificates-')), 'ca');
+    writeFileSync(caFile, next.pair.cert + (distrusting === 'the empty members' ? '' : old.pair.cert));
+    const stop = new AbortController();
+    const opening: Promise<unknown>[] = [];
+    const outcomes = [1, 2].map(
+      (n) =>
+        new Promise((resolve) => {
+          const event = (name: string, { reason }: Event['data']): void => {
+            if (name === 'waiting-for-members' && String(reason).includes('refuses')) resolve('waits');
+          };
+          const dir = mkdtempSync(path.join(root, 'member-'));
+          const member = open({ ...optionsOf(n, next, caFile), dir, trace: { event }, signal: stop.signal });
+          opening.push(member.then((one) => resolve(opened.push(one) && 'bootstraps'), resolve));
+        }),
+    );
+    assert.deepEqual(await Promise.all(outcomes), ['waits', 'waits']);
+    stop.abort();
+    await Promise.all(opening);
+  });
+}
+
 function files(ca: TestCa, name: string): Pick<TlsOptions, 'certFile' | 'keyFile'> {
   const { certFile, keyFile } = ca.issue(name, 'server');
   return { certFile, keyFile };

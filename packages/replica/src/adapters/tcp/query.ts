@@ -11,6 +11,15 @@ import { TCP_LIMITS } from './limits.js';
 import { AcceptingHandshake, DiallingHandshake } from './proof.js';
 import { type HostPort, listenAt, plainTransport, type Transport } from './sockets.js';
 
+/** A server is at the address, but has given no view. For example, one side does not accept the other's certificate. */
+export class QueryRefused extends Error {}
+
+/** The codes of TLS and of certificates have underscores. System errors such as ECONNRESET may come from a proxy without a member. */
+function isTlsFailure(error: NodeJS.ErrnoException): boolean {
+  const { code = '', syscall } = error;
+  return code === 'EPROTO' || (code.includes('_') && syscall === undefined);
+}
+
 /** Fetches the encoded cluster view from the peer at `address`. Rejects if no valid response arrives in time. */
 export function askPeer(
   platform: Platform,
@@ -27,19 +36,30 @@ export function askPeer(
       encodeQuery(platform, about),
       'view',
     );
+    let hasMetServer = false;
     const end = (error: Error | undefined, view?: Uint8Array): void => {
       forget(timer);
       signal?.removeEventListener('abort', onAbort);
       socket.destroy();
-      if (view === undefined) reject(error ?? new Error('closed without a response'));
-      else resolve(view);
+      if (view !== undefined) {
+        resolve(view);
+        return;
+      }
+      const cause = error ?? new Error('closed without a response');
+      const isRefused = hasMetServer || (transport.isSecure && isTlsFailure(cause));
+      reject(isRefused ? new QueryRefused(cause.message, { cause }) : cause);
     };
     const timer = later(() => end(new Error('no response in time')), timeoutMs);
     const onAbort = (): void => end(new Error('stopped'));
     signal?.addEventListener('abort', onAbort, { once: true });
     socket.on('error', (error) => end(error));
     socket.on('close', () => end(undefined));
+    // A server checks this side's certificate after the handshake, and then just closes the connection.
+    socket.once('secureConnect', () => {
+      hasMetServer = true;
+    });
     socket.on('data', (chunk: Uint8Array) => {
+      hasMetServer = true;
       try {
         const complete = reader.push(chunk);
         if (complete === undefined) return;

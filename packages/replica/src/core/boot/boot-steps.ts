@@ -79,6 +79,8 @@ export interface Question {
 export interface Consulted {
   /** The peers' responses, keyed by member id. */
   readonly views: ReadonlyMap<number, PeerView>;
+  /** Ids of the peers at whose address a server runs but gives no view, for example because TLS fails. */
+  readonly refusing?: readonly number[];
   /** Describes the errors from the peers that did not answer. */
   readonly problems: string;
 }

@@ -97,9 +97,9 @@ export function* meetListed(
   }
   const plan = { clusterId, memberId: self.id, size: members.length };
   const question = { others, about: self.id, own: viewOf(clusterId, self.id) };
-  const isMet = yield* consult(seams, times, question, (views, elapsedMs): Verdict<boolean> => {
+  const isMet = yield* consult(seams, times, question, (views, elapsedMs, isRefused): Verdict<boolean> => {
     const isLastCall = elapsedMs >= times.lastCallMs;
-    const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall }, hasBelonged);
+    const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall, isRefused }, hasBelonged);
     if (verdict.kind === 'go') return { kind: 'go', value: true };
     const isOutdated = verdict.kind === 'wait' && isFromJoin && elapsedMs >= times.listTimeoutMs;
     return isOutdated ? { kind: 'go', value: false } : verdict;
@@ -118,18 +118,23 @@ function* consult<T>(
   { clock, trace }: ListedSeams,
   times: BootstrapTimes,
   question: Question,
-  judge: (views: readonly PeerView[], elapsedMs: number) => Verdict<T>,
+  judge: (views: readonly PeerView[], elapsedMs: number, isRefused: boolean) => Verdict<T>,
 ): Booting<T> {
   const begunMs = clock.nowMs();
   const isJoining = question.own.clusterId === 0;
   // Keep each peer's latest response across polling rounds. A peer closes its port briefly while it starts, so it may miss a later round.
   const views = new Map<number, PeerView>();
+  const refusing = new Set<number>();
   let lastReason = '';
   for (let pauseMs = 0; ; pauseMs = nextPause(pauseMs, times)) {
     const consulted = (yield { kind: 'consult', pauseMs, ...question }) as Consulted;
-    for (const [id, view] of consulted.views) views.set(id, view);
+    for (const id of consulted.refusing ?? []) refusing.add(id);
+    for (const [id, view] of consulted.views) {
+      views.set(id, view);
+      refusing.delete(id);
+    }
     const elapsedMs = clock.nowMs() - begunMs;
-    const verdict = judge([...views.values()], elapsedMs);
+    const verdict = judge([...views.values()], elapsedMs, refusing.size > 0);
     if (verdict.kind === 'go') return verdict.value;
     if (verdict.kind === 'refuse') throw new StartRefused(verdict.reason);
     const { problems } = consulted;

@@ -50,7 +50,13 @@ export type BootstrapPlan =
       readonly self: Cofounder;
       readonly findings: readonly Finding[];
     }
-  | ({ readonly kind: 'listed'; readonly views: readonly PeerView[]; readonly isLastCall: boolean } & FoundingPlan);
+  | ({
+      readonly kind: 'listed';
+      readonly views: readonly PeerView[];
+      readonly isLastCall: boolean;
+      /** True if a listed member has refused to be asked, and has not responded since. */
+      readonly isRefused?: boolean;
+    } & FoundingPlan);
 
 export interface Bootstrap {
   /** All bootstrap members, for the plan `together`. */
@@ -66,6 +72,9 @@ const WAITING_TO_JOIN = 'waiting for a member to join';
 const WAITING_FOR_OTHERS =
   'the data directory is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
   'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER bootstraps one at once';
+const WAITING_FOR_REFUSING =
+  'a server at a listed peer address refuses to be asked, and may belong to a cluster: correct the certificates or the address, or stop ' +
+  'that server and restart this member';
 
 /** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
 export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict<Bootstrap> {
@@ -74,7 +83,8 @@ export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict
   if (plan.kind === 'alone') return alone(plan.findings, plan.isLastCall);
   if (plan.kind === 'together') return together(plan.size, plan.self, plan.findings);
   const verdict = judgeBootstrap(plan, plan.views, plan.isLastCall);
-  return verdict.kind === 'go' ? { kind: 'go', value: {} } : verdict;
+  if (verdict.kind !== 'go') return verdict;
+  return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
 }
 
 function alone(findings: readonly Finding[], isLastCall: boolean): Verdict<Bootstrap> {

@@ -2,7 +2,7 @@
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { sleep } from '../../adapters/system/timeouts.js';
 import { soon } from '../../adapters/system/timers.js';
-import { askPeer, QueryListener } from '../../adapters/tcp/query.js';
+import { askPeer, QueryListener, QueryRefused } from '../../adapters/tcp/query.js';
 import { parseAddress, type Transport } from '../../adapters/tcp/sockets.js';
 import type { Booted } from '../../core/boot/boot.js';
 import type { BootAnswer, Booting, BootStep, Caller, Consulted, Question } from '../../core/boot/boot-steps.js';
@@ -72,17 +72,19 @@ async function ask(
   { signal, transport }: Pick<StartOptions, 'signal' | 'transport'>,
 ): Promise<Consulted> {
   const views = new Map<number, PeerView>();
+  const refusing: number[] = [];
   const problems: string[] = [];
   const askOne = async (id: number, address: string): Promise<void> => {
     try {
       const view = await askPeer(nodePlatform, address, about, ASK_TIMEOUT_MS, signal, transport);
       views.set(id, decodePeerView(view));
     } catch (error) {
+      if (error instanceof QueryRefused) refusing.push(id);
       problems.push(`${address}: ${error instanceof Error ? error.message : String(error)}`);
     }
   };
   await Promise.all(others.map(({ id, address }) => askOne(id, address)));
-  return { views, problems: problems.join('; ') };
+  return { views, refusing, problems: problems.join('; ') };
 }
 
 /** A temporary listener on the peer ports, used until the member's own network starts. */
