@@ -7,21 +7,33 @@ const nothing = (): void => {};
  * The listeners of each signal, which share one event listener. Thousands of calls may wait on one signal, and addEventListener() takes
  * time in proportion to the number of event listeners, and warns about more than 10.
  */
-const listenersOf = new WeakMap<AbortSignal, Set<() => void>>();
+const sharedOf = new WeakMap<AbortSignal, Shared>();
 
-function notify(this: AbortSignal): void {
-  for (const listener of listenersOf.get(this) ?? []) {
-    try {
-      listener();
-    } catch (error) {
-      // As with event listeners, the error is uncaught and the other listeners still run.
-      queueMicrotask(() => {
-        throw error;
-      });
+interface Shared {
+  readonly listeners: Set<() => void>;
+  /** The event listener. It cannot find its signal in `this`, which is another object if the signal is a proxy or a wrapper. */
+  readonly notify: () => void;
+}
+
+function share(signal: AbortSignal): Shared {
+  const listeners = new Set<() => void>();
+  const notify = (): void => {
+    for (const listener of listeners) {
+      try {
+        listener();
+      } catch (error) {
+        // As with event listeners, the error is uncaught and the other listeners still run.
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
     }
-  }
-  listenersOf.delete(this);
-  this.removeEventListener('abort', notify);
+    listeners.clear();
+    signal.removeEventListener('abort', notify);
+  };
+  const shared = { listeners, notify };
+  sharedOf.set(signal, shared);
+  return shared;
 }
 
 /** Calls the listener once on abort, or immediately if the signal is already aborted. Returns a function that unsubscribes. */
@@ -31,11 +43,8 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
     listener();
     return nothing;
   }
-  const listeners = listenersOf.get(signal) ?? new Set();
-  if (listeners.size === 0) {
-    listenersOf.set(signal, listeners);
-    signal.addEventListener('abort', notify);
-  }
+  const { listeners, notify } = sharedOf.get(signal) ?? share(signal);
+  if (listeners.size === 0) signal.addEventListener('abort', notify);
   listeners.add(listener);
   return () => {
     if (listeners.delete(listener) && listeners.size === 0) signal.removeEventListener('abort', notify);

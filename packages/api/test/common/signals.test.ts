@@ -45,3 +45,17 @@ test('a linked signal takes the reason of the first source that aborts, until it
   assert.deepEqual([kept.signal.reason, ended.signal.aborted], ['first', false]);
   assert.equal(linked(one.signal).signal.reason, 'second');
 });
+
+test('a signal may be a proxy, whose events come from another object', () => {
+  const controller = new AbortController();
+  const proxy = new Proxy(controller.signal, {
+    get: (target, name): unknown => {
+      const member: unknown = Reflect.get(target, name);
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+  let calls = 0;
+  onAbort(proxy, () => (calls += 1));
+  controller.abort();
+  assert.deepEqual([calls, getEventListeners(controller.signal, 'abort').length], [1, 0]);
+});
