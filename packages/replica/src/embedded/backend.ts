@@ -35,7 +35,9 @@ import {
   type TxnOperation,
 } from '@quorate/store';
 import type { Result } from '../core/common/failure.js';
+import { resultsMaxOf } from '../core/common/options.js';
 import { invalidArgument } from '../member/arguments/kinds.js';
+import { memoryThere, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
 import { expected, storeError, toKey } from '../member/key-value.js';
@@ -214,7 +216,7 @@ export class MemberBackend implements Backend {
   async #query(operation: TxnOperation): Promise<TxnResult> {
     await this.#catchUp('linearizable', {});
     const answer = this.#door.store().longQuery(operation);
-    return 'walks' in answer ? await longTxnResultOf(answer, Infinity) : txnResultOf(answer);
+    return 'walks' in answer ? await longTxnResultOf(answer, queryResultsMax()) : txnResultOf(answer);
   }
 
   /** Resolves once the local store is up to date enough for a read with this consistency. */
@@ -247,6 +249,11 @@ export class MemberBackend implements Backend {
     const fairShare = isAnswered ? this.#fairShare : undefined;
     return fairShare === undefined ? answered : answered.then((value) => fairShare.turn().then(() => value));
   }
+}
+
+/** The most key-values that a read-only transaction may return. Its ranges may overlap, so they can fill the heap of any store. */
+function queryResultsMax(): number {
+  return resultsMaxOf(quotaOptions(0, memoryThere()));
 }
 
 function nothing(): undefined {

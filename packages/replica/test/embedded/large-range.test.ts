@@ -1,7 +1,9 @@
 /** Tests that a read of many keys does not block the member's host program. */
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { setImmediate as setImmediatePromise } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { putOf, rangeOf, Store } from '@quorate/store';
 import { longResultOf } from '../../src/embedded/long-results.js';
 import { openStandalone } from '../../src/index.js';
@@ -70,4 +72,16 @@ test('the previous values of a deletion are refused if the heap cannot hold them
   const { response, walks = new Map() } = store.apply({ operation, limits: undefined }, KEYS - 1, true);
   await assert.rejects(longResultOf({ response, walks }, KEYS - 1), { code: 'answer-too-large' });
   assert.deepEqual([store.keyCount, store.viewCount], [0, 0]);
+});
+
+test('a transaction that only reads is refused if the heap cannot hold its results', async () => {
+  const program = `
+    import { op, openStandalone } from '${new URL('../../src/index.js', import.meta.url).href}';
+    const store = openStandalone();
+    await store.txn().do(...Array.from({ length: 5_000 }, (_, at) => op.put('k' + at, ''))).commit();
+    const reads = Array.from({ length: 500 }, () => op.range({ prefix: 'k' }));
+    await store.txn().do(...reads).commit().catch(({ code }) => console.log(code));
+  `;
+  const flags = ['--max-old-space-size=128', '--input-type=module', '--eval', program];
+  assert.equal((await promisify(execFile)(process.execPath, flags)).stdout, 'answer-too-large\n');
 });
