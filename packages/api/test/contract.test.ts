@@ -92,14 +92,12 @@ for (const kind of STORES) {
 
     test('the empty key does not exist and cannot be written, and no key sorts before it', async () => {
       assert.equal(await store.kv.get(''), undefined);
-      for (const write of [
-        store.kv.put('', 'x'),
-        store.kv.create('', 'x'),
-        store.kv.delete(''),
-        store.kv.increment(''),
-      ]) {
-        await assert.rejects(write, { code: 'key-empty', outcome: 'invalid' });
+      const code = 'execute' in store.kv ? 'key-empty' : 'invalid-argument';
+      for (const write of [store.kv.put('', 'x'), store.kv.create('', 'x'), store.kv.delete('')]) {
+        await assert.rejects(write, { code, kind: 'invalid', outcome: 'invalid' });
       }
+      await assert.rejects(store.kv.increment(''), { code: 'invalid-argument' });
+      assert.throws(() => store.watch({ key: '' }), { code: 'invalid-argument' });
       await store.kv.put('app/e', 'x');
       for (const keys of [{ to: '' }, { from: 'app/e', to: '' }]) {
         const { keyValues, count } = await opened.root.kv.range(keys);

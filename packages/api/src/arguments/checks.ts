@@ -25,11 +25,9 @@ const NO_OPTIONS = Object.freeze({});
 /** Each package has one instance, because each throws its own class of error. */
 export class Checks {
   readonly #invalid: (message: string) => Error;
-  readonly #emptyKey: (message: string) => Error;
 
-  constructor(invalid: (message: string) => Error, emptyKey: (message: string) => Error = invalid) {
+  constructor(invalid: (message: string) => Error) {
     this.#invalid = invalid;
-    this.#emptyKey = emptyKey;
   }
 
   wrong(name: string, value: unknown, allowed: string): Error {
@@ -136,7 +134,7 @@ export class Checks {
   /** Like textOrBytes, but not empty: etcd has no empty key, and an empty start of a range would mean "from the first key". */
   readonly givenKey: Check<Bytes> = (name, value) => {
     if (!isBytes(value)) throw this.wrong(name, value, BYTES);
-    if (value.length === 0) throw this.#emptyKey(`${name} is empty; allowed: at least one byte`);
+    if (value.length === 0) throw this.#invalid(`${name} is empty; allowed: at least one byte`);
     return value;
   };
 

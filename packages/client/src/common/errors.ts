@@ -81,7 +81,6 @@ const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
 
 function codeOf(grpcCode: number, etcdName: EtcdErrorName | undefined, message: string): AnyErrorCode {
   if (TOO_LARGE.test(message)) return 'request-too-large';
-  if (message.endsWith(' is empty; allowed: at least one byte')) return 'key-empty';
   if (ANSWER_TOO_LARGE.test(message)) return 'answer-too-large';
   return (etcdName && CODES_BY_NAME[etcdName]) ?? CODES[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'];
 }

@@ -2,6 +2,8 @@
 import {
   type Bytes,
   type CallOptions,
+  type DeleteOptions,
+  type DeleteResult,
   Kv,
   type PutOptions,
   type PutResult,
@@ -12,7 +14,7 @@ import {
   type Writer,
 } from '@quorate/api';
 import { CALL } from '@quorate/api/arguments/call-options';
-import { Dialect } from '@quorate/api/arguments/index';
+import { Dialect, isBytes, isDetached } from '@quorate/api/arguments/index';
 import { withTracing } from '@quorate/api/store/traced';
 import type { Command, Response } from '@quorate/store';
 import { LIMITS } from '../member/arguments/calls.js';
@@ -25,6 +27,7 @@ import {
   type Selecting as MemberSelecting,
   QuorateError,
 } from '../member/interface/api.js';
+import { storeError } from '../member/key-value.js';
 import type { MemberBackend } from './backend.js';
 
 /** Options for put() on an in-process member. */
@@ -39,9 +42,15 @@ export type MemberPutOptions = PutOptions & {
 const PUTS: ReadonlySet<string> = new Set(['put', 'create', 'compareAndSet']);
 const WITHOUT_LIMITS = ['fence', 'once', 'ttlMs', 'lease', 'keepLease', 'previous'] as const;
 
+/** A negative timeout is valid and ends in `timeout`, because callers pass what is left of their time. */
+const deadlineMs = checks.kind<number>(
+  'a number of milliseconds',
+  (value) => typeof value === 'number' && !Number.isNaN(value),
+);
+
 const DIALECT = new Dialect(
   ({ code, outcome, message }) => new QuorateError(code as ErrorCode, outcome, message),
-  (owner, table) => (PUTS.has(owner) ? { ...table, limits: checks.foreignRecord(LIMITS) } : table),
+  (owner, table) => ({ ...table, deadlineMs, ...(PUTS.has(owner) && { limits: checks.foreignRecord(LIMITS) }) }),
 );
 
 /** The `kv` of an embedded member. It has every method of a store's `kv`, and its writes also take `limits`. */
@@ -67,11 +76,11 @@ export class MemberKv extends Kv {
   }
 
   override put(key: Bytes, value: Bytes, options?: MemberPutOptions): Promise<PutResult> {
-    return conflictIn(options) ?? super.put(key, value, options);
+    return refusalOf(key, options) ?? super.put(key, value, options);
   }
 
   override create(key: Bytes, value: Bytes, options?: MemberPutOptions): Promise<PutResult> {
-    return conflictIn(options) ?? super.create(key, value, options);
+    return refusalOf(key, options) ?? super.create(key, value, options);
   }
 
   override compareAndSet(
@@ -80,7 +89,11 @@ export class MemberKv extends Kv {
     value: Bytes,
     options?: MemberPutOptions,
   ): Promise<SetResult> {
-    return conflictIn(options) ?? super.compareAndSet(key, expectedModRevision, value, options);
+    return refusalOf(key, options) ?? super.compareAndSet(key, expectedModRevision, value, options);
+  }
+
+  override delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult> {
+    return refusalOf(key, undefined) ?? super.delete(key, options);
   }
 
   /** Executes a command of the store, such as a transaction or the grant of a lease. */
@@ -89,8 +102,12 @@ export class MemberKv extends Kv {
   }
 }
 
-/** Returns a rejection if `limits` comes with an option that may need further keys or requests, to which the limits would not apply. */
-function conflictIn(options: MemberPutOptions | undefined): Promise<never> | undefined {
+/** Returns a rejection if the write breaks one of the member's own rules. */
+function refusalOf(key: Bytes, options: MemberPutOptions | undefined): Promise<never> | undefined {
+  // The member has a code of its own for the empty key, where other stores have `invalid-argument`.
+  const isEmpty = isBytes(key) && key.length === 0 && (typeof key === 'string' || !isDetached(key));
+  if (isEmpty) return Promise.reject(storeError({ kind: 'error', code: 'key-empty' }));
+  // These options may need further keys or requests, to which the limits would not apply.
   const other = options?.limits === undefined ? undefined : WITHOUT_LIMITS.find((name) => options[name] !== undefined);
   return other === undefined ? undefined : Promise.reject(invalidArgument(`a put has either limits, or ${other}`));
 }

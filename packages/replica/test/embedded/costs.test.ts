@@ -44,3 +44,12 @@ test('a loop of calls that are answered at once lets timers run', async () => {
   }
   await store.close();
 });
+
+test('a call whose time has run out ends with `timeout`, and writes nothing', async () => {
+  const store = openStandalone();
+  await assert.rejects(store.kv.put('a', '1', { deadlineMs: -1 }), { code: 'timeout', outcome: 'rejected' });
+  await assert.rejects(store.kv.get('a', { deadlineMs: -1 }), { code: 'timeout' });
+  await assert.rejects(store.kv.get('a', { deadlineMs: Number.NaN }), { code: 'invalid-argument' });
+  assert.equal(await store.kv.get('a'), undefined);
+  await store.close();
+});
