@@ -15,7 +15,7 @@ import { idOf, octets } from '../common/octets.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
 import type { Place } from './place.js';
-import { abandon, acquire, HOLD, type Hold, type HoldOptions, patiently, queueOf } from './wait-queue.js';
+import { abandon, acquire, HOLD, type HoldOptions, patiently, queueOf } from './wait-queue.js';
 
 export interface BarrierOptions extends HoldOptions {
   /** Number of processes that must have arrived. */
@@ -55,7 +55,7 @@ interface Round {
  *
  * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
-async function pass(store: BasicStore, arrived: Hold, round: Round, signal: AbortSignal): Promise<boolean> {
+async function pass(store: BasicStore, arrived: Place, round: Round, signal: AbortSignal): Promise<boolean> {
   const { name } = arrived;
   const own = idOf(octets(arrived.key));
   let isOpen = false;

@@ -68,7 +68,8 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
   try {
     for (;;) {
       const candidacy = { ...holdOptions, signal: ends.signal };
-      const campaign = (): Promise<Hold> => acquire(store, name, candidacy, { value: as, joined: deadline.clear });
+      const campaign = async (): Promise<Hold> =>
+        (await acquire(store, name, candidacy, { value: as, joined: deadline.clear })).hold();
       const leadership = await persist(store, ends.signal, campaign, isPassingSomeDay);
       if (leadership === undefined || (await leadOnce(store, leadership, run, ends.signal))) break;
     }

@@ -27,7 +27,7 @@ export async function during<Result>(place: Place, work: LockedWork<Result>): Pr
   let cause: unknown;
   let result: Result;
   try {
-    result = await work(place);
+    result = await work(place.hold());
     cause = place.loss;
   } finally {
     await place.release();

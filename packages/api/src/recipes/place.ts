@@ -1,6 +1,6 @@
 /**
- * A process's place in a wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The place of a holder is the lock that
- * the application gets.
+ * A process's place in a wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The application gets a Hold once the
+ * place is a holder.
  *
  * Most locks are released within milliseconds, and nobody looks at their signal. So the signal and the watch of the key are made on demand.
  */
@@ -9,6 +9,8 @@ import { StoreError } from '../common/errors.js';
 import { type Linked, linked } from '../common/signals.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
+import { when } from '../store/operations.js';
+import { OWN_FENCE } from '../store/writes.js';
 import { persist } from './retry.js';
 
 /** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
@@ -41,21 +43,11 @@ export interface Entry extends Pick<Hold, 'name' | 'key' | 'revision'> {
   readonly lease: PooledLease;
 }
 
-export class Place implements Hold {
-  /** `signal` is a property of each object, so that `{ ...lock }` copies it. */
-  static readonly #SIGNAL: PropertyDescriptor = {
-    enumerable: true,
-    get(this: Place): AbortSignal {
-      return this.#signal();
-    },
-  };
-
+export class Place {
   readonly name: string;
   readonly key: string;
   readonly revision: number;
-  declare readonly signal: AbortSignal;
   readonly release = (): Promise<void> => (this.#released ??= this.#leave());
-  declare readonly [Symbol.asyncDispose]: () => Promise<void>;
   readonly #store: BasicStore;
   readonly #keyBytes: Uint8Array;
   readonly #lease: PooledLease;
@@ -75,8 +67,6 @@ export class Place implements Hold {
     this.#store = store;
     this.#keyBytes = keyBytes;
     this.#lease = lease;
-    this[Symbol.asyncDispose] = this.release;
-    Object.defineProperty(this, 'signal', Place.#SIGNAL);
   }
 
   /** The reason why others may hold the lock by now, or undefined. Closing the store is none: the lease lasts for a while. */
@@ -104,10 +94,31 @@ export class Place implements Hold {
   /** Makes the store's close() release this place, if the application has not done so by then. */
   keep(): Hold {
     this.#forget = this.#store.hold(this.release);
-    return this;
+    return this.hold();
   }
 
-  #signal(): AbortSignal {
+  /** Returns what the application gets. All properties are the object's own and need no `this`, so copies and proxies work. */
+  hold(): Hold {
+    const { name, key, revision, release } = this;
+    const lease = this.#lease;
+    const signalOf = (): AbortSignal => this.signal;
+    const hold = {
+      name,
+      get key(): string {
+        lease.isKnown = true;
+        return key;
+      },
+      revision,
+      get signal(): AbortSignal {
+        return signalOf();
+      },
+      release,
+      [Symbol.asyncDispose]: release,
+    };
+    return Object.defineProperty(hold, OWN_FENCE, { value: { key, revision }, configurable: true });
+  }
+
+  get signal(): AbortSignal {
     if (this.#holding === undefined) {
       const isEnded = this.#endedBy !== undefined;
       this.#holding = isEnded ? linked() : linked(this.leaseSignal, this.#store.closing);
@@ -147,11 +158,13 @@ export class Place implements Hold {
     this.#holding?.end();
     if (lost !== undefined) return;
     try {
-      const request = { success: [{ requestDeleteRange: { key: this.#keyBytes } }] };
-      const [result] = (await lease.unlessLost(BasicStore.backendOf(store).txn(request, NO_LIMIT))).results;
-      if (result?.kind === 'delete' && result.deleted > 0) {
-        if (LeasePool.of(store).giveBack(lease)) return;
-      } else if (!lease.granted.signal.aborted) this.#deleted();
+      // The key of a known lease goes with the revocation, so that the next holder finds none of the keys that were attached to the lease.
+      const { isKnown } = lease;
+      const compare = [when.createRevision(this.#keyBytes, '=', this.revision)];
+      const success = isKnown ? [] : [{ requestDeleteRange: { key: this.#keyBytes } }];
+      const { succeeded } = await lease.unlessLost(BasicStore.backendOf(store).txn({ compare, success }, NO_LIMIT));
+      if (succeeded && !isKnown && LeasePool.of(store).giveBack(lease)) return;
+      if (!succeeded && !lease.granted.signal.aborted) this.#deleted();
     } catch {
       // The deletion may still be on its way, so the key must not be used again.
     }

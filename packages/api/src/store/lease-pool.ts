@@ -1,8 +1,8 @@
 /**
  * Lends leases to locks, and takes them back for the next lock. A free lock then needs no grant, only a put and a delete.
  *
- * A lease comes back only if it has no key, and if every write with that lease was answered. Any other lease is revoked, so that a delayed
- * write cannot land in a later hold.
+ * A lease comes back only if it has no key, if every write with that lease was answered, and if the application does not know the lease.
+ * Any other lease is revoked, so that a delayed write cannot land in a later hold.
  *
  * An idle lease is not renewed and does not keep the process alive. It is lent again only until its next renewal would be due, so a hold
  * always survives a pause of two thirds of its TTL.
@@ -26,6 +26,8 @@ export class PooledLease {
   readonly digits: string;
   /** Whether a sweep has found the lease idle since it was last lent. */
   isSwept = false;
+  /** Whether the application has read a key that names this lease. It may attach keys to the lease, or write that key at any time. */
+  isKnown = false;
   #interrupt: ((reason: unknown) => void) | undefined;
 
   constructor(granted: GrantedLease, askedSeconds: number) {
@@ -74,7 +76,7 @@ export class LeasePool {
   take(ttlSeconds: number): PooledLease | undefined {
     const idle = this.#idle.get(ttlSeconds);
     for (let lease = idle?.pop(); lease !== undefined; lease = idle?.pop()) {
-      if (lease.granted.resumeKeepAlive()) return lease;
+      if (!lease.isKnown && lease.granted.resumeKeepAlive()) return lease;
       void this.#revoke(lease, {});
     }
     return undefined;

@@ -37,11 +37,15 @@ export interface Guards {
   readonly once?: string;
 }
 
+/** Property under which a lock offers its fence. Reading a lock's own `key` would keep its lease from being reused. */
+export const OWN_FENCE: unique symbol = Symbol('fence');
+
 const FENCE: Table<Fence> = { key: checks.bytes, revision: checks.integer(1) };
 
 export const GUARDS: Table<Guards> = {
   fence: (option, value) => {
-    const { key, revision } = (value ?? {}) as Partial<Fence>;
+    const given = (value ?? {}) as Partial<Fence> & { readonly [OWN_FENCE]?: Fence };
+    const { key, revision } = given[OWN_FENCE] ?? given;
     return { key: FENCE.key(`${option}.key`, key), revision: FENCE.revision(`${option}.revision`, revision) };
   },
   once: checks.name,

@@ -82,6 +82,14 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
       await Promise.all(permits.map((permit) => permit.release()));
     });
 
+    test('a fence does not keep a lease from being reused', async (t) => {
+      const { store } = opened;
+      await store.lock('app/fenced', { ttlMs }, (fence) => store.kv.put('app/written', '', { fence }));
+      const costs = costsOf(t, store);
+      await store.lock('app/fenced', { ttlMs }, (fence) => store.txn().commit({ fence }));
+      assert.equal(costs.leaseCalls, 0);
+    });
+
     for (const count of [1, 5]) {
       test(`a hand-over among ${count} holders wakes one waiter and reads no more for more waiters`, async (t) => {
         const { store, other } = opened;

@@ -125,7 +125,7 @@ test('a hold with a reused lease has its own fence, signal and release', async (
   const first = await store.lock('a');
   await first.release();
   const second = await store.lock('a');
-  assert.equal(second.key, first.key);
+  assert.equal((await store.leases.list()).length, 1);
   await first.release();
   await assert.rejects(store.kv.put('b', '', { fence: first }), { kind: 'lock-lost' });
   await store.clock.advance(60_000);
@@ -134,6 +134,44 @@ test('a hold with a reused lease has its own fence, signal and release', async (
   assert.deepEqual([first.signal.aborted, copy.signal.aborted], [true, false]);
   await copy[Symbol.asyncDispose]();
   assert.equal(copy.signal.aborted, true);
+});
+
+test('a key that the application has read does not come back, and its lease ends with the hold', async () => {
+  const store = testStore();
+  const first = await store.lock('a');
+  const { lease } = (await store.kv.get(first.key)) ?? assert.fail('the lock has no key');
+  await store.kv.put('attached', '', { lease });
+  const next = store.another().lock('a', () => store.kv.get('attached'));
+  await store.clock.advance(10);
+  await first.release();
+  assert.equal(await next, undefined);
+
+  const second = await store.lock('a');
+  await second.release();
+  const keys = [first.key, second.key];
+  await store.lock('a', async () => {
+    for (const key of keys) await store.kv.delete(key);
+  });
+});
+
+test('a copy or a proxy of a hold works like the hold', async () => {
+  const store = testStore();
+  const held = await store.lock('a');
+  assert.deepEqual(Object.keys(held), ['name', 'key', 'revision', 'signal', 'release']);
+  for (const fence of [new Proxy(held, {}), { ...held }]) {
+    assert.deepEqual([fence.key, fence.signal.aborted], [held.key, false]);
+    await store.kv.put('b', '', { fence });
+  }
+  await assert.rejects(store.kv.put('b', '', { fence: { ...held, key: 'b' } }), { kind: 'lock-lost' });
+});
+
+test('short work rejects if its key was deleted and written again', async () => {
+  const store = testStore();
+  const work = async (): Promise<void> => {
+    const { previous } = await store.kv.deleteRange({ prefix: 'a/', previous: true });
+    for (const { key, lease } of previous) await store.kv.put(key, '', { lease });
+  };
+  await assert.rejects(store.lock('a', work), { kind: 'lock-lost' });
 });
 
 test('a key that exists already is not taken for a new place', async () => {
