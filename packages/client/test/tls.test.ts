@@ -1,12 +1,14 @@
 /** The client rereads its certificates for each new connection. */
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { test } from 'node:test';
 import { createServer, type TLSSocket } from 'node:tls';
+import { promisify } from 'node:util';
 import { TestCa } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import { configOf } from '../src/arguments/client-options.js';
 import { Client, type TlsOptions } from '../src/index.js';
 import { Endpoints } from '../src/transport/endpoints.js';
@@ -124,4 +126,43 @@ test('revocation lists are checked up to the root when the CAs include an interm
   t.after(() => client.close());
   await assert.rejects(dial(endpoint, revoking(own)), /revoked/);
   assert.equal(await client.kv.get('a'), undefined);
+});
+
+test("Bun checks the server's name, and calls checkServerIdentity", { skip: skipWithout('bun') }, async (t) => {
+  const ca = new TestCa(t);
+  const server = createSecureServer(ca.issue('server', 'server', ['member.test']));
+  let requests = 0;
+  server.on('stream', (stream) => {
+    requests += 1;
+    succeed(stream);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => server.close());
+  const program = `
+    import { Client } from ${JSON.stringify(new URL('../src/index.js', import.meta.url))};
+    const endpoints = ['https://127.0.0.1:${(server.address() as AddressInfo).port}'];
+    for (const given of [
+      {},
+      { servername: 'other.test' },
+      { servername: 'member.test', checkServerIdentity: () => new Error('not pinned') },
+      { servername: 'member.test' },
+      { checkServerIdentity: () => undefined },
+      { rejectUnauthorized: false },
+    ]) {
+      const tls = { caFile: ${JSON.stringify(ca.caFile)}, ...given };
+      // The long pause between attempts makes the first failure final.
+      const client = new Client({ endpoints, tls, backoffMs: 60_000, backoffMaxMs: 60_000 });
+      console.log(await client.kv.get('a').then(() => 'accepted', (error) => error.message));
+      await client.close();
+    }`;
+  const { stdout } = await promisify(execFile)('bun', ['--eval', program]);
+  assert.deepEqual(stdout.match(/does not match|not pinned|accepted/g), [
+    'does not match',
+    'does not match',
+    'not pinned',
+    'accepted',
+    'accepted',
+    'accepted',
+  ]);
+  assert.equal(requests, 3);
 });

@@ -1,6 +1,6 @@
 /** Opens the socket to an endpoint, and explains why a handshake failed. */
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
-import { connect as connectSecurely } from 'node:tls';
+import { checkServerIdentity, connect as connectSecurely, type TLSSocket } from 'node:tls';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Security } from '../arguments/tls-options.js';
 
@@ -25,10 +25,24 @@ export function dial(origin: string, security: Security): Dialed {
   const socket = isSecure
     ? connectSecurely({ ALPNProtocols: ['h2'], ...sni, ...security, ...address })
     : connectPlainly(address);
+  if (isSecure && process.versions['bun'] !== undefined) verifyIdentity(socket as TLSSocket, address.host, security);
   socket.setNoDelay(true);
   socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
   const name = security.servername ?? (bracketed === undefined ? plain : `[${bracketed.replace(/%.*/, '')}]`);
   return { socket, isSecure, authority: `${name}:${port}` };
+}
+
+/**
+ * Does the check of the server's name that Bun 1.3 leaves out: it accepts any certificate of a trusted CA, and ignores the
+ * `checkServerIdentity` option. This listener comes before the session's, so nothing is sent to the wrong server.
+ */
+function verifyIdentity(socket: TLSSocket, host: string, security: Security): void {
+  if (!(security.rejectUnauthorized ?? process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0')) return;
+  socket.once('secureConnect', () => {
+    const verify = security.checkServerIdentity ?? checkServerIdentity;
+    const problem = verify(security.servername ?? host, socket.getPeerCertificate(true) ?? {});
+    if (problem !== undefined) socket.destroy(problem);
+  });
 }
 
 /**
