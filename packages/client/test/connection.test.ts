@@ -2,12 +2,16 @@
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
+import { FrameType, Setting } from '@quorate/grpc/wire';
+import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { Client, op } from '../src/index.js';
 import { failure } from './failure.js';
 import { fakeServer, refuse, succeed } from './fake-server.js';
+import { frame, scene, success, u32 } from './frame-server.js';
 import { type Kind, skipOf, startServers } from './servers.js';
 
+const { Put } = SERVICES['etcdserverpb.KV'];
 const KINDS: readonly Kind[] = ['etcd', 'quorate'];
 
 test('many calls may share a signal without a warning', async () => {
@@ -22,6 +26,23 @@ test('many calls may share a signal without a warning', async () => {
   assert.deepEqual(warnings, []);
   await client.close();
   await server.stop();
+});
+
+test('a connection that cannot write the rest of an ended call is closed, because the write keeps the process alive', async (t) => {
+  const { client, opened } = await scene(t, {
+    keepAliveMs: 500,
+    keepAliveTimeoutMs: 500,
+    settings: [[Setting.initialWindowSize, 2 ** 30]],
+    onRequest: (peer, id) => peer.write(frame(FrameType.windowUpdate, 0, 0, u32(2 ** 28)), success(id)),
+  });
+  await client.kv.get('a');
+  (await opened(1)).socket.pause();
+  const request = { key: Buffer.from('a'), value: Buffer.alloc(32 * 2 ** 20) };
+  await failure(client.call(Put, request, { deadlineMs: 500 }));
+  await waitUntil(
+    () => !process.getActiveResourcesInfo().some((name) => name.endsWith('WriteWrap')),
+    'no write is left',
+  );
 });
 
 describe('a repeated call', () => {

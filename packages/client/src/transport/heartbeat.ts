@@ -7,7 +7,7 @@ import type { Settings } from '../arguments/client-options.js';
 export interface HeartbeatOwner {
   /** Returns the number of bytes received so far. */
   bytesRead(): number;
-  /** Returns whether the connection has calls. An idle connection is not pinged. */
+  /** Returns whether the connection has calls or unwritten data. An idle connection is not pinged. */
   isBusy(): boolean;
   ping(): void;
   giveUp(): void;

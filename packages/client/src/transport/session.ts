@@ -104,7 +104,8 @@ export class Session implements Carrier {
     this.#heartbeat = new Heartbeat(
       {
         bytesRead: () => this.#bytesRead,
-        isBusy: () => this.#callCount > 0,
+        // A write that is stuck keeps the process alive, even after its call has ended.
+        isBusy: () => this.#callCount > 0 || socket.writableLength > 0,
         ping: () => this.#control.ping(new Uint8Array(PING_BYTES), false),
         giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
       },
