@@ -45,6 +45,22 @@ test('a connection that cannot write the rest of an ended call is closed, becaus
   );
 });
 
+test('deadlines and pings work again after a test of the program has used fake timers', async (t) => {
+  const { client } = await scene(t, {
+    keepAliveMs: 50,
+    keepAliveTimeoutMs: 1000,
+    onRequest: (peer, id) => id === 1 && peer.write(success(id)),
+  });
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] });
+  await client.kv.get('a');
+  await failure(client.call(Put, {}, { deadlineMs: 1, signal: AbortSignal.abort() }));
+  t.mock.timers.reset();
+  const signal = AbortSignal.timeout(20_000);
+  const late = failure(client.kv.put('a', '1', { signal, deadlineMs: 100 }));
+  const lost = failure(client.kv.put('a', '1', { signal, deadlineMs: Infinity }));
+  assert.deepEqual([(await late).grpcName, (await lost).grpcName], ['DEADLINE_EXCEEDED', 'UNAVAILABLE']);
+});
+
 describe('a repeated call', () => {
   test('a read goes to the next endpoint when one is unavailable; a write that was answered does not', async () => {
     let asked = 0;

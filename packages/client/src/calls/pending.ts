@@ -94,12 +94,15 @@ export class PendingCalls {
   #timer: NodeJS.Timeout | undefined;
   /** Time for which the timer is set, in milliseconds of performance.now(). */
   #timerMs = Infinity;
+  /** The function that set the timer. A fake timer of a program's test never fires once the real function is back. */
+  #setBy: unknown;
   readonly #idle: (() => void)[] = [];
 
   add(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
     const call = new PendingCall(timeoutMs, signal);
     call.index = this.#calls.push(call) - 1;
-    this.#expect(call.deadlineMs);
+    if (this.#setBy === setTimeout) this.#expect(call.deadlineMs);
+    else this.#expectNext(-Infinity);
     if (signal?.aborted === true) call.abort(signal.reason);
     else if (signal !== undefined) this.#subscribe(signal).calls.add(call);
     return call;
@@ -165,9 +168,15 @@ export class PendingCalls {
     afterPolling(() => {
       for (const call of this.#calls.filter(({ deadlineMs }) => deadlineMs <= dueMs)) call.expire();
     });
+    this.#expectNext(dueMs);
+  }
+
+  /** Sets the timer anew, for the earliest deadline after `afterMs`. */
+  #expectNext(afterMs: number): void {
     let nextMs = Infinity;
-    for (const { deadlineMs } of this.#calls) if (deadlineMs > dueMs) nextMs = Math.min(nextMs, deadlineMs);
+    for (const { deadlineMs } of this.#calls) if (deadlineMs > afterMs) nextMs = Math.min(nextMs, deadlineMs);
     this.#timerMs = Infinity;
+    this.#setBy = setTimeout;
     this.#expect(nextMs);
   }
 }

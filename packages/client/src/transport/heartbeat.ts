@@ -26,6 +26,8 @@ export class Heartbeat {
   readonly #answerChecksMax: number;
   readonly #checkMs: number;
   #timer: NodeJS.Timeout | undefined;
+  /** The function that set the timer. A fake timer of a program's test never fires once the real function is back. */
+  #setBy: unknown;
   #bytesRead = 0;
   /** Number of consecutive liveness checks that found no new data. */
   #silentChecks = 0;
@@ -44,7 +46,9 @@ export class Heartbeat {
    * immediately to detect a dropped connection.
    */
   start(): void {
-    if (this.#timer !== undefined) return;
+    if (this.#timer !== undefined && this.#setBy === setInterval) return;
+    clearInterval(this.#timer);
+    this.#setBy = setInterval;
     this.#bytesRead = this.#owner.bytesRead();
     this.#silentChecks = 0;
     this.#isPinged = false;
