@@ -166,3 +166,16 @@ test("Bun checks the server's name, and calls checkServerIdentity", { skip: skip
   ]);
   assert.equal(requests, 3);
 });
+
+test('revocation lists are refused on Bun and Deno, which ignore them', (t) => {
+  const ca = new TestCa(t);
+  const options = { endpoints: ['https://a:1'], tls: { crl: ca.revoke(ca.issue('server', 'server')) } };
+  for (const runtime of ['bun', 'deno']) {
+    Reflect.set(process.versions, runtime, '1.0.0');
+    try {
+      assert.throws(() => new Client(options), { outcome: 'invalid', message: /tls.crl needs Node.js/ });
+    } finally {
+      Reflect.deleteProperty(process.versions, runtime);
+    }
+  }
+});

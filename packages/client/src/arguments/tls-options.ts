@@ -82,6 +82,9 @@ export interface Security extends ConnectionOptions {
 /** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
 export function securityOf(options: TlsOptions): Security {
   const { rejectUnauthorized, servername, checkServerIdentity, caFile, certFile, keyFile, ...material } = options;
+  if (material.crl !== undefined && ('bun' in process.versions || 'deno' in process.versions)) {
+    throw invalidRequest('tls.crl needs Node.js: Bun and Deno would accept a revoked certificate');
+  }
   const context = new FreshContext(material, { ca: caFile, cert: certFile, key: keyFile });
   return {
     get secureContext(): SecureContext {
