@@ -250,7 +250,10 @@ describe('a static cluster', () => {
       const view = encodePeerView({ isMember: false, clusterId, memberId, members: [], isRemoved: false });
       const empty = new QueryListener(nodePlatform, () => view);
       await empty.listen({ host: '127.0.0.1', port: Number(new URL(peerUrls[0] ?? '').port) });
-      const first = await cluster.start('node1').finally(() => empty.close());
+      const starting = cluster.start('node1');
+      await Promise.allSettled([starting]);
+      await empty.close();
+      const first = await starting;
       await cluster.start('node3');
       assert.match(String(await first.stopped), /already been bootstrapped, from another data directory/);
     }));

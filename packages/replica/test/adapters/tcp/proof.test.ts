@@ -142,7 +142,7 @@ test('an old release is served during an upgrade, and cut off once the cluster i
   assert.equal(await viewAt(upgraded.address, plainTransport), 'the view');
   version = 4;
   await waitUntil(() => old.log.refused.length > 0, 'the old release is refused');
-  assert.match(old.log.refused[0]?.why ?? '', /speaks versions 1 to 3, the other one version 4/);
+  assert.match(old.log.refused[0]?.why ?? '', /speaks versions 1 to 3, the other one versions 4 to /);
   await waitUntil(() => old.network.stats().inboundConnections === 0, 'it receives nothing more');
   await assert.rejects(viewAt(upgraded.address, plainTransport), /it needs a join token/);
   const answer = new HandshakeReader(platform, 'answer').push(
