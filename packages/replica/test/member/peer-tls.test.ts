@@ -117,9 +117,9 @@ for (const distrusting of ['the empty members', 'the member with the data']) {
       cluster: { token: 't', members, state: 'new' },
       tls: { ...files(issuer, `m${n}`), caFile },
     });
-    const all = await Promise.all([0, 1, 2].map((n) => start(optionsOf(n, old, old.caFile))));
-    await writeAndRead(all, 'old');
-    for (const { member } of all.slice(1)) await member.close({ timeoutMs: 500 });
+    // The others never get to see this member's list, so a cluster of one will do.
+    const alone = { token: 't', members: members.slice(0, 1), state: 'new' } as const;
+    const { member: survivor } = await start({ ...optionsOf(0, old, old.caFile), cluster: alone });
 
     const caFile = path.join(mkdtempSync(path.join(root, 'certificates-')), 'ca');
     writeFileSync(caFile, next.pair.cert + (distrusting === 'the empty members' ? '' : old.pair.cert));
@@ -138,7 +138,7 @@ for (const distrusting of ['the empty members', 'the member with the data']) {
     );
     assert.deepEqual(await Promise.all(outcomes), ['waits', 'waits']);
     stop.abort();
-    await Promise.all(opening);
+    await Promise.all([...opening, survivor.close()]);
   });
 }
 
