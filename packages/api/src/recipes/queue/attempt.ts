@@ -49,7 +49,8 @@ export class Attempt<Type> {
     const { alone, shared, wasAlone } = this.claim.crashes;
     const attempts = job.attempts ?? queue.attempts;
     const earlier = job.failures + (job.excused ?? 0) + alone + shared;
-    if (job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
+    // Applications choose one attempt for work that must not be repeated, so no crash is excused then.
+    if (attempts === 1 ? earlier > 0 : job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
       await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
       return false;
     }
@@ -103,7 +104,7 @@ export class Attempt<Type> {
     const { claim } = this;
     // The job is parsed again, because the handler may have changed its value.
     const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
-    const failures = before.failures + added;
+    const failures = Math.max(1, before.failures + added);
     const isLast = added === 0 || failures >= (before.attempts ?? queue.attempts);
     const job = { ...before, failures, error: messageOf(error), failedAt: store.clock.dateMs() };
     const retryAfterMs = isLast ? undefined : pauseOf(queue, failures);

@@ -1,6 +1,6 @@
 /**
  * Lets one job have its process to itself. When a process dies, any of its jobs may be the cause. A job that has crashed repeatedly
- * therefore runs alone, and only such a crash makes a job fail for good.
+ * therefore runs alone, and only such a crash makes a job with several attempts fail for good.
  *
  * All workers of one store share an Isolation, whatever their queues.
  */

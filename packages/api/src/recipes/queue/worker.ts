@@ -212,7 +212,8 @@ class Worker<Type> implements Neighbour {
   #isSuspect(entry: Entry): boolean {
     if (entry.alone === undefined && entry.shared === undefined) return false;
     const { alone, shared } = crashesOf(entry);
-    return alone + shared >= (this.#place.queue.attempts > SUSPECT_CRASHES ? SUSPECT_CRASHES : 1);
+    // The last attempt must run alone. A job with only one attempt does not run again, and so need not hold up the others.
+    return alone + shared >= (this.#place.queue.attempts === SUSPECT_CRASHES ? SUSPECT_CRASHES - 1 : SUSPECT_CRASHES);
   }
 
   /** Runs jobs in one slot, as long as each is done and another is ready. */

@@ -115,7 +115,7 @@ async function crashLoop(
   return done.toSorted();
 }
 
-for (const attempts of [1, 2, 5]) {
+for (const attempts of [2, 3, 5]) {
   test(`a job that kills its process fails only itself, with ${attempts} attempts`, async () => {
     const store = testStore();
     const queue = store.queue('q');
@@ -246,6 +246,24 @@ test('each job runs once, at its first attempt, although responses are lost', as
   while ((await queue.counts()).waiting + (await queue.counts()).running > 0) await store.clock.advance(10_000);
   assert.deepEqual(runs.toSorted(), Array.from({ length: 100 }, (_, job) => `${job} 1`).toSorted());
 });
+
+for (const owner of ['queue', 'job']) {
+  test(`a crash beside other jobs is not repeated if the ${owner} allows one attempt`, async () => {
+    const store = testStore();
+    const options = { attempts: owner === 'queue' ? 1 : 5 };
+    await store.queue('q').add(1, { id: 'charge', ...(owner === 'job' && { attempts: 1 }) });
+    let starts = 0;
+    for (let restart = 0; restart < 2; restart += 1) {
+      const process = store.another();
+      void process.queue('q', options).work(() => new Promise(() => (starts += 1)), { parallel: 2 });
+      await store.clock.advance(10);
+      process.crash();
+      await store.clock.advance(11_000);
+    }
+    const { state, failures, error } = (await store.queue('q').get('charge')) ?? assert.fail();
+    assert.deepEqual([starts, state, failures, error], [1, 'failed', 1, 'the process ended before the job did']);
+  });
+}
 
 test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
