@@ -7,7 +7,7 @@ import type { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { isPassingSomeDay, persist, warn } from '../retry.js';
 import type { Entry, KeyState } from './backlog.js';
-import { type Company, jobIn, type QueueKeys, type StoredJob } from './keys.js';
+import { type Company, CRASHED, jobIn, type QueueKeys, type StoredJob } from './keys.js';
 import { commit } from './reserve.js';
 
 /** The attempts at a job that have ended without a result. */
@@ -224,7 +224,8 @@ export class Claims {
 /** Moves the crashes from a job's marks into the job. */
 export function withCrashes(job: StoredJob, { alone, shared }: Crashes): StoredJob {
   const excused = (job.excused ?? 0) + shared;
-  return { ...job, failures: job.failures + alone, excused: excused === 0 ? undefined : excused };
+  const error = alone > 0 ? CRASHED : job.error;
+  return { ...job, error, failures: job.failures + alone, excused: excused === 0 ? undefined : excused };
 }
 
 /** Returns the operation that delays a job, if the delay is not 0. */

@@ -5,7 +5,7 @@ import type { KeyValue, OperationResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { Backlog } from './backlog.js';
-import { jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, type StoredJob } from './keys.js';
+import { CRASHED, jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, type StoredJob } from './keys.js';
 import type { QueueWorker } from './presence.js';
 import { byRank } from './ready-jobs.js';
 
@@ -83,7 +83,7 @@ export async function jobOf<Type>(
   const { attempts, addedAt, failedAt } = job;
   const optional = {
     attempts,
-    error: errorOf(job),
+    error: crashes > 0 ? CRASHED : errorOf(job),
     addedAt,
     failedAt,
     dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,

@@ -265,6 +265,23 @@ for (const owner of ['queue', 'job']) {
   });
 }
 
+test('a job shows its crash as its error, also after a worker has given it back', async () => {
+  const store = testStore();
+  const queue = store.queue('q');
+  await queue.add(1, { id: 'a' });
+  const errors: unknown[] = [];
+  for (const end of ['crash', 'close'] as const) {
+    const process = store.another();
+    void process
+      .queue('q')
+      .work((_, { signal }) => new Promise((_resolve, reject) => signal.addEventListener('abort', reject)));
+    await store.clock.advance(10);
+    await Promise.all([process[end](), store.clock.advance(11_000)]);
+    errors.push((await queue.get('a'))?.error);
+  }
+  assert.deepEqual(errors, ['the process ended before the job did', 'the process ended before the job did']);
+});
+
 test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
