@@ -125,13 +125,18 @@ export class BasicStore {
    */
   protected async leave(reason: unknown, timeoutMs?: number): Promise<void> {
     const checked = timeout('timeoutMs', timeoutMs);
-    if (!this.#draining.signal.aborted) this.#left = this.#leave(reason, checked);
+    if (!this.#draining.signal.aborted) {
+      // The promise is stored before the abort, because a listener may call close() too.
+      this.#left = this.#leave(reason, checked);
+      this.#draining.abort(reason);
+    }
     await this.#left;
   }
 
   async #leave(reason: unknown, timeoutMs: number | undefined): Promise<void> {
     const begunMs = this.clock.nowMs();
-    this.#draining.abort(reason);
+    // A handler that calls close() before its first `await` is not yet registered as running.
+    await Promise.resolve();
     if (this.#runningJobs > 0) {
       await pause(this.clock, timeoutMs === undefined ? DRAINING_MS : DRAINING_SHARE * timeoutMs, this.#drained.signal);
     }

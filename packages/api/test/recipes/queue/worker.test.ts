@@ -282,6 +282,25 @@ test('a job shows its crash as its error, also after a worker has given it back'
   assert.deepEqual(errors, ['the process ended before the job did', 'the process ended before the job did']);
 });
 
+for (const caller of ['the handler', "a listener of the handler's signal"]) {
+  test(`close() lets a job finish when ${caller} calls it`, async () => {
+    const store = testStore();
+    const other = store.another();
+    await store.queue('q').add(1);
+    const close = (): void => void store.close({ timeoutMs: 20_000 });
+    void store.queue('q').work(async (_, { signal }) => {
+      if (caller === 'the handler') close();
+      else signal.addEventListener('abort', close);
+      await sleep(store, 5_000);
+      await store.lock('lock', () => store.kv.put('result', ''));
+    });
+    await other.clock.advance(10);
+    close();
+    await other.clock.advance(6_000);
+    assert.deepEqual([await keysOf(other, 'result'), await keysOf(other, 'q/jobs/')], [['result'], []]);
+  });
+}
+
 test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
