@@ -7,7 +7,7 @@
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
-import { textOf } from '../../arguments/values.js';
+import { shown, textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
@@ -41,7 +41,7 @@ import {
   type WorkOptions,
 } from './options.js';
 import type { QueueWorker } from './presence.js';
-import { register, unregistering } from './registry.js';
+import { queueBelow, register, unregistering } from './registry.js';
 import { commit, leasesOf } from './reserve.js';
 import { work } from './worker.js';
 
@@ -196,7 +196,17 @@ export class Queue<Type> {
     const left = budget(this.#store.clock, checks.optionsOf('destroy', options, CALL));
     const keys = this.#keys;
     const kinds = ['jobs', 'claims', 'delays', 'failed', 'done'] as const;
-    const deletions = kinds.map((kind) => op.delete({ prefix: keys.of(kind, '') }));
+    const prefixes = kinds.map((kind) => keys.of(kind, ''));
+    const nested = await queueBelow(this.#store, keys.name, [...prefixes, keys.own], left());
+    if (nested !== undefined) {
+      const problem = `destroying ${shown(keys.name)} would also delete the queue ${shown(nested)}`;
+      throw new StoreError(
+        'invalid',
+        'invalid',
+        `${problem}; destroy that queue first, or remove the jobs by their ids`,
+      );
+    }
+    const deletions = prefixes.map((prefix) => op.delete({ prefix }));
     // The keys of the workers come last among the queue's own.
     await commit(this.#store, [], [...deletions, op.delete({ from: keys.own, to: keys.workers })], [], left());
     await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {

@@ -59,6 +59,22 @@ export async function queues(store: BasicStore, options?: QueuesOptions): Promis
   return names.filter((name) => name !== '').toSorted();
 }
 
+/** Returns a listed queue whose keys begin with one of the prefixes, if there is one and the user may read the list. */
+export async function queueBelow(
+  store: BasicStore,
+  name: string,
+  prefixes: readonly string[],
+  call: CallOptions,
+): Promise<string | undefined> {
+  try {
+    const names = await queues(store, { prefix: `${name}/`, ...call });
+    return names.find((other) => prefixes.some((prefix) => `${other}/`.startsWith(prefix)));
+  } catch (error) {
+    if (error instanceof StoreError && error.kind === 'denied') return undefined;
+    throw error;
+  }
+}
+
 /** The key ends with a slash, so that it has the permissions of the queue's own keys. */
 function keyOf(name: string): string {
   return `${PREFIX}${name}/`;

@@ -301,6 +301,19 @@ for (const caller of ['the handler', "a listener of the handler's signal"]) {
   });
 }
 
+test('destroy() refuses to delete the jobs of a queue that lies among its keys', async () => {
+  const store = testStore();
+  const names = ['mail', 'mail/failed', 'mail/jobs/urgent', 'mail/jobsite'];
+  for (const name of names) await store.queue(name).add(1, { id: 'a' });
+  for (const nested of ['mail/failed', 'mail/jobs/urgent']) {
+    await assert.rejects(store.queue('mail').destroy(), { kind: 'invalid', message: new RegExp(`queue '${nested}'`) });
+    assert.equal((await store.queue(nested).counts()).waiting, 1);
+    await store.queue(nested).destroy();
+  }
+  await store.queue('mail').destroy();
+  assert.deepEqual(await keysOf(store, 'mail'), ['mail/jobsite/jobs/a']);
+});
+
 test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
