@@ -4,6 +4,7 @@
  */
 import { checks } from '../../arguments/kinds.js';
 import { prefixRange } from '../../arguments/selection.js';
+import { shown } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type Linked, linked, onAbort } from '../../common/signals.js';
@@ -284,12 +285,12 @@ class Worker<Type> implements Neighbour {
   /** Leaves a key as it is, because it may belong to the application. */
   #skip({ entry, modRevision }: Choice, reason: unknown): void {
     entry.skippedRevision = modRevision;
-    warn(`a worker skips the key ${this.#place.queue.keys.of('jobs', entry.id).slice(0, 200)}`, reason);
+    warn(`a worker skips the key ${shown(entry.id)} below ${this.#place.queue.keys.of('jobs', '')}`, reason);
   }
 
   async #drop(claim: Claim, error: unknown): Promise<void> {
     const { queue, claims } = this.#place;
-    warn(`the job ${claim.entry.id} of ${queue.keys.name} could not be recorded`, error);
+    warn(`the job ${shown(claim.entry.id)} of ${queue.keys.name} could not be recorded`, error);
     await claims.drop(claim, Math.max(queue.retryAfterMs, DROPPED_MS)).catch(this.#stop);
   }
 

@@ -314,6 +314,16 @@ test('destroy() refuses to delete the jobs of a queue that lies among its keys',
   assert.deepEqual(await keysOf(store, 'mail'), ['mail/jobsite/jobs/a']);
 });
 
+test("a warning escapes the control characters of a job's key", async (t) => {
+  const warnings = warningsOf(t);
+  const store = testStore();
+  await store.kv.put('q/jobs/\x1b[2J\x9b', 'plain');
+  void store.queue('q').work(() => {});
+  await store.clock.advance(10);
+  assert.deepEqual(warnings(), ["a worker skips the key '\\x1B[2J\\x9B' below q/jobs/: its value is not a job"]);
+  await store.close();
+});
+
 test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
