@@ -52,6 +52,8 @@ export type Outcome = { readonly retryAfterMs: number } | { readonly keepMs: num
 const WARNING_MS = 60_000;
 
 export class Claims {
+  /** True once a request that claims jobs has failed. The store may have applied it nevertheless. */
+  mayHoldUnknown = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #memory: Memory;
@@ -67,7 +69,7 @@ export class Claims {
 
   /** Claims a job. Returns undefined if the job has changed since it was chosen, or if the signal is aborted. */
   async take(choice: Choice, signal: AbortSignal): Promise<Claim | undefined> {
-    const taken = await this.persist(signal, () => commit(this.#store, [], [this.#taking(choice)]));
+    const taken = await this.persist(signal, () => this.#claiming([], [this.#taking(choice)]));
     return taken && claimIn(choice, taken.revision, taken.results[0]);
   }
 
@@ -80,7 +82,7 @@ export class Claims {
     const write = (lease: bigint): Promise<TxnResult> => {
       const operations = steps.map(({ next }) => this.#taking(next));
       for (const { claim, job } of steps) operations.push(...this.#finishing(claim, job, lease));
-      return commit(this.#store, compare, operations);
+      return this.#claiming(compare, operations);
     };
     const { succeeded, revision, results } = await this.#memory.use(() => ({}), write);
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
@@ -163,6 +165,13 @@ export class Claims {
         warn(`a worker of ${this.#keys.name} waits for space in the store`, error.message);
       }
       return isPassingSomeDay(error);
+    });
+  }
+
+  #claiming(compare: readonly Condition[], operations: readonly Operation[]): Promise<TxnResult> {
+    return commit(this.#store, compare, operations).catch((error: unknown) => {
+      this.mayHoldUnknown = true;
+      throw error;
     });
   }
 

@@ -9,6 +9,7 @@ import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type Linked, linked, onAbort } from '../../common/signals.js';
 import { BasicStore } from '../../store/basic-store.js';
+import type { Lease } from '../../store/leases.js';
 import { deadlineOf } from '../deadline.js';
 import { persist, warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
@@ -91,6 +92,8 @@ class Worker<Type> implements Neighbour {
     this.#isolation.withdraw(this);
     await Promise.all([...this.#slots, present, this.#sweeping]);
     this.#isolation.leave(this);
+    // After an error, the claims end with the lease.
+    await this.#giveBackUnknown().catch(() => {});
     await this.#presence.end();
     if (this.#problem !== undefined) throw this.#problem.error;
   }
@@ -108,6 +111,19 @@ class Worker<Type> implements Neighbour {
           this.fill();
         });
       this.#slots.add(slot);
+    }
+  }
+
+  /** Gives back the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
+  async #giveBackUnknown(): Promise<void> {
+    const { store, claims } = this.#place;
+    const { lease } = this.#presence;
+    if (!claims.mayHoldUnknown || lease === undefined || this.#problem !== undefined) return;
+    const { signal } = lease;
+    const read = await persist(store, signal, () => this.#backlog.read(store, { signal }));
+    for (const entry of read?.entries ?? []) {
+      const claim = entry.claim?.lease === lease.id && (await claims.take(choiceOf(entry, lease, false), signal));
+      if (claim) await claims.giveBack(claim);
     }
   }
 
@@ -194,11 +210,7 @@ class Worker<Type> implements Neighbour {
     const entry = isSuspect ? first : this.#near(first);
     this.#backlog.ready.delete(entry);
     entry.isBusy = true;
-    const heldRevision = entry.claim?.createRevision ?? 0;
-    const isAlone = heldRevision > 0 ? entry.alone?.modRevision === heldRevision : isSuspect || isolation.isSingle;
-    const { modRevision, changedRevision } = entry;
-    const company = isAlone ? 'alone' : 'shared';
-    return { entry, lease, company, crashes: crashesOf(entry), modRevision, changedRevision, heldRevision };
+    return choiceOf(entry, lease, isSuspect || isolation.isSingle);
   }
 
   /** Returns the first ready job, or another of the same priority if this worker has lost races. */
@@ -301,6 +313,15 @@ class Worker<Type> implements Neighbour {
     this.#isolation.release(entry);
     this.#review(entry);
   }
+}
+
+/** `runsAlone` applies to a new claim. A claim that the worker holds already has its mark. */
+function choiceOf(entry: Entry, lease: Lease, runsAlone: boolean): Choice {
+  const heldRevision = entry.claim?.createRevision ?? 0;
+  const isAlone = heldRevision > 0 ? entry.alone?.modRevision === heldRevision : runsAlone;
+  const { modRevision, changedRevision } = entry;
+  const company = isAlone ? 'alone' : 'shared';
+  return { entry, lease, company, crashes: crashesOf(entry), modRevision, changedRevision, heldRevision };
 }
 
 const NO_CRASHES: Crashes = { alone: 0, shared: 0, wasAlone: false };

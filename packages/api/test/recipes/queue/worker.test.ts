@@ -1,7 +1,7 @@
 /** Tests the order, the retries, the crashes and the stop of a queue's workers, under a virtual clock. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { type FailedAttempt, op, type Store } from '@quorate/api';
+import { type FailedAttempt, op, Store, StoreError } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 
 function sleep(store: Store, delayMs: number): Promise<void> {
@@ -322,6 +322,26 @@ test("a warning escapes the control characters of a job's key", async (t) => {
   await store.clock.advance(10);
   assert.deepEqual(warnings(), ["a worker skips the key '\\x1B[2J\\x9B' below q/jobs/: its value is not a job"]);
   await store.close();
+});
+
+test('a stop after a lost response uses up no attempt of a job that has not started', async (t) => {
+  const store = testStore();
+  const [queue, lossy, stopping] = [store.queue('q'), store.another(), new AbortController()];
+  const working = lossy.queue('q').work(() => assert.fail('the job has started'), { signal: stopping.signal });
+  await store.clock.advance(10);
+  const backend = Store.backendOf(lossy);
+  const txn = backend.txn.bind(backend);
+  const losing: typeof txn = async (...given) => {
+    await txn(...given);
+    stopping.abort();
+    throw new StoreError('unavailable', 'unknown', 'the connection was lost');
+  };
+  t.mock.method(backend, 'txn', losing, { times: 1 });
+  await queue.add(1, { id: 'a' });
+  await store.clock.advance(10);
+  await working;
+  const { state, failures } = (await queue.get('a')) ?? assert.fail();
+  assert.deepEqual([state, failures], ['waiting', 0]);
 });
 
 test('wrong options are refused with what is allowed', async () => {
