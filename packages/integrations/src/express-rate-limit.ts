@@ -69,11 +69,12 @@ export class RateLimitStore {
 
   /** Runs a transaction, and resolves with the value that each operation has read or computed. */
   async #run(...operations: readonly Operation[]): Promise<readonly (string | undefined)[]> {
-    const store = await this.#keys.store;
-    const { results } = await store
-      .txn()
-      .do(...operations)
-      .commit();
+    const { results } = await this.#keys.write((store) =>
+      store
+        .txn()
+        .do(...operations)
+        .commit(),
+    );
     return results.map(textIn);
   }
 }

@@ -1,5 +1,5 @@
 /** What all adapters share: a store that may still be opening, and the prefix of their keys in it. */
-import type { Store } from '@quorate/api';
+import type { Store, StoreError } from '@quorate/api';
 import type { Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';
 
@@ -28,6 +28,22 @@ export class Prefixed {
     this.prefix = prefix;
   }
 
+  /**
+   * Runs a write, and repeats it once if its response was lost, as when a host or a leader dies. The libraries do not retry: they expect
+   * that of their store, as Redis's clients do it.
+   */
+  async write<Result>(send: (store: Store) => Promise<Result>): Promise<Result> {
+    const store = await this.store;
+    try {
+      return await send(store);
+    } catch (error) {
+      const { kind, code } = error as StoreError;
+      if (kind !== 'outcome-unknown' || code === 'timeout') throw error;
+      // The first error says that the write may have been applied, which the second one might deny.
+      return await send(store).catch(() => Promise.reject(error as StoreError));
+    }
+  }
+
   async get(key: string): Promise<Buffer | undefined> {
     return (await (await this.store).kv.get(this.prefix + key))?.value;
   }
@@ -39,16 +55,16 @@ export class Prefixed {
   /** A time to live that is over deletes the key. */
   async set(key: string, value: string | Uint8Array, ttlMs: number = Infinity): Promise<void> {
     if (ttlMs <= 0) await this.delete(key);
-    else await (await this.store).kv.put(this.prefix + key, value, expiry(ttlMs));
+    else await this.write(({ kv }) => kv.put(this.prefix + key, value, expiry(ttlMs)));
   }
 
   async delete(key: string): Promise<boolean> {
-    return (await (await this.store).kv.delete(this.prefix + key)).deleted > 0;
+    return (await this.write(({ kv }) => kv.delete(this.prefix + key))).deleted > 0;
   }
 
   /** Deletes the keys that begin with `below`. */
   async clear(below: string): Promise<void> {
-    await (await this.store).kv.deleteRange({ prefix: this.prefix + below });
+    await this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + below }));
   }
 
   /** Yields the keys that begin with `below`, and their values. */

@@ -46,7 +46,7 @@ export class Sessions<Session extends StoredSession> {
    */
   async update(id: string, change: Change<Session>): Promise<boolean> {
     for (;;) {
-      const outcome = await this.#attempt(id, change);
+      const outcome = await this.keys.write((store) => this.#attempt(store, id, change));
       if (outcome !== 'overtaken') return outcome === 'written';
     }
   }
@@ -56,7 +56,7 @@ export class Sessions<Session extends StoredSession> {
    * browser's parallel requests would otherwise retry against each other.
    */
   async touch(id: string, cookie: Session['cookie']): Promise<void> {
-    await this.#attempt(id, (stored) => ({ ...stored, cookie }));
+    await this.keys.write((store) => this.#attempt(store, id, (stored) => ({ ...stored, cookie })));
   }
 
   async all(): Promise<Record<string, Session>> {
@@ -69,8 +69,7 @@ export class Sessions<Session extends StoredSession> {
     return (await (await this.keys.store).kv.range({ prefix: this.keys.prefix, countOnly: true })).count;
   }
 
-  async #attempt(id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
-    const { kv } = await this.keys.store;
+  async #attempt({ kv }: Store, id: string, change: Change<Session>): Promise<'written' | 'declined' | 'overtaken'> {
     const key = this.keys.prefix + id;
     const found = await kv.get(key);
     const next = found && change(this.#parse(found.value));
@@ -91,12 +90,20 @@ export class Sessions<Session extends StoredSession> {
 
 /**
  * Reports the end of `work` to a callback in the style of Node.js. The callback runs outside the promise, so that what it throws is an
- * uncaught exception, as with any other session store. Without a callback, a failure is an unhandled rejection.
+ * uncaught exception, as with any other session store. Without a callback, a failure is a process warning: applications often call
+ * `request.session.destroy()` that way, and an outage must not end their process.
  */
-export function report<Result>(work: Promise<Result>, callback?: (error: unknown, result?: Result) => void): void {
-  if (callback === undefined) return;
+export function report<Result>(
+  work: Promise<Result>,
+  callback: (error: unknown, result?: Result) => void = warn,
+): void {
   work.then(
     (result) => queueMicrotask(() => callback(null, result)),
     (error: unknown) => queueMicrotask(() => callback(error)),
   );
+}
+
+function warn(error: unknown): void {
+  if (error === null) return;
+  process.emitWarning(`the session store failed: ${(error as Error).message}`, { code: 'QUORATE_BACKGROUND' });
 }

@@ -1,5 +1,6 @@
 /** Tests both session stores, with the real libraries' types, and @fastify/session itself. The guide's example runs express-session. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import fastifyCookie from '@fastify/cookie';
@@ -74,6 +75,12 @@ test('a wrong store or option is refused at once, and a failure reaches the call
   assert.throws(() => new SessionStore(store, { prefix: '' }), /prefix is .*not empty/);
   assert.throws(() => new SessionStore(store, { ttl: 5 } as never), /has no option "?'?ttl/);
   await assert.rejects(promised(new SessionStore(store)).user('a'), { kind: 'denied' });
+});
+
+test('a failure without a callback is a warning, and the process goes on', async (t) => {
+  const warned = once(process, 'warning');
+  new SessionStore(storeForUser(t, 'app/')).destroy('a');
+  assert.match(String(await warned), /the session store failed: .*permission/);
 });
 
 testAtBoth('@fastify/session keeps a session, and a slow request cannot undo a logout', async (store, t) => {

@@ -1,0 +1,46 @@
+/** Tests that the adapters repeat a write whose response is lost, as happens when the host of a shared directory dies. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { StoreError } from '@quorate/api';
+import type { SessionData } from 'express-session';
+import { RateLimitStore } from '../src/express-rate-limit.js';
+import { SessionStore } from '../src/express-session.js';
+import { KeyvStore } from '../src/keyv.js';
+import { storeForUser } from './stores.js';
+
+const LOST = new StoreError('unavailable', 'unknown', 'connection lost');
+
+function lose(): never {
+  throw LOST;
+}
+
+test('a session is written, prolonged and destroyed although each first attempt is lost', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  for (const call of ['put', 'compareAndSet', 'delete'] as const) t.mock.method(store.kv, call, lose, { times: 1 });
+  const sessions = new SessionStore(store);
+  const session = { cookie: { originalMaxAge: null } } as SessionData;
+  await promisify(sessions.set.bind(sessions))('a', session);
+  await promisify(sessions.touch.bind(sessions))('a', session);
+  assert.equal((await store.kv.get('sessions/a'))?.version, 2);
+  await promisify(sessions.destroy.bind(sessions))('a');
+  assert.equal(await store.kv.get('sessions/a'), undefined);
+});
+
+test('a request is counted although the first attempt is lost', async (t) => {
+  const store = storeForUser(t, 'rate-limit/');
+  t.mock.method(store, 'txn', lose, { times: 1 });
+  assert.equal((await new RateLimitStore(store).increment('a')).totalHits, 1);
+});
+
+test('a write is repeated only once, and not after its deadline', async (t) => {
+  const store = storeForUser(t, 'keyv/');
+  const { mock } = t.mock.method(store.kv, 'put', lose);
+  await assert.rejects(new KeyvStore(store).set('a', 'b'), LOST);
+  assert.equal(mock.callCount(), 2);
+  mock.mockImplementation(() => {
+    throw new StoreError('timeout', 'unknown', 'no response');
+  });
+  await assert.rejects(new KeyvStore(store).set('a', 'b'), { code: 'timeout' });
+  assert.equal(mock.callCount(), 3);
+});
