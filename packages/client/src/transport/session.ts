@@ -35,6 +35,8 @@ import { Sender } from './sender.js';
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 /** Number of calls after which a session has used all stream ids. Only odd ids are the client's. */
 const SESSION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
+/** Milliseconds without a write after which the session reads its socket before it sends a request. */
+const STALE_MS = 100;
 
 const POOL = new OutputPool();
 const SETTINGS = settingsPayload([
@@ -75,6 +77,8 @@ export class Session implements Carrier {
   #callCount = 0;
   #callsLeft: number;
   #bytesRead = 0;
+  /** Time of the last #flush(), in milliseconds of performance.now(). */
+  #flushedMs = 0;
   /** Whether a call has queued something while a write was being filled, which an abort listener can cause. */
   #isWoken = false;
   /** The reason to report if the socket closes now. */
@@ -90,7 +94,7 @@ export class Session implements Carrier {
     this.#problem = new Error(`no HTTP/2 at ${origin}; ${HTTPS_ADVICE}`);
     this.#output = new Output(
       socket,
-      { pool: POOL, scheduleFlush: () => afterPolling(this.#flush), written: () => this.#resume() },
+      { pool: POOL, scheduleFlush: () => afterPolling(this.#flushWhenCurrent), written: () => this.#resume() },
       Infinity,
     );
     this.#control = new ControlWriter(this.#output);
@@ -230,7 +234,14 @@ export class Session implements Carrier {
     if (this.#sender.hasWork) this.#output.schedule();
   }
 
+  /** The server may have left while this process was busy. A request that was still queued can be retried, and a written one cannot. */
+  readonly #flushWhenCurrent = (): void => {
+    if (performance.now() - this.#flushedMs > STALE_MS) afterPolling(this.#flush);
+    else this.#flush();
+  };
+
   readonly #flush = (): void => {
+    this.#flushedMs = performance.now();
     this.#isWoken = false;
     // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
     if (this.#socket.writableLength === 0) {
