@@ -21,6 +21,12 @@ import { grpcServer } from './grpc-binding.js';
 /** Largest request, in bytes. A request is larger than its command in the log, and the member enforces the limit on commands itself. */
 const REQUEST_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
 
+/**
+ * Milliseconds between the progress notifications of an idle watch. After a takeover, a watch resumes at the last revision that it was
+ * told. With etcd's ten minutes, a busy store would have compacted that revision.
+ */
+const PROGRESS_INTERVAL_MS = 1_000;
+
 export interface OwnerEndpointOptions {
   readonly electionMs: number;
   readonly onFault: (error: unknown) => void;
@@ -41,7 +47,7 @@ export class OwnerEndpoint {
       door,
       cluster,
       headers: new Headers(door),
-      settings: { ...ETCD_DEFAULTS, ...limits, electionMs },
+      settings: { ...ETCD_DEFAULTS, ...limits, electionMs, progressIntervalMs: PROGRESS_INTERVAL_MS },
       watchTimes: counts.watchTimes,
       onStop: (listener) => onAbort(this.#stopping.signal, listener),
     };
