@@ -16,6 +16,9 @@ type Member = Awaited<ReturnType<typeof openMember>>;
 /** Milliseconds for which a closing host waits for the calls of a guest. The other guests have no host meanwhile. */
 const GRACE_MS = 1_000;
 
+/** Milliseconds between two checks that the socket is still there. */
+const CHECK_MS = 1_000;
+
 export class Host {
   /** Resolves when the directory is unlocked: with undefined after close(), with an error if the member stopped by itself. */
   readonly ended: Promise<Error | undefined>;
@@ -26,6 +29,7 @@ export class Host {
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   /** The connections that do not belong to the gRPC server. */
   readonly #sockets = new Set<Socket>();
+  readonly #checks: NodeJS.Timeout = setInterval(() => this.#restoreSocket(), CHECK_MS).unref();
   #stoppedServing: Promise<void> | undefined;
 
   private constructor(member: Member, options: OpenOptions, file: SocketFile) {
@@ -34,6 +38,8 @@ export class Host {
     this.#file = file;
     this.#endpoint = new OwnerEndpoint(member, { electionMs, onFault: faultsTo(onFault) });
     this.#greeting = `${JSON.stringify(greetingOf(options))}\n`;
+    // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
+    this.#server.on('error', () => {});
     member.door.onStop(() => void this.#stopServing());
     // The guests learn of the end only now, because they could not have locked the directory earlier.
     this.ended = member.stopped.then(async (error) => {
@@ -66,8 +72,17 @@ export class Host {
     // Without `exclusive`, node:cluster would listen in its primary process, and the socket would outlive this worker.
     this.#server.listen({ path: this.#file.address, exclusive: true });
     await once(this.#server, 'listening');
-    // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
-    this.#server.on('error', () => {});
+  }
+
+  /**
+   * Listens again if the socket is gone, because nobody could reach this host or take over from it. A cleaner of temporary files deletes
+   * sockets, and so does a former host that learns late that it has lost the directory. Open connections stay.
+   */
+  #restoreSocket(): void {
+    if (this.#file.exists) return;
+    this.#server.close();
+    // The next check tries again. If the whole directory is gone, the member stops.
+    this.#listen().catch(() => {});
   }
 
   #accept(socket: Socket): void {
@@ -87,6 +102,7 @@ export class Host {
   /** Removes the socket and finishes the calls in progress. This must begin before the member unlocks the directory for the next host. */
   #stopServing(): Promise<void> {
     if (this.#stoppedServing !== undefined) return this.#stoppedServing;
+    clearInterval(this.#checks);
     this.#server.close();
     try {
       this.#file.removeFolder();

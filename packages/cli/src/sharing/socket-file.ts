@@ -6,7 +6,7 @@
  *
  * Only the process that has locked the data directory creates or deletes the folder.
  */
-import { closeSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
 import { makeFolder } from '@quorate/replica/adapters/disk/make-directory';
 import { SOCKET_PATH_BYTES_MAX } from '@quorate/replica/adapters/system/kernel-lock';
 import { invalidArgument } from '@quorate/replica/member/arguments/kinds';
@@ -47,6 +47,10 @@ export class SocketFile {
     } catch (error) {
       throw unusable(error);
     }
+  }
+
+  get exists(): boolean {
+    return existsSync(this.#path);
   }
 
   /** Replaces whatever a dead host has left with an empty, private folder. */

@@ -1,7 +1,7 @@
 /** Tests that the stores on a shared data directory go on when their host closes, dies or pauses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { chmodSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
@@ -115,6 +115,48 @@ test('[D2] a paused host is not replaced: calls and open() wait for it until the
   child.kill('SIGCONT');
   assert.equal(await writing, 1);
   assert.deepEqual([guest.isHost, (await opening).isHost], [false, false]);
+});
+
+test('a write waits for the next host if the last one closed while this process was busy', async (t) => {
+  const scene = new Scene(t);
+  const { child } = await scene.run(`process.on('SIGTERM', () => store.close()); console.log();`);
+  const guest = await scene.open();
+  await guest.kv.increment('count');
+  child.kill('SIGTERM');
+  // This process must not read its sockets until the host has gone.
+  const blocker = new Int32Array(new SharedArrayBuffer(4));
+  for (let left = 600; left > 0 && claimsIn(scene.dir).length > 0; left -= 1) Atomics.wait(blocker, 0, 0, 100);
+  assert.equal(await guest.kv.increment('count'), 2);
+});
+
+test('a watch of quiet keys outlasts a compaction and then a takeover', async (t) => {
+  const scene = new Scene(t);
+  const [host, guest] = [await scene.open(), await scene.open()];
+  const watch = guest.watch({ prefix: 'quiet/' });
+  const batches = watch.batches();
+  await batches.next();
+  const firstKey = (async () => {
+    for await (const { events } of batches) if (events.length > 0) return events[0]?.keyValue.key.toString();
+    return undefined;
+  })();
+  await host.kv.put('other', '1');
+  const { revision } = await host.kv.put('other', '2');
+  await host.kv.compact(revision);
+  await waitUntil(() => watch.nextRevision > revision, 'the watch has passed the compaction');
+  await host.close();
+  await guest.kv.put('quiet/a', '');
+  assert.equal(await firstKey, 'quiet/a');
+});
+
+test('a host whose socket is deleted makes a new one', async (t) => {
+  const scene = new Scene(t);
+  const host = await scene.open();
+  for (const name of ['host/socket', 'host']) {
+    rmSync(path.join(scene.dir, name), { recursive: true });
+    await (await scene.open()).kv.increment('count');
+  }
+  assert.deepEqual([host.isHost, await textAt(host, 'count')], [true, '2']);
+  assert.equal(statSync(path.join(scene.dir, 'host')).mode & 0o777, 0o700);
 });
 
 test('a store takes over from a worker thread that is terminated', async (t) => {
