@@ -114,13 +114,18 @@ function marks(memberId: number, instance: string, published = ''): ReturnType<t
     data: encodePublication({ id: 1, instance: published }),
   } as const;
   const raft = { core: { vote: 0, log: { applied: 0, lastIndex: 1, entry: () => entry } } };
-  return directoryMarks({ memberId, instance }, { state: { directory: new Directory() }, raft });
+  return directoryMarks(
+    { memberId, instance, directoryOfGivenId: instance === 'joined' ? undefined : instance },
+    { state: { directory: new Directory() }, raft },
+  );
 }
 
 it('data directories count as soon as they are in the log', () => {
   const first = marks(1, 'restored-00000001');
   assert.equal(isOtherHistory(first, marks(2, 'joined', 'restored-00000002')), true);
   assert.equal(isOtherHistory(first, marks(2, 'restored-00000002', 'restored-00000001')), false);
+  // The log may record another instance id for a member that has joined.
+  assert.equal(isOtherHistory(marks(1, 'joined'), marks(2, 'joined', '00000002')), false);
   assert.equal(isOtherHistory(marks(1, '00000001'), marks(2, 'joined', '00000002')), true);
 });
 

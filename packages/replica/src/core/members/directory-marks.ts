@@ -28,6 +28,8 @@ interface Self {
   readonly memberId: MemberId;
   /** Random id of this member's data directory. */
   readonly instance?: string | undefined;
+  /** The same, if the member's id came from a list. */
+  readonly directoryOfGivenId?: string | undefined;
 }
 
 interface Knowledge {
@@ -40,10 +42,12 @@ interface Knowledge {
  * after a restart.
  */
 export function directoryMarks(
-  { memberId, instance = '' }: Self,
+  { memberId, instance = '', directoryOfGivenId = '' }: Self,
   { state, raft }: Knowledge,
 ): readonly DirectoryMark[] {
-  const known = [{ id: memberId, instance }, ...state.directory.list(), ...unappliedPublications(raft)];
+  // A member that drew its id at a join needs no mark of its own, and its `join` callback may have registered another instance id.
+  const own = instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId;
+  const known = [{ id: memberId, instance: own }, ...state.directory.list(), ...unappliedPublications(raft)];
   const marks = new Map<MemberId, DirectoryMark>();
   for (const { id, instance: given = '' } of known) {
     if (marks.has(id) || given === '') continue;
