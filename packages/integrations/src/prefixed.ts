@@ -16,6 +16,8 @@ const storeOf = checks.kind<Store>(
   (value) => typeof (value as Partial<Store> | undefined)?.txn === 'function',
 );
 
+type Send<Result> = (store: Store) => Promise<Result>;
+
 export class Prefixed {
   readonly store: Promise<Store>;
   readonly prefix: string;
@@ -32,7 +34,7 @@ export class Prefixed {
    * Runs a write, and repeats it once if its response was lost, as when a host or a leader dies. The libraries do not retry: they expect
    * that of their store, as Redis's clients do it.
    */
-  async write<Result>(send: (store: Store) => Promise<Result>): Promise<Result> {
+  async write<Result>(send: Send<Result>, repeat: Send<Result> = send): Promise<Result> {
     const store = await this.store;
     try {
       return await send(store);
@@ -40,7 +42,7 @@ export class Prefixed {
       const { kind, code } = error as StoreError;
       if (kind !== 'outcome-unknown' || code === 'timeout') throw error;
       // The first error says that the write may have been applied, which the second one might deny.
-      return await send(store).catch(() => Promise.reject(error as StoreError));
+      return await repeat(store).catch(() => Promise.reject(error as StoreError));
     }
   }
 
@@ -52,10 +54,10 @@ export class Prefixed {
     return (await (await this.store).kv.range({ key: this.prefix + key, countOnly: true })).count > 0;
   }
 
-  /** A time to live that is over deletes the key. */
-  async set(key: string, value: string | Uint8Array, ttlMs: number = Infinity): Promise<void> {
+  /** A time to live that is over deletes the key. `repeat` replaces the second put after a lost response. */
+  async set(key: string, value: string | Uint8Array, ttlMs: number = Infinity, repeat?: Send<unknown>): Promise<void> {
     if (ttlMs <= 0) await this.delete(key);
-    else await this.write(({ kv }) => kv.put(this.prefix + key, value, expiry(ttlMs)));
+    else await this.write(({ kv }) => kv.put(this.prefix + key, value, expiry(ttlMs)), repeat);
   }
 
   async delete(key: string): Promise<boolean> {

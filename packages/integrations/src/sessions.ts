@@ -37,7 +37,11 @@ export class Sessions<Session extends StoredSession> {
   }
 
   async set(id: string, session: Session): Promise<void> {
-    await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session));
+    // A repetition may come seconds later, so it creates no session: the user may have logged out meanwhile.
+    const repeat = async (store: Store): Promise<void> => {
+      if ((await this.#attempt(store, id, () => session)) === 'declined') throw new Error('the session does not exist');
+    };
+    await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session), repeat);
   }
 
   /**

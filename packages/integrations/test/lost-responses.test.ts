@@ -10,6 +10,7 @@ import { KeyvStore } from '../src/keyv.js';
 import { storeForUser } from './stores.js';
 
 const LOST = new StoreError('unavailable', 'unknown', 'connection lost');
+const SESSION = { cookie: { originalMaxAge: null } } as SessionData;
 
 function lose(): never {
   throw LOST;
@@ -17,14 +18,30 @@ function lose(): never {
 
 test('a session is written, prolonged and destroyed although each first attempt is lost', async (t) => {
   const store = storeForUser(t, 'sessions/');
-  for (const call of ['put', 'compareAndSet', 'delete'] as const) t.mock.method(store.kv, call, lose, { times: 1 });
+  await store.kv.put('sessions/a', '{}');
+  for (const call of ['put', 'delete'] as const) t.mock.method(store.kv, call, lose, { times: 1 });
   const sessions = new SessionStore(store);
-  const session = { cookie: { originalMaxAge: null } } as SessionData;
-  await promisify(sessions.set.bind(sessions))('a', session);
-  await promisify(sessions.touch.bind(sessions))('a', session);
-  assert.equal((await store.kv.get('sessions/a'))?.version, 2);
+  await promisify(sessions.set.bind(sessions))('a', SESSION);
+  assert.equal((await store.kv.get('sessions/a'))?.value.toString(), JSON.stringify(SESSION));
+  t.mock.method(store.kv, 'compareAndSet', lose, { times: 1 });
+  await promisify(sessions.touch.bind(sessions))('a', SESSION);
+  assert.equal((await store.kv.get('sessions/a'))?.version, 3);
   await promisify(sessions.destroy.bind(sessions))('a');
   assert.equal(await store.kv.get('sessions/a'), undefined);
+});
+
+test('a repeated write does not bring back a session that was destroyed after the first attempt', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  const [sessions, other] = [new SessionStore(store), new SessionStore(store)];
+  const put = store.kv.put.bind(store.kv);
+  const overtaken: typeof put = async (key, value) => {
+    await put(key, value);
+    await promisify(other.destroy.bind(other))('a');
+    return lose();
+  };
+  t.mock.method(store.kv, 'put', overtaken, { times: 1 });
+  const error = await promisify(sessions.set.bind(sessions))('a', SESSION).catch((thrown: unknown) => thrown);
+  assert.deepEqual([await store.kv.get('sessions/a'), error], [undefined, LOST]);
 });
 
 test('a request is counted although the first attempt is lost', async (t) => {
