@@ -52,7 +52,7 @@ export type Outcome = { readonly retryAfterMs: number } | { readonly keepMs: num
 const WARNING_MS = 60_000;
 
 export class Claims {
-  /** True once a request that claims jobs has failed. The store may have applied it nevertheless. */
+  /** True once a request that claims jobs has failed with an unknown outcome. */
   mayHoldUnknown = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
@@ -170,7 +170,7 @@ export class Claims {
 
   #claiming(compare: readonly Condition[], operations: readonly Operation[]): Promise<TxnResult> {
     return commit(this.#store, compare, operations).catch((error: unknown) => {
-      this.mayHoldUnknown = true;
+      this.mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
       throw error;
     });
   }

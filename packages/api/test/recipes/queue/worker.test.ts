@@ -344,6 +344,21 @@ test('a stop after a lost response uses up no attempt of a job that has not star
   assert.deepEqual([state, failures], ['waiting', 0]);
 });
 
+test('a worker whose claims were refused stops without waiting for the store', async (t) => {
+  const store = testStore();
+  const [cutOff, stopping] = [store.another(), new AbortController()];
+  const working = cutOff.queue('q').work(() => {}, { signal: stopping.signal });
+  await store.clock.advance(10);
+  const refusal = new StoreError('unavailable', 'rejected', 'no leader');
+  for (const call of ['txn', 'range'] as const) {
+    t.mock.method(Store.backendOf(cutOff), call, () => Promise.reject(refusal));
+  }
+  await store.queue('q').add(1);
+  await store.clock.advance(10);
+  stopping.abort();
+  assert.equal(await Promise.race([working, store.clock.advance(1_000).then(() => 'still working')]), undefined);
+});
+
 test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
