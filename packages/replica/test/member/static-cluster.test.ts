@@ -258,6 +258,29 @@ describe('a static cluster', () => {
       assert.match(String(await first.stopped), /already been bootstrapped, from another data directory/);
     }));
 
+  it('[M9] keeps a member with the old log apart from a new member, which dials it with an empty log', () =>
+    StaticMembers.use(4, async (cluster) => {
+      const list = cluster.list.slice(0, 3);
+      const start = (...names: string[]): Promise<Member[]> =>
+        Promise.all(names.map((name) => cluster.start(name, { list })));
+      await published((await start('node1', 'node2', 'node3'))[2] as Member, 3);
+      for (const name of ['node3', 'node1', 'node2']) await cluster.stop(name);
+      for (const name of ['node1', 'node2']) cluster.wipe(name);
+      const again = await start('node1', 'node2');
+      for (const member of again) await published(member, 2);
+      const [survivor] = (await start('node3')) as [Member];
+
+      const { peerUrls } = cluster.list[3] as StaticMember;
+      await again[0]?.cluster.add({ peerUrls, isLearner: true });
+      const added = await cluster.start('node4', { state: 'existing' });
+      await published(added, 3);
+      // An open connection would carry the new log to node3 as soon as node4 leads.
+      const isApart = (): boolean =>
+        added.metrics().peers?.filter((peer) => peer.isConnected).length === 2 &&
+        survivor.metrics().peers?.some((peer) => peer.isConnected) === false;
+      await waitUntil(isApart, 'node4 is connected to node1 and node2 only');
+    }));
+
   it('[M9] stops a member that has bootstrapped alone again when a member that it once added dials it', () =>
     StaticMembers.use(2, async (cluster) => {
       const [one, two] = cluster.list as [StaticMember, StaticMember];

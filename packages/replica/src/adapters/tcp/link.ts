@@ -110,6 +110,11 @@ export class TcpLink {
     this.#dial(this.#options.versions);
   }
 
+  /** Drops the connection, if there is one. The link then dials again as after any loss. */
+  reconnect(reason: string): void {
+    this.#socket?.destroy(new Error(reason));
+  }
+
   #dial(offer: Versions): void {
     forget(this.#timer);
     this.#state = 'dialling';

@@ -13,7 +13,7 @@
  */
 import type { Server, Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
-import { type DirectoryMark, isDisputed, isOtherHistory } from '../../core/members/directory-marks.js';
+import { type DirectoryMark, isDisputed, isOtherHistory, knowsMore } from '../../core/members/directory-marks.js';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../../seams/network.js';
 import type { Random, RandomStream } from '../../seams/random.js';
 import { noTrace, type Tracer } from '../../seams/trace.js';
@@ -93,6 +93,8 @@ export class TcpNetwork implements Network {
   readonly #peers = new Map<number, Peer>();
   readonly #counters = new Map<number, PeerCounters>();
   readonly #inbound = new Set<TcpInbound>();
+  /** The data directories that each link named in its last hello. */
+  readonly #marksSent = new WeakMap<TcpLink, readonly DirectoryMark[]>();
   /** Outgoing connections that have frames waiting to be flushed. */
   #dirty: TcpLink[] = [];
   #input: NetworkInput | undefined;
@@ -175,6 +177,8 @@ export class TcpNetwork implements Network {
     }
     this.#closeRemoved();
     this.#forgetCounters();
+    // The caller is in the middle of applying entries, which may name more data directories.
+    next(() => this.#compareMarks());
   }
 
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
@@ -251,6 +255,7 @@ export class TcpNetwork implements Network {
       hello: (speaks) => {
         const address = helloAddress(this.#options.presentAddress?.() ?? this.#address);
         const marks = this.#options.marks?.() ?? [];
+        this.#marksSent.set(link, marks);
         return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, marks });
       },
       onUnreachable: () => this.#input?.unreachable(id),
@@ -331,7 +336,32 @@ export class TcpNetwork implements Network {
   #sweep(): void {
     for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.sweep();
     this.#closeRemoved();
+    this.#compareMarks();
     for (const inbound of this.#inbound) inbound.sweep();
+  }
+
+  /**
+   * Ends connections to another history that were opened before this member could tell, for example while its log was empty [M9].
+   *
+   * An outgoing connection does not reveal what its peer knows. So unless that peer has an acceptable connection to this member, a link
+   * with an outdated hello dials again, and the peer judges the new hello.
+   */
+  #compareMarks(): void {
+    if (this.#sweeper === undefined || this.#peers.size === 0) return;
+    const own = this.#options.marks?.() ?? [];
+    const agreeing = new Set<number>();
+    for (const inbound of this.#inbound) {
+      const { hello } = inbound;
+      if (hello === undefined) continue;
+      if (isOtherHistory(own, hello.marks ?? [])) inbound.close('it belongs to another cluster');
+      else agreeing.add(hello.from);
+    }
+    for (const [id, { links }] of this.#peers) {
+      if (agreeing.has(id)) continue;
+      for (const link of links.values()) {
+        if (knowsMore(own, this.#marksSent.get(link) ?? own)) link.reconnect('its hello is out of date');
+      }
+    }
   }
 
   /**

@@ -6,7 +6,8 @@
  * index and term, which Raft cannot notice.
  *
  * Each data directory has a random instance id, which the log records. A hello lists the directories that its sender knows. Two members
- * that know different directories for one member id belong to different histories, and refuse each other.
+ * that know different directories for one member id belong to different histories, and refuse each other. A member that learns of
+ * more directories checks its open connections again (tcp/network.ts).
  */
 import type { MemberId } from '@quorate/raft';
 import type { Directory } from './directory.js';
@@ -59,6 +60,11 @@ export function directoryMarks(
 /** Whether the two lists name different directories for one member. */
 export function isOtherHistory(own: readonly DirectoryMark[], theirs: readonly DirectoryMark[]): boolean {
   return own.some(({ id, mark }) => theirs.some((other) => other.id === id && other.mark !== mark));
+}
+
+/** Whether `now` names a directory that `before` does not. */
+export function knowsMore(now: readonly DirectoryMark[], before: readonly DirectoryMark[]): boolean {
+  return now.some(({ id, mark }) => !before.some((other) => other.id === id && other.mark === mark));
 }
 
 /** Whether the two lists name different directories for the member `id`. */
