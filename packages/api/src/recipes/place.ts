@@ -102,11 +102,17 @@ export class Place {
     const { name, key, revision, release } = this;
     const lease = this.#lease;
     const signalOf = (): AbortSignal => this.signal;
+    let shownKey: string | undefined;
+    const firstKey = (): string => {
+      // After the release, the real key may belong to the next hold, which a late write of the application must not hit.
+      if (this.#released !== undefined) return `${key}.released`;
+      lease.isKnown = true;
+      return key;
+    };
     const hold = {
       name,
       get key(): string {
-        lease.isKnown = true;
-        return key;
+        return (shownKey ??= firstKey());
       },
       revision,
       get signal(): AbortSignal {

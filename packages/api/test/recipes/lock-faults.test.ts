@@ -154,6 +154,15 @@ test('a key that the application has read does not come back, and its lease ends
   });
 });
 
+test('a key that is first read after the release is not the key of the next hold', async () => {
+  const store = testStore();
+  const first = await store.lock('a');
+  await first.release();
+  await store.lock('a');
+  assert.equal((await store.kv.delete(first.key)).deleted, 0);
+  await assert.rejects(store.another().lock('a', { waitMs: 0 }), { kind: 'conflict' });
+});
+
 test('a copy or a proxy of a hold works like the hold', async () => {
   const store = testStore();
   const held = await store.lock('a');
