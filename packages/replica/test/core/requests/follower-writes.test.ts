@@ -44,6 +44,15 @@ describe('a write through a follower', () => {
     }
   });
 
+  it('is not taken for a request that the follower made before its restart', () => {
+    const { cluster, follower } = setUp();
+    assertWrittenOnce(cluster, ['before'], putAll(follower, ['before']));
+    follower.kill();
+    follower.start();
+    cluster.until(() => follower.replica !== undefined);
+    assertWrittenOnce(cluster, ['after'], putAll(follower, ['after']));
+  });
+
   it('may have a response that is too large for one frame', () => {
     const { cluster, follower } = setUp();
     const value = Buffer.alloc(1024 * 1024);
