@@ -128,5 +128,7 @@ export async function runTest(folder: string, file: string): Promise<string | un
   const code = await exit;
   clearTimeout(timer);
   if (code === 0) return undefined;
+  // The runner names the file if no single test has failed. A file that cannot even load has detected nothing.
+  if (failed?.endsWith('.test.js') === true) throw new Error(`${file} fails as a whole in the copy`);
   return failed ?? `no response within ${TEST_SECONDS_MAX} s`;
 }

@@ -119,6 +119,6 @@ export const operators: readonly Mutant[] = [
     ...foundInDeployments,
     name: 'two-restores-mix',
     planted: 'restores: members from two restores of one backup accept each other',
-    edits: [inReplica('core/members/restores', 'other.mark !== mark', 'false')],
+    edits: [inReplica('core/members/directory-marks', 'other.mark !== mark', 'false')],
   },
 ];

@@ -112,7 +112,7 @@ export const requests: readonly Mutant[] = [
         'new Requests(1)',
       ),
     ],
-    test: replicaTest('core/requests/requests'),
+    test: replicaTest('core/requests/follower-writes'),
   },
   {
     bug: 'B75',

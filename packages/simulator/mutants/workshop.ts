@@ -43,6 +43,8 @@ export class Workshop {
 
   constructor() {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-mutants-'));
+    // The tests' helpers read the list of workspaces.
+    cpSync(path.join(ROOT, 'package.json'), path.join(this.folder, 'package.json'));
     const modules = path.join(this.folder, 'node_modules');
     const link = (to: string, name: string): void => {
       mkdirSync(path.dirname(path.join(modules, name)), { recursive: true });
