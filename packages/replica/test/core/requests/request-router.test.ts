@@ -32,6 +32,7 @@ function routerAtLeader(owner: Partial<RequestRouterOwner>): RequestRouter {
     isRemoved: () => false,
     checkQuota: () => undefined,
     stampMs: () => 0,
+    isHolding: () => false,
     nowTick: () => 0,
     deadlineTick: () => 100,
     send: () => {},
