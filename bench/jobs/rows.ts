@@ -17,7 +17,7 @@ export interface Jobs {
   queue(name: string): Promise<JobQueue>;
 }
 
-/** What a write and a job carry: about 240 bytes as JSON. */
+/** The value of a write or a job: about 240 bytes as JSON. */
 export const PAYLOAD = { to: 'reader@example.com', text: 'x'.repeat(200) } as const;
 export const TTL_MS = 600_000;
 export const WINDOW_MS = 60_000;

@@ -1,4 +1,4 @@
-/** What all adapters share: a store that may still be opening, and the prefix of their keys in it. */
+/** The base of all adapters: a store that may still be opening, and the prefix of their keys in it. */
 import type { Store, StoreError } from '@quorate/api';
 import type { Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';

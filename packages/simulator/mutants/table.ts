@@ -53,7 +53,7 @@ export function writeTable(file: string, table: string): void {
   writeFileSync(file, `${before}${BEGIN}\n\n${table}\n\n${END}${after}`);
 }
 
-/** What detected a mutant: a seed of the simulator, or the mutant's test. */
+/** The check that detected a mutant: a seed of the simulator, or the mutant's test. */
 export type Recorded = number | 'test';
 
 /** Reads the table of mutants in the Markdown file. */

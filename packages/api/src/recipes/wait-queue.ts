@@ -174,7 +174,7 @@ function enter(store: BasicStore, joining: Joining, signal: AbortSignal): Promis
       // Anybody may revoke an idle lease, or spoil it by attaching a key that this user cannot write.
       if (idle !== undefined && !signal.aborted && (needsNewLease(error) || error.kind === 'denied'))
         return await attempt(undefined);
-      // Whatever was written goes away with its lease, so the application has nothing to check.
+      // A key that was written goes away with its lease, so the application has nothing to check.
       throw error.outcome === 'unknown'
         ? new StoreError('unavailable', 'rejected', error.message, { cause: error })
         : error;

@@ -14,7 +14,7 @@ import { Writes } from './writes.js';
 
 /** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */
 const DRAINING_MS = 30_000;
-/** The same for the other work in the background, such as releasing locks. That wait comes second. */
+/** Longest time in milliseconds that close() then waits for other work in the background, such as releasing locks. */
 const LEAVING_MS = 2_000;
 /** Share of a given timeout after which locks are released although jobs still run. */
 const DRAINING_SHARE = 0.9;

@@ -1,4 +1,4 @@
-/** What the calls of an embedded member cost, counted by its metrics. */
+/** Tests the cost of an embedded member's calls, counted by its metrics. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -12,7 +12,7 @@ import type { Key, KeyRange } from '../model/types.js';
 
 /** The first cluster version at which the records of recipes inherit permissions. */
 export const RECIPE_KEYS_VERSION = 4;
-/** The same for the records of queues. */
+/** The first cluster version at which the records of queues inherit permissions. */
 const QUEUE_KEYS_VERSION = 5;
 
 const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];

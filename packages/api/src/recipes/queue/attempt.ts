@@ -12,7 +12,7 @@ import type { JobWork, WorkedQueue, WorkOptions } from './options.js';
 /** Error messages stored with a job are truncated to this length. */
 const ERROR_CHARS_MAX = 500;
 
-/** What the attempts of one worker have in common. */
+/** The state that the attempts of one worker share. */
 export interface Workplace<Type> {
   readonly store: BasicStore;
   readonly queue: WorkedQueue<Type>;

@@ -46,7 +46,7 @@ export class Entry implements Ranked {
   }
 }
 
-/** What one read or one batch of events has changed. */
+/** The changes of one read or one batch of events. */
 export interface Changes {
   readonly entries: Iterable<Entry>;
   /** Marks that have outlived their job, because a process of release 0.3.0 has finished it. */

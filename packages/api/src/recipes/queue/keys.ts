@@ -57,7 +57,7 @@ export type Company = 'alone' | 'shared';
 
 export type KeyKind = 'jobs' | 'claims' | 'delays' | 'priority' | Company;
 
-/** What the name of a key says. */
+/** The parts of a key's name. */
 export interface KeyName {
   readonly kind: KeyKind;
   readonly id: string;

@@ -15,7 +15,7 @@ import { commit } from './reserve.js';
 const PREFIX = 'quorate/queues/';
 /** Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue. */
 const AGAIN_MS = 60_000;
-/** The same after the store has denied a write. Each denial adds a line to the audit log. */
+/** Time in milliseconds until the next write after the store has denied one. Each denial adds a line to the audit log. */
 const AGAIN_DENIED_MS = 3_600_000;
 
 export interface QueuesOptions extends CallOptions {

@@ -54,7 +54,7 @@ export const LEARNERS_MAX = 1;
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
 /** Maximum number of leases and attached keys, in total, that one log entry may expire. Applying such an entry takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
-/** The same while a new leader holds all requests. Small entries then let no request pass, and each costs a round of replication. */
+/** That maximum while a new leader holds all requests. Small entries then let no request pass, and each costs a round of replication. */
 export const OVERDUE_AT_ONCE_MAX = 4_000;
 /**
  * Milliseconds between the log entries that checkpoint cluster time, the shared clock by which leases expire. If all members restart, that

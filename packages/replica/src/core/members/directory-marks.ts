@@ -29,7 +29,7 @@ interface Self {
   readonly memberId: MemberId;
   /** Random id of this member's data directory. */
   readonly instance?: string | undefined;
-  /** The same, if the member's id came from a list. */
+  /** The data directory's id, if the member's id came from a list. */
   readonly directoryOfGivenId?: string | undefined;
 }
 

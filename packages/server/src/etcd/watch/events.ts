@@ -10,7 +10,7 @@ export interface EncodedEvents {
   readonly bytes: number;
 }
 
-/** What an event carries: its key without the value, its key and value, or also the previous key and value. */
+/** The content of an event: its key without the value, its key and value, or also the previous key and value. */
 export type Detail = 'keys' | 'plain' | 'previous';
 
 /** Caches the encoding of each array of events. The watch hub passes the same array to many watchers, so they share one encoding. */
