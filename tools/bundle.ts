@@ -6,6 +6,8 @@
  * their own updates. Modules that are loaded on demand, such as the simulator, stay in separate files. Nothing is minified, so stack
  * traces show the original names. Comments are removed, because V8 keeps a script's whole text in memory.
  *
+ * The web page is the exception: it runs in browsers, so page.ts bundles it with its libraries, whose licences go beside the programs.
+ *
  * The programs get their own copy of the code, which is tuned for V8: constants are inlined, and private members become ordinary
  * properties (plain-members.ts).
  *
@@ -18,6 +20,7 @@ import { fileURLToPath } from 'node:url';
 import type { InputOptions, Plugin } from 'rolldown';
 import { isDependency } from './files.js';
 import { LIBRARIES } from './libraries.js';
+import { buildPage, PAGE_INPUTS, PAGE_LICENSES, PAGE_MODULE } from './page.js';
 
 const SELF = fileURLToPath(import.meta.url);
 const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
@@ -28,6 +31,7 @@ const PROGRAM_ENTRIES = {
   quorate: path.join(CLI, 'bin.js'),
   'quorate-etcd': path.join(CLI, 'etcd-bin.js'),
 };
+const LICENSES = 'web-page-licenses.txt';
 const LIBRARY_ENTRIES = Object.fromEntries(LIBRARIES.map(({ name, module }) => [name, path.join(PACKAGES, module)]));
 
 function modifiedMs(file: string): number {
@@ -42,9 +46,14 @@ function newestMs(folder: string): number {
   return Math.max(0, ...times);
 }
 
+function isPageUpToDate(): boolean {
+  const tool = modifiedMs(path.join(path.dirname(SELF), 'page.js'));
+  return modifiedMs(PAGE_MODULE) > Math.max(tool, ...PAGE_INPUTS.map(newestMs));
+}
+
 function isUpToDate(): boolean {
   const inputs = readdirSync(PACKAGES).map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
-  const tools = [SELF, path.join(path.dirname(SELF), 'plain-members.js')].map(modifiedMs);
+  const tools = [SELF, PAGE_MODULE, path.join(path.dirname(SELF), 'plain-members.js')].map(modifiedMs);
   const names = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES });
   const outputs = names.map((name) => modifiedMs(path.join(PROGRAMS, `${name}.js`)));
   return Math.min(...outputs) > Math.max(...tools, ...inputs);
@@ -103,8 +112,10 @@ async function bundle(): Promise<void> {
     optimization: { inlineConst: { mode: 'all', pass: 3 } },
     plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler: withPlainMembers } }],
   });
-  const written = new Set([...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
+  const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
+  copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));
   for (const name of readdirSync(PROGRAMS)) if (!written.has(name)) rmSync(path.join(PROGRAMS, name));
 }
 
+if (!isPageUpToDate()) await buildPage();
 if (!isUpToDate()) await bundle();

@@ -19,7 +19,7 @@ export function filesOf(folder: string, ending: string): string[] {
 }
 
 export function sources(folder: string): string[] {
-  return filesOf(folder, '.ts');
+  return [...filesOf(folder, '.ts'), ...filesOf(folder, '.tsx')];
 }
 
 /** Returns the folder names of the packages. A checkout may still hold the build output of a package that was renamed. */

@@ -5,7 +5,7 @@
  * - There are no import cycles, not even through type-only imports.
  * - No folder or package is so large that it hides the design.
  */
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { filesOf, packages, ROOT, read, sources } from './files.js';
 
@@ -26,6 +26,7 @@ const ORDER: Readonly<Record<string, string>> = {
     adapters/system adapters/disk adapters/tcp adapters/tls
     member/interface member/arguments member/start member embedded virtual .`,
   integrations: '.',
+  ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
   server: `runtime common config listen tls auth http-api
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
@@ -63,11 +64,16 @@ interface Import {
 /** Matches static imports, re-exports, and `import()` of a literal. */
 const IMPORT = /^(?:import|export)\s[^;]*?from\s+'([^']+)'|(?:^import\s+|\bimport\(\s*)'([^']+)'/gm;
 
+function sourceOf(module: string): string {
+  const component = module.replace(/\.js$/, '.tsx');
+  return existsSync(path.join(ROOT, component)) ? component : module.replace(/\.js$/, '.ts');
+}
+
 function importsOf(file: string): readonly Import[] {
   return [...read(file).matchAll(IMPORT)].map(([statement, from, bare]) => {
     const specifier = from ?? bare ?? '';
     const target = specifier.startsWith('.')
-      ? path.posix.join(path.posix.dirname(file), specifier).replace(/\.js$/, '.ts')
+      ? sourceOf(path.posix.join(path.posix.dirname(file), specifier))
       : specifier.replace(/^(@[^/]+\/[^/]+|[^/@][^/]*).*$/, '$1');
     return { file, specifier, target, isType: /^(?:import|export)\s+type\s/.test(statement) };
   });

@@ -31,6 +31,7 @@ const FILE_TIMEOUT_MS = 1_200_000;
  */
 const LONG = [
   '/processes/',
+  'cli/dist/test/ui/',
   'simulator/',
   'installed',
   'package/applications',
@@ -82,6 +83,7 @@ const SHARED: Readonly<Record<string, number>> = {
   'packages/api/dist/test': 1,
   'packages/cli/dist/test': 2,
   'packages/cli/dist/test/processes': 2,
+  'packages/cli/dist/test/ui': 1,
   'packages/client/dist/test': 1,
   'packages/grpc/dist/test': 1,
   'packages/proto/dist/test': 1,
@@ -95,6 +97,7 @@ const SHARED: Readonly<Record<string, number>> = {
   'packages/server/dist/test/foreign': 2,
   'packages/simulator/dist/test': 1,
   'packages/store/dist/test': 2,
+  'packages/ui/dist/test': 1,
 };
 
 /** Path fragments of test files that get a process of their own, even though the other files in their directory share processes. */

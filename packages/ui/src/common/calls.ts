@@ -1,0 +1,100 @@
+/** Makes calls to the member that served the page. The page asks no other address. */
+import { type Signal, signal } from '@preact/signals';
+import type { Calls } from '../protocol/calls.js';
+import { heard, lost } from './connection.js';
+import { remembered } from './preferences.js';
+
+type NameWith<Field extends string> = {
+  [Name in keyof Calls]: Field extends keyof Calls[Name] ? Name : never;
+}[keyof Calls];
+
+export type CallName = NameWith<'response'>;
+export type StreamName = NameWith<'message'>;
+export type RequestOf<Name extends keyof Calls> = Calls[Name]['request'];
+export type ResponseOf<Name extends CallName> = Calls[Name]['response'];
+export type MessageOf<Name extends StreamName> = Calls[Name]['message'];
+
+/** Milliseconds after which a call is given up. The server's own deadlines are shorter. */
+const TIMEOUT_MS = 60_000;
+
+/** The token of the login. It is no cookie, because browsers send cookies to every port of a host. */
+export const token: Signal<string | undefined> = remembered<string | undefined>('token', undefined, 'sessionStorage');
+export const needsLogin: Signal<boolean> = signal(false);
+
+export class CallError extends Error {
+  /** The HTTP status, or 0 if no response arrived. */
+  readonly status: number;
+  readonly code: string;
+  readonly details: unknown;
+
+  constructor(status: number, code: string, message: string, details?: unknown) {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.details = details;
+  }
+}
+
+/** Returns an error's message as a sentence. */
+export function messageOf(error: unknown): string {
+  const text = (error instanceof Error ? error.message : String(error)).replace(/^etcdserver: /, '');
+  // A first word such as node1 is a name, and keeps its case.
+  return text.replace(/^[a-z](?=[a-z]*[ ,])/, (first) => first.toUpperCase()).replace(/[^.?!]$/, '$&.');
+}
+
+/** Whether the same request may succeed later. */
+export function isPassing(error: unknown): boolean {
+  return error instanceof CallError && (error.status === 0 || error.status === 429 || error.status >= 500);
+}
+
+/** Notes that the connection is lost, and returns the error for the caller. */
+export function unreachable(): CallError {
+  lost();
+  return new CallError(
+    0,
+    'unreachable',
+    'The member did not respond. If you asked for a change, check whether it was made.',
+  );
+}
+
+/** Reads the body of a failed response, or the last message of a failed stream. */
+export function errorOf(body: unknown, status: number = 503): CallError {
+  const { error } = (body ?? {}) as { error?: { code: string; message: string; details?: unknown } };
+  // Any other body comes from a proxy, or from the application in which the page is mounted.
+  if (error?.code === undefined)
+    return status >= 502
+      ? unreachable()
+      : new CallError(status, 'refused', `The server responded with status ${status}.`);
+  if (error.code === 'login-needed') needsLogin.value = true;
+  return new CallError(status, error.code, error.message, error.details);
+}
+
+function failure(abort: AbortSignal): never {
+  throw abort.aborted && (abort.reason as Error).name !== 'TimeoutError' ? abort.reason : unreachable();
+}
+
+/** Sends a request, and returns the response if it reports success. */
+export async function post(name: string, request: unknown, abort: AbortSignal): Promise<Response> {
+  const bearer = token.peek();
+  const headers = {
+    'content-type': 'application/json',
+    'quorate-ui': '1',
+    ...(bearer && { authorization: `Bearer ${bearer}` }),
+  };
+  const sent = fetch(`api/1/${name}`, { method: 'POST', headers, body: JSON.stringify(request), signal: abort });
+  const response = await sent.catch(() => failure(abort));
+  const error = response.ok ? undefined : errorOf(await response.json().catch(() => undefined), response.status);
+  if (error?.code !== 'unreachable') heard();
+  if (error) throw error;
+  return response;
+}
+
+export async function call<Name extends CallName>(
+  name: Name,
+  request: RequestOf<Name>,
+  abort?: AbortSignal,
+): Promise<ResponseOf<Name>> {
+  const ending = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(abort ? [abort] : [])]);
+  const response = await post(name, request, ending);
+  return (await response.json().catch(() => failure(ending))) as ResponseOf<Name>;
+}

@@ -1,0 +1,49 @@
+/** Tracks whether the member that served the page can be reached. Every call and stream reports here. */
+import { type ReadonlySignal, signal } from '@preact/signals';
+
+/** `lastHeardAt` is the time of the last response, in milliseconds since 1970. */
+export type Connection = { readonly isUp: true } | { readonly isUp: false; readonly lastHeardAt: number };
+
+const state = signal<Connection>({ isUp: true });
+const resumed = new EventTarget();
+let lastHeardAt = Date.now();
+
+export const connection: ReadonlySignal<Connection> = state;
+
+/** Makes everything that waits for a new attempt, or for its next poll, go on at once. */
+export function resume(): void {
+  resumed.dispatchEvent(new Event('resume'));
+}
+
+export function heard(): void {
+  lastHeardAt = Date.now();
+  if (state.peek().isUp) return;
+  state.value = { isUp: true };
+  resume();
+}
+
+export function lost(): void {
+  if (state.peek().isUp) state.value = { isUp: false, lastHeardAt };
+}
+
+document.addEventListener('visibilitychange', () => {
+  if (!document.hidden) resume();
+});
+addEventListener('online', resume);
+
+/** Waits for `ms`, for resume() or for the abort. A hidden tab goes on waiting, so that it costs the cluster nothing. */
+export function pause(ms: number | undefined, abort: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (abort.aborted) return resolve();
+    const end = (): void => {
+      if (document.hidden && !abort.aborted) return;
+      clearTimeout(timer);
+      resumed.removeEventListener('resume', end);
+      abort.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = ms === undefined ? undefined : setTimeout(end, ms);
+    resumed.addEventListener('resume', end);
+    abort.addEventListener('abort', end);
+  });
+}

@@ -1,0 +1,36 @@
+/** Choices that the browser remembers between visits. */
+import { type Signal, signal } from '@preact/signals';
+
+/** Returns a signal whose value is kept as JSON. If the browser refuses to store anything, the value lasts until the page is closed. */
+export function remembered<T>(
+  name: string,
+  initial: T,
+  storage: 'localStorage' | 'sessionStorage' = 'localStorage',
+): Signal<T> {
+  const key = `quorate ${location.pathname} ${name}`;
+  const value = signal(initial);
+  try {
+    const stored = window[storage].getItem(key);
+    if (stored !== null) value.value = JSON.parse(stored) as T;
+  } catch {
+    // The initial value stays.
+  }
+  let saved = value.peek();
+  value.subscribe((next) => {
+    if (next === saved) return;
+    saved = next;
+    try {
+      if (next === undefined) window[storage].removeItem(key);
+      else window[storage].setItem(key, JSON.stringify(next));
+    } catch {
+      // The value stays in memory.
+    }
+  });
+  return value;
+}
+
+export type Theme = 'system' | 'light' | 'dark';
+export type TimeStyle = 'relative' | 'local' | 'utc';
+
+export const theme: Signal<Theme> = remembered<Theme>('theme', 'system');
+export const timeStyle: Signal<TimeStyle> = remembered<TimeStyle>('times', 'relative');

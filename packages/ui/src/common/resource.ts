@@ -1,0 +1,89 @@
+/** Loads a component's data, and keeps it up to date. */
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { type CallName, call, isPassing, type RequestOf, type ResponseOf } from './calls.js';
+import { pause } from './connection.js';
+
+export interface Resource<T> {
+  /** The last result. It outlasts a failure that may pass, but not a refusal. */
+  readonly data: T | undefined;
+  /** The failure of the last attempt. */
+  readonly error: unknown;
+  /** Time of the last result, in milliseconds since 1970. */
+  readonly loadedAt: number;
+  /** Whether the first result for the present arguments is still to come. */
+  readonly isLoading: boolean;
+  /** Loads again at once. The promise never rejects. */
+  readonly reload: () => Promise<void>;
+}
+
+export interface ResourceOptions {
+  /** Milliseconds between a result and the next request. Default: load once, and again after the tab was hidden or disconnected. */
+  readonly everyMs?: number | undefined;
+  /** Whether the result for the previous arguments stays until the new one arrives, as it should under a slider. */
+  readonly keepsPrevious?: boolean | undefined;
+}
+
+const RETRY_MS = 3000;
+
+type Outcome<T> = Pick<Resource<T>, 'data' | 'error' | 'loadedAt'> & { readonly scope?: object };
+const NOTHING: Outcome<never> = { data: undefined, error: undefined, loadedAt: 0 };
+
+/** Runs `load` whenever one of `deps` changes. Its signal is aborted when the result is no longer wanted. */
+export function useResource<T>(
+  load: ((signal: AbortSignal) => Promise<T>) | undefined,
+  deps: readonly unknown[],
+  { everyMs, keepsPrevious = false }: ResourceOptions = {},
+): Resource<T> {
+  const scope = useMemo(() => ({}), deps);
+  const [outcome, setOutcome] = useState<Outcome<T>>(NOTHING);
+  const restart = useRef<(() => Promise<void>) | undefined>(undefined);
+  const latest = useRef(load);
+  latest.current = load;
+  useEffect(() => {
+    let running = new AbortController();
+    const attempt = async (signal: AbortSignal): Promise<void> => {
+      let nextMs = everyMs;
+      try {
+        const data = await latest.current?.(signal);
+        if (!signal.aborted) setOutcome({ data, error: undefined, loadedAt: Date.now(), scope });
+      } catch (error) {
+        const mayPass = isPassing(error);
+        if (mayPass) nextMs = Math.max(everyMs ?? 0, RETRY_MS);
+        if (!signal.aborted)
+          setOutcome((old) => ({ ...(mayPass && old.scope === scope ? old : NOTHING), error, scope }));
+      }
+      void pause(nextMs, signal).then(() => (signal.aborted ? undefined : attempt(signal)));
+    };
+    restart.current = () => {
+      running.abort();
+      running = new AbortController();
+      return attempt(running.signal);
+    };
+    void restart.current();
+    return () => {
+      running.abort();
+      restart.current = undefined;
+    };
+  }, [scope, everyMs]);
+  const reload = useMemo(() => async (): Promise<void> => restart.current?.(), []);
+  const isPresent = outcome.scope === scope;
+  const { data, loadedAt } = isPresent || keepsPrevious ? outcome : NOTHING;
+  return {
+    data,
+    loadedAt,
+    error: isPresent ? outcome.error : undefined,
+    isLoading: !isPresent && load !== undefined,
+    reload,
+  };
+}
+
+/** Makes a call whenever its request changes. Without a request, it makes none. */
+export function useCall<Name extends CallName>(
+  name: Name,
+  request: RequestOf<Name> | undefined,
+  options?: ResourceOptions,
+): Resource<ResponseOf<Name>> {
+  const load =
+    request === undefined ? undefined : (signal: AbortSignal): Promise<ResponseOf<Name>> => call(name, request, signal);
+  return useResource(load, [name, JSON.stringify(request)], options);
+}

@@ -1,0 +1,33 @@
+/** Who uses the page, and what the server offers to that user. */
+import { batch, type ReadonlySignal, signal } from '@preact/signals';
+import { call, needsLogin, type ResponseOf, token } from './calls.js';
+
+const current = signal<ResponseOf<'session'> | undefined>(undefined);
+
+/** Undefined only before the first response. The frame shows no page until then. */
+export const session: ReadonlySignal<ResponseOf<'session'> | undefined> = current;
+
+export async function loadSession(abort?: AbortSignal): Promise<void> {
+  const response = await call('session', {}, abort);
+  batch(() => {
+    current.value = response;
+    needsLogin.value = response.needsLogin;
+  });
+}
+
+export async function logIn(user: string, password: string): Promise<void> {
+  token.value = undefined;
+  token.value = (await call('login', { user, password })).token;
+  await loadSession();
+}
+
+/** Forgets the token. Loading the page again also clears the user's data from memory. */
+export function logOut(): void {
+  token.value = undefined;
+  location.reload();
+}
+
+/** The address at which programs reach the cluster, for samples of code. */
+export function endpoint(): string {
+  return session.value?.endpoint ?? location.origin;
+}

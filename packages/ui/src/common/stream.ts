@@ -1,0 +1,82 @@
+/** Reads a stream of server-sent events, and opens it again whenever it ends. */
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { errorOf, isPassing, type MessageOf, post, type RequestOf, type StreamName, unreachable } from './calls.js';
+import { heard, pause } from './connection.js';
+
+/** Milliseconds without a byte after which the member counts as unreachable. A paused process leaves its connections open. */
+const SILENCE_MS = 10_000;
+const RETRY_FIRST_MS = 250;
+const RETRY_MAX_MS = 4000;
+
+async function read(
+  name: string,
+  request: unknown,
+  onMessage: (message: never) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const ending = new AbortController();
+  const end = (): void => ending.abort();
+  const fallSilent = (): void => ending.abort(unreachable());
+  let watchdog = setTimeout(fallSilent, SILENCE_MS);
+  signal.addEventListener('abort', end, { signal: ending.signal });
+  document.addEventListener('visibilitychange', () => document.hidden && end(), { signal: ending.signal });
+  try {
+    const response = await post(name, request, ending.signal);
+    const reader = (response.body as ReadableStream<BufferSource>).pipeThrough(new TextDecoderStream()).getReader();
+    for (let rest = ''; ; ) {
+      const { done, value } = await reader.read().catch(() => Promise.reject(ending.signal.reason ?? unreachable()));
+      if (done || signal.aborted) return;
+      heard();
+      clearTimeout(watchdog);
+      watchdog = setTimeout(fallSilent, SILENCE_MS);
+      const events = (rest + value).split('\n\n');
+      rest = events.pop() ?? '';
+      for (const event of events.filter((one) => !one.startsWith(':'))) {
+        const message: unknown = JSON.parse(event.slice(event.indexOf('data: ') + 'data: '.length));
+        if (event.startsWith('event: error')) throw errorOf(message);
+        onMessage(message as never);
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof DOMException && error.name === 'AbortError')) throw error;
+  } finally {
+    clearTimeout(watchdog);
+    end();
+  }
+}
+
+/**
+ * Keeps a stream open while the component exists and the tab is visible. Without a request, it opens none. `error` says why the stream is
+ * down, until its next message.
+ */
+export function useStream<Name extends StreamName>(
+  name: Name,
+  request: RequestOf<Name> | undefined,
+  onMessage: (message: MessageOf<Name>) => void,
+): { readonly error: unknown } {
+  const [error, setError] = useState<unknown>(undefined);
+  const listener = useRef(onMessage);
+  listener.current = onMessage;
+  useEffect(() => {
+    if (request === undefined) return undefined;
+    const ending = new AbortController();
+    let retryMs = RETRY_FIRST_MS;
+    const receive = (message: MessageOf<Name>): void => {
+      setError(undefined);
+      listener.current(message);
+    };
+    void (async () => {
+      while (!ending.signal.aborted) {
+        const openedAt = Date.now();
+        await read(name, request, receive, ending.signal).catch((failure: unknown) => {
+          setError(failure);
+          if (!isPassing(failure)) retryMs = RETRY_MAX_MS;
+        });
+        retryMs = Date.now() - openedAt > RETRY_MAX_MS ? RETRY_FIRST_MS : Math.min(2 * retryMs, RETRY_MAX_MS);
+        await pause(retryMs, ending.signal);
+      }
+    })();
+    return () => ending.abort();
+  }, [name, JSON.stringify(request)]);
+  return { error };
+}

@@ -1,0 +1,63 @@
+/**
+ * Turns keys and values into text that cannot mislead. Two different keys must not look the same, and no key may hide or reorder the text
+ * around it. So characters without a shape of their own, and bytes that are not UTF-8, become escapes, which the page draws as marks.
+ */
+
+/** Text, or bytes as the server sends them. */
+export type Shown = string | { readonly base64: string; readonly text?: string | undefined };
+
+export interface Piece {
+  readonly text: string;
+  /** Whether the text is an escape that stands for one character or byte. */
+  readonly isEscape: boolean;
+}
+
+/** Matches controls, direction marks, invisible characters, unusual spaces, and a space at either end. */
+const UNSEEN = /((?! )[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|^ | $)/u;
+const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+
+export function fromBase64(base64: string): Uint8Array {
+  const binary = atob(base64);
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < bytes.length; at += 1) bytes[at] = binary.charCodeAt(at);
+  return bytes;
+}
+
+export function toBase64(content: Uint8Array | string): string {
+  const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content;
+  let binary = '';
+  for (let at = 0; at < bytes.length; at += 8192) binary += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return btoa(binary);
+}
+
+function byteEscape(byte: number): string {
+  return `\\x${byte.toString(16).padStart(2, '0')}`;
+}
+
+function escapeOf(character: string): string {
+  const code = character.codePointAt(0) ?? 0;
+  return NAMED[character] ?? (code < 0x80 ? byteEscape(code) : `\\u{${code.toString(16)}}`);
+}
+
+export function piecesOf(shown: Shown): Piece[] {
+  const text = typeof shown === 'string' ? shown : shown.text;
+  const isText = text !== undefined;
+  // split() puts each match at an odd index.
+  const parts = isText ? text.split(UNSEEN) : atob((shown as { base64: string }).base64).split(/([^!-~])/);
+  const escaped = isText ? escapeOf : (byte: string): string => byteEscape(byte.charCodeAt(0));
+  return parts
+    .map((part, at) => (at % 2 === 0 ? { text: part, isEscape: false } : { text: escaped(part), isEscape: true }))
+    .filter((piece) => piece.text !== '');
+}
+
+/** Returns the same as one string, for titles, labels and messages. */
+export function visibleText(shown: Shown): string {
+  return piecesOf(shown)
+    .map(({ text }) => text)
+    .join('');
+}
+
+/** Quotes a word for a POSIX shell, unless it needs no quotes. */
+export function shellWord(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

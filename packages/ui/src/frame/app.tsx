@@ -1,0 +1,107 @@
+/** The whole page: the login, or the sidebar and the top bar around the page that the address names. */
+import type { ComponentType, VNode } from 'preact';
+import { useEffect, useErrorBoundary } from 'preact/hooks';
+import { needsLogin } from '../common/calls.js';
+import { useResource } from '../common/resource.js';
+import { href, route } from '../common/route.js';
+import { loadSession, session } from '../common/session.js';
+import {
+  clearToasts,
+  dismissQuestion,
+  ErrorState,
+  Loading,
+  Modal,
+  NothingFound,
+  Page,
+  Questions,
+  Toasts,
+} from '../kit/index.js';
+import { Login } from './login.js';
+import { closeOverlay, overlay } from './overlay.js';
+import { type PageEntry, pages } from './pages.js';
+import { Palette } from './palette.js';
+import { Help, pressShortcut } from './shortcuts.js';
+import { Sidebar } from './sidebar.js';
+import { Disconnected, TopBar } from './top-bar.js';
+
+const loaded = new Map<PageEntry, ComponentType>();
+
+function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
+  const code = useResource(async () => loaded.set(entry, await entry.load()).size, []);
+  const [crash] = useErrorBoundary(reportError) as [unknown, unknown];
+  const Content = loaded.get(entry);
+  if (Content && !crash) return <Content />;
+  // Only a new load helps: a browser remembers a module that failed, and an upgraded member has other files.
+  const error =
+    crash ?? (code.error && new Error("This page's code did not arrive. The member may be down, or was upgraded."));
+  return (
+    <Page title={entry.title}>
+      {error ? <ErrorState error={error} onRetry={() => location.reload()} /> : <Loading />}
+    </Page>
+  );
+}
+
+function Frame(): VNode {
+  const entry = pages().find(({ name }) => name === route.value.page);
+  const member = session.value?.member;
+  useEffect(() => {
+    addEventListener('keydown', pressShortcut);
+    return () => {
+      removeEventListener('keydown', pressShortcut);
+      closeOverlay();
+      clearToasts();
+    };
+  }, []);
+  useEffect(() => {
+    document.title = [entry?.title, member, 'Quorate'].filter(Boolean).join(' · ');
+    return dismissQuestion;
+  }, [entry, member]);
+  return (
+    <div class="frame">
+      <button
+        type="button"
+        class="button skip"
+        onClick={() => document.querySelector<HTMLElement>('.page-body')?.focus()}
+      >
+        Skip to the page
+      </button>
+      <Sidebar />
+      <div class="sheet">
+        <TopBar page={entry} />
+        <main>
+          <Disconnected />
+          {entry ? (
+            <OpenPage key={entry.name} entry={entry} />
+          ) : (
+            <Page title="Not found">
+              <NothingFound
+                title="There is no such page"
+                actions={
+                  <a class="button" href={href('overview')}>
+                    Go to the overview
+                  </a>
+                }
+              />
+            </Page>
+          )}
+        </main>
+      </div>
+      {overlay.value === 'palette' && <Palette />}
+      {overlay.value === 'help' && <Help />}
+      {overlay.value === 'menu' && (
+        <Modal class="drawer" label="Menu" closesOutside onClose={closeOverlay}>
+          <Sidebar />
+        </Modal>
+      )}
+      <Questions />
+      <Toasts />
+    </div>
+  );
+}
+
+export function App(): VNode {
+  const { error, reload } = useResource(loadSession, []);
+  if (needsLogin.value) return <Login />;
+  if (session.value !== undefined) return <Frame />;
+  return <main class="gate">{error !== undefined && <ErrorState error={error} onRetry={reload} />}</main>;
+}

@@ -1,0 +1,87 @@
+/** Finds what the palette offers for a text. */
+import { theme, timeStyle } from '../common/preferences.js';
+import { go, route } from '../common/route.js';
+import { logOut, session } from '../common/session.js';
+import type { IconName } from '../kit/index.js';
+import { overlay } from './overlay.js';
+import { pages } from './pages.js';
+
+export interface Command {
+  readonly group: string;
+  readonly icon: IconName;
+  readonly title: string;
+  /** Whether the title is a key. */
+  readonly isKey?: boolean;
+  readonly hint?: string;
+  /** The text that Tab puts into the palette. */
+  readonly completion?: string;
+  readonly run: () => unknown;
+}
+
+/** The main buttons of the open page and panel, in their own words. */
+function buttons(): Command[] {
+  const found = document.querySelectorAll<HTMLElement>(
+    'main :is(.page-actions, .panel-foot, .past-strip, .selection) .button:not([aria-disabled])',
+  );
+  return [...found].map((button) => ({
+    group: 'On this page',
+    icon: 'right',
+    title: button.getAttribute('aria-label') ?? button.textContent,
+    run: () => button.click(),
+  }));
+}
+
+function setting(title: string, icon: IconName, run: () => unknown): Command {
+  return { group: 'Settings', title, icon, run };
+}
+
+function settings(): Command[] {
+  return [
+    setting('Use the light theme', 'sun', () => (theme.value = 'light')),
+    setting('Use the dark theme', 'moon', () => (theme.value = 'dark')),
+    setting("Use the system's theme", 'sun', () => (theme.value = 'system')),
+    setting('Show relative times', 'clock', () => (timeStyle.value = 'relative')),
+    setting('Show local times', 'clock', () => (timeStyle.value = 'local')),
+    setting('Show times in UTC', 'clock', () => (timeStyle.value = 'utc')),
+    setting('Show keyboard shortcuts', 'keyboard', () => (overlay.value = 'help')),
+    ...(session.value?.user === undefined ? [] : [setting('Log out', 'logout', logOut)]),
+  ];
+}
+
+/** Returns the latest moment at which a clock showed this time, in the zone that the page shows times in. */
+function lastTimeAt(hours: number, minutes: number, seconds: number): number {
+  const date = new Date();
+  const zone = timeStyle.value === 'utc' ? 'UTC' : '';
+  date[`set${zone}Hours`](hours, minutes, seconds, 0);
+  if (date.getTime() > Date.now()) date[`set${zone}Date`](date[`get${zone}Date`]() - 1);
+  return date.getTime();
+}
+
+/** Reads `@1234` as a revision, and `@12:03` as a time. */
+function travels(text: string): Command[] {
+  const { page, params } = route.value;
+  const travel = (title: string, to: object): Command[] => {
+    const place = page === 'keys' ? { prefix: params['prefix'], key: params['key'] } : {};
+    return [{ group: 'Go back in time', icon: 'history', title, run: () => go('keys', { ...place, ...to }) }];
+  };
+  if (/^@[1-9]\d{0,14}$/.test(text))
+    return travel(`Show the keys at revision ${text.slice(1)}`, { revision: text.slice(1) });
+  const [, hours, minutes, seconds = 0] = /^@([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text) ?? [];
+  if (hours === undefined) return [];
+  const time = lastTimeAt(Number(hours), Number(minutes), Number(seconds));
+  return travel(`Show the keys as they were at ${text.slice(1)}`, { time });
+}
+
+/** Returns the commands that need no request. A title matches if it contains every word of the text. */
+export function commandsFor(text: string): Command[] {
+  const words = text.toLowerCase().split(' ');
+  const places = pages().map(({ name, title, icon, letter }) => ({
+    group: 'Pages',
+    icon,
+    title,
+    hint: `g ${letter}`,
+    run: () => go(name),
+  }));
+  const all = [...places, ...buttons(), ...settings()];
+  return [...travels(text), ...all.filter(({ title }) => words.every((word) => title.toLowerCase().includes(word)))];
+}

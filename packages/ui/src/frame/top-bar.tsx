@@ -1,0 +1,82 @@
+/** The bar above every page: where the user is, the way to the palette, and the state of the connection. */
+import { Fragment, type VNode } from 'preact';
+import { now } from '../common/clock.js';
+import { connection, resume } from '../common/connection.js';
+import { formatAge } from '../common/format.js';
+import { href } from '../common/route.js';
+import { session } from '../common/session.js';
+import { Button, type Crumb, crumbs, Icon, Pill, Status } from '../kit/index.js';
+import { overlay } from './overlay.js';
+import type { PageEntry } from './pages.js';
+import { PALETTE_KEYS } from './shortcuts.js';
+
+function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
+  const steps: readonly Crumb[] = [...(page ? [{ label: page.title, href: href(page.name) }] : []), ...crumbs.value];
+  return (
+    <nav class="path" aria-label="Path">
+      <span class="path-member" title="The member that serves this page">
+        {session.value?.member ?? location.host}
+      </span>
+      {steps.map(({ label, href: address }, at) => (
+        <Fragment key={at}>
+          <Icon name="right" />
+          {address === undefined ? <span>{label}</span> : <a href={address}>{label}</a>}
+        </Fragment>
+      ))}
+    </nav>
+  );
+}
+
+function State(): VNode {
+  return connection.value.isUp ? <Status tone="ok">Connected</Status> : <Status tone="bad">Disconnected</Status>;
+}
+
+export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNode {
+  return (
+    <header class="top-bar">
+      <span class="menu-button">
+        <Button
+          kind="quiet"
+          icon="menu"
+          label="Menu"
+          onClick={() => {
+            overlay.value = 'menu';
+          }}
+        />
+      </span>
+      <Path page={page} />
+      {session.value?.isReadOnly && <Pill title="The server refuses every change from this page.">Read-only</Pill>}
+      <State />
+      <button
+        type="button"
+        class="find"
+        aria-label="Find pages, actions and keys"
+        onClick={() => {
+          overlay.value = 'palette';
+        }}
+      >
+        <Icon name="search" />
+        <span>Find</span>
+        <kbd>{PALETTE_KEYS}</kbd>
+      </button>
+    </header>
+  );
+}
+
+/** Says how old the page's data is while the member cannot be reached. */
+export function Disconnected(): VNode | null {
+  const state = connection.value;
+  if (state.isUp) return null;
+  return (
+    <div class="disconnected warn">
+      <Icon name="alert" />
+      <p class="grow">
+        <strong role="alert">{session.value?.member ?? location.host} cannot be reached.</strong> What you see is{' '}
+        {formatAge(now.value - state.lastHeardAt)} old. The page keeps trying.
+      </p>
+      <Button small onClick={resume}>
+        Try now
+      </Button>
+    </div>
+  );
+}

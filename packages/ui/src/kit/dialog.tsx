@@ -1,0 +1,146 @@
+/** Modal dialogs, on the browser's `dialog` element, which keeps the focus inside and closes on Escape. */
+import { signal } from '@preact/signals';
+import type { ComponentChildren, VNode } from 'preact';
+import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { messageOf } from '../common/calls.js';
+import { Button } from './button.js';
+import { Notice } from './status.js';
+
+/** The bare dialog. It is open for as long as it is rendered. */
+export function Modal(props: {
+  readonly class: string;
+  readonly label?: string;
+  readonly labelledBy?: string;
+  readonly closesOutside: boolean;
+  readonly onClose: () => void;
+  readonly children: ComponentChildren;
+}): VNode {
+  const element = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = element.current;
+    dialog?.showModal();
+    return () => dialog?.close();
+  }, []);
+  // The browser may close the dialog in spite of preventDefault(), so the owner always hears of it.
+  const cancel = (event: Event): void => {
+    if (event.target !== element.current) return;
+    event.preventDefault();
+    props.onClose();
+  };
+  return (
+    <dialog
+      ref={element}
+      class={props.class}
+      aria-label={props.label}
+      aria-labelledby={props.labelledBy}
+      onCancel={cancel}
+      onMouseDown={props.closesOutside ? cancel : undefined}
+    >
+      {props.children}
+    </dialog>
+  );
+}
+
+export interface DialogProps {
+  readonly title: ComponentChildren;
+  readonly children?: ComponentChildren;
+  readonly onClose: () => void;
+  /** The text of the main button, which names the result: "Retry 18 failed jobs". */
+  readonly action?: string | undefined;
+  /** The main button's work. The dialog closes when it succeeds, and shows the error when it fails. */
+  readonly onAction?: (() => unknown) | undefined;
+  readonly danger?: boolean | undefined;
+  /** Whether the action changes the cluster. Default: true. */
+  readonly writes?: boolean | undefined;
+  readonly disabled?: boolean | undefined;
+  readonly wide?: boolean | undefined;
+}
+
+export function Dialog(props: DialogProps): VNode {
+  const { title, children, onClose, action, onAction, danger, writes = true, disabled, wide } = props;
+  const id = useId();
+  const form = useRef<HTMLFormElement>(null);
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState<string | undefined>(undefined);
+  // The first field gets the focus. Without a field, Enter confirms, unless the action destroys something.
+  useLayoutEffect(() => {
+    const find = (selector: string): HTMLElement | null | undefined => form.current?.querySelector(selector);
+    (find('input, select, textarea') ?? find(danger ? 'footer button' : 'footer button:last-child'))?.focus();
+  }, []);
+  const submit = async (): Promise<void> => {
+    setBusy(true);
+    setError(undefined);
+    try {
+      await onAction?.();
+      onClose();
+    } catch (failure) {
+      setError(messageOf(failure));
+      setBusy(false);
+    }
+  };
+  return (
+    <Modal
+      class={wide ? 'dialog wide' : 'dialog'}
+      labelledBy={id}
+      closesOutside={action === undefined}
+      onClose={onClose}
+    >
+      <form
+        ref={form}
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (action !== undefined) void submit();
+        }}
+      >
+        <h2 id={id}>{title}</h2>
+        <div class="dialog-body stack" tabIndex={0}>
+          {children}
+          {error && <Notice tone="bad">{error}</Notice>}
+        </div>
+        <footer>
+          <Button onClick={onClose}>{action === undefined ? 'Close' : 'Cancel'}</Button>
+          {action !== undefined && (
+            <Button submit kind={danger ? 'danger' : 'primary'} writes={writes} disabled={disabled || isBusy}>
+              {action}
+            </Button>
+          )}
+        </footer>
+      </form>
+    </Modal>
+  );
+}
+
+interface Question extends Pick<DialogProps, 'title' | 'danger' | 'wide' | 'writes'> {
+  readonly body?: ComponentChildren;
+  readonly action: string;
+}
+
+const asked = signal<(Question & { readonly answer: (isYes: boolean) => void }) | undefined>(undefined);
+
+/** Asks before an action, and returns whether the user agreed. */
+export function confirm(question: Question): Promise<boolean> {
+  asked.value?.answer(false);
+  return new Promise((answer) => {
+    asked.value = { ...question, answer };
+  });
+}
+
+/** Answers an open question with no. */
+export function dismissQuestion(): void {
+  asked.peek()?.answer(false);
+  asked.value = undefined;
+}
+
+export function Questions(): VNode | null {
+  const question = asked.value;
+  if (question === undefined) return null;
+  const { body, answer, ...rest } = question;
+  const close = (): void => {
+    if (asked.peek() === question) dismissQuestion();
+  };
+  return (
+    <Dialog key={question} {...rest} onAction={() => answer(true)} onClose={close}>
+      {body}
+    </Dialog>
+  );
+}

@@ -1,0 +1,210 @@
+/** A table whose rows the keyboard can reach: arrows or j and k move, Enter opens, and Space selects. */
+import type { ComponentChildren, VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { formatNumber } from '../common/format.js';
+import { Button } from './button.js';
+import { Icon } from './icon.js';
+
+export interface Column<Row> {
+  readonly title: string;
+  readonly cell: (row: Row) => ComponentChildren;
+  /** Width in pixels. Columns without a width share the rest. */
+  readonly width?: number;
+  /** `number` aligns right. `actions` also hides the title. */
+  readonly kind?: 'number' | 'actions';
+  /** A column that a narrow table leaves out: `wide` needs 900 pixels, and `medium` 600. */
+  readonly needs?: 'medium' | 'wide';
+  /** The column's name in `sort`, if the table can be sorted by it. */
+  readonly sortName?: string;
+}
+
+export interface Sort {
+  readonly by: string | undefined;
+  readonly isDescending: boolean;
+  readonly onChange: (by: string, isDescending: boolean) => void;
+}
+
+export interface Selection {
+  readonly keys: ReadonlySet<string>;
+  readonly onChange: (keys: ReadonlySet<string>) => void;
+  /** The buttons of the bar that appears while rows are selected. */
+  readonly actions: ComponentChildren;
+}
+
+export interface TableProps<Row> {
+  /** The table's name for screen readers. */
+  readonly label: string;
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  readonly rowKey: (row: Row) => string;
+  readonly onOpen?: ((row: Row) => void) | undefined;
+  /** The key of the row that the panel shows. */
+  readonly openKey?: string | undefined;
+  readonly sort?: Sort | undefined;
+  readonly selection?: Selection | undefined;
+  readonly canSelect?: ((row: Row) => boolean) | undefined;
+  /** What takes the table's place while there is no row. */
+  readonly empty?: ComponentChildren;
+  /** A line below the rows, such as a count and a button that loads more. */
+  readonly footer?: ComponentChildren;
+}
+
+const MOVES: Readonly<Record<string, (row: Element) => Element | null | undefined>> = {
+  ArrowDown: (row) => row.nextElementSibling,
+  j: (row) => row.nextElementSibling,
+  ArrowUp: (row) => row.previousElementSibling,
+  k: (row) => row.previousElementSibling,
+  Home: (row) => row.parentElement?.firstElementChild,
+  End: (row) => row.parentElement?.lastElementChild,
+};
+
+function classOf<Row>({ kind, needs }: Column<Row>): string | undefined {
+  return [kind, needs && `needs-${needs}`].filter(Boolean).join(' ') || undefined;
+}
+
+function Heading<Row>({ column, sort }: { readonly column: Column<Row>; readonly sort: Sort | undefined }): VNode {
+  const { title, width, kind, sortName } = column;
+  const isSorted = sortName !== undefined && sort?.by === sortName;
+  const order = sort?.isDescending ? 'descending' : 'ascending';
+  return (
+    <th
+      scope="col"
+      class={classOf(column)}
+      style={{ width: width && `${width}px` }}
+      aria-sort={isSorted ? order : undefined}
+    >
+      {sort && sortName !== undefined ? (
+        <button type="button" onClick={() => sort.onChange(sortName, isSorted && !sort.isDescending)}>
+          {title}
+          {isSorted && <Icon name={sort.isDescending ? 'down' : 'up'} />}
+        </button>
+      ) : (
+        <span class={kind === 'actions' ? 'unseen' : undefined}>{title}</span>
+      )}
+    </th>
+  );
+}
+
+function toggle(selection: Selection, keys: readonly string[]): void {
+  const isOn = keys.every((key) => selection.keys.has(key));
+  const next = new Set(selection.keys);
+  for (const key of keys) next[isOn ? 'delete' : 'add'](key);
+  selection.onChange(next);
+}
+
+function TableRow<Row>(props: {
+  readonly table: TableProps<Row>;
+  readonly row: Row;
+  readonly isTabStop: boolean;
+  readonly onFocus: () => void;
+}): VNode {
+  const { table, row, isTabStop, onFocus } = props;
+  const { columns, onOpen, selection } = table;
+  const key = table.rowKey(row);
+  const select = selection && table.canSelect?.(row) !== false ? (): void => toggle(selection, [key]) : undefined;
+  const press = (event: KeyboardEvent): void => {
+    if (event.target !== event.currentTarget || event.ctrlKey || event.metaKey || event.altKey) return;
+    const move = MOVES[event.key];
+    if (move) (move(event.target as Element) as HTMLElement | null)?.focus();
+    else if (event.key === 'Enter' && onOpen) onOpen(row);
+    else if (event.key === ' ' && select) select();
+    else return;
+    event.preventDefault();
+  };
+  const click = (event: MouseEvent): void => {
+    const isControl = (event.target as Element).closest('a, button, input, select, dialog, .check') !== null;
+    if (!isControl && getSelection()?.type !== 'Range') onOpen?.(row);
+  };
+  return (
+    <tr
+      class={onOpen && 'opens'}
+      tabIndex={isTabStop ? 0 : -1}
+      aria-current={key === table.openKey || undefined}
+      onKeyDown={press}
+      onClick={click}
+      onFocus={onFocus}
+    >
+      {selection && (
+        <td class="check">
+          {select && (
+            <input
+              type="checkbox"
+              tabIndex={-1}
+              aria-label="Select this row"
+              checked={selection.keys.has(key)}
+              onChange={select}
+            />
+          )}
+        </td>
+      )}
+      {columns.map((column) => (
+        <td key={column.title} class={classOf(column)}>
+          {column.cell(row)}
+        </td>
+      ))}
+    </tr>
+  );
+}
+
+export function Table<Row>(table: TableProps<Row>): VNode {
+  const { label, columns, rows, rowKey, sort, selection, canSelect, empty, footer } = table;
+  const [focused, setFocused] = useState<string | undefined>(undefined);
+  if (rows.length === 0 && empty) return <div class="table">{empty}</div>;
+  const keys = rows.map(rowKey);
+  const tabStop = [focused, table.openKey].find((key) => key !== undefined && keys.includes(key)) ?? keys[0];
+  const selectable = selection ? rows.filter((row) => canSelect?.(row) !== false).map(rowKey) : [];
+  const isAll = selectable.length > 0 && selectable.every((key) => selection?.keys.has(key));
+  return (
+    <div class="table">
+      <table aria-label={label}>
+        <thead>
+          <tr>
+            {selection && (
+              <th scope="col" class="check">
+                <input
+                  type="checkbox"
+                  aria-label="Select all rows"
+                  disabled={selectable.length === 0}
+                  checked={isAll}
+                  onChange={() => toggle(selection, selectable)}
+                />
+              </th>
+            )}
+            {columns.map((column) => (
+              <Heading key={column.title} column={column} sort={sort} />
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map((row, at) => (
+            <TableRow
+              key={keys[at]}
+              table={table}
+              row={row}
+              isTabStop={keys[at] === tabStop}
+              onFocus={() => setFocused(keys[at])}
+            />
+          ))}
+        </tbody>
+      </table>
+      {footer && <div class="table-footer">{footer}</div>}
+      {selection && selection.keys.size > 0 && (
+        <div class="selection" role="group" aria-label="Selected rows">
+          <span>{formatNumber(selection.keys.size)} selected</span>
+          {selection.actions}
+          <Button kind="quiet" icon="close" label="Clear the selection" onClick={() => selection.onChange(new Set())} />
+        </div>
+      )}
+    </div>
+  );
+}
+
+/** The button behind which new rows wait, so that nothing moves under the pointer. */
+export function NewRows({ count, onShow }: { readonly count: number; readonly onShow: () => unknown }): VNode | null {
+  if (count === 0) return null;
+  return (
+    <Button kind="primary" small icon="up" onClick={onShow}>
+      {formatNumber(count)} new
+    </Button>
+  );
+}

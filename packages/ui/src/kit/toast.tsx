@@ -1,0 +1,93 @@
+/** Short messages at the bottom of the page: what an action did, with a way to undo it, or why it failed. */
+import { signal } from '@preact/signals';
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { messageOf } from '../common/calls.js';
+import { Icon } from './icon.js';
+
+interface Options {
+  readonly undo?: (() => unknown) | undefined;
+  readonly isError?: boolean;
+}
+
+interface Toast extends Options {
+  readonly id: number;
+  readonly text: string;
+}
+
+const SHOWN_MAX = 3;
+const SHOWN_MS = 5000;
+/** How long a message stays that the user may want to act on. */
+const SHOWN_LONG_MS = 30_000;
+
+const toasts = signal<readonly Toast[]>([]);
+let count = 0;
+
+export function toast(text: string, options: Options = {}): void {
+  count += 1;
+  toasts.value = [...toasts.value, { id: count, text, ...options }].slice(-SHOWN_MAX);
+}
+
+/** Runs a user's action, and shows its failure as a message. */
+export async function attempt(action: () => unknown): Promise<void> {
+  try {
+    await action();
+  } catch (error) {
+    toast(messageOf(error), { isError: true });
+  }
+}
+
+/** Removes all messages, so that the next user of this tab sees none. */
+export function clearToasts(): void {
+  toasts.value = [];
+}
+
+function Message({ id, text, undo, isError = false }: Toast): VNode {
+  const [isHeld, setHeld] = useState(false);
+  const dismiss = (): void => {
+    toasts.value = toasts.value.filter((one) => one.id !== id);
+  };
+  useEffect(() => {
+    if (isHeld) return undefined;
+    const timer = setTimeout(dismiss, isError || undo ? SHOWN_LONG_MS : SHOWN_MS);
+    return () => clearTimeout(timer);
+  }, [isHeld]);
+  const [hold, release] = [(): void => setHeld(true), (): void => setHeld(false)];
+  return (
+    <div
+      class={`toast ${isError ? 'bad' : 'ok'}`}
+      onPointerEnter={hold}
+      onPointerLeave={release}
+      onFocusIn={hold}
+      onFocusOut={release}
+    >
+      <Icon name={isError ? 'alert' : 'done'} />
+      <p>{text}</p>
+      {undo && (
+        <button
+          type="button"
+          class="button small"
+          onClick={() => {
+            dismiss();
+            void attempt(undo);
+          }}
+        >
+          Undo
+        </button>
+      )}
+      <button type="button" class="button quiet small square" aria-label="Dismiss" onClick={dismiss}>
+        <Icon name="close" />
+      </button>
+    </div>
+  );
+}
+
+export function Toasts(): VNode {
+  return (
+    <div class="toasts" role="status" aria-atomic="false">
+      {toasts.value.map((one) => (
+        <Message key={one.id} {...one} />
+      ))}
+    </div>
+  );
+}
