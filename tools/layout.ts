@@ -19,7 +19,7 @@ const ORDER: Readonly<Record<string, string>> = {
   raft: 'common config log tracking . testing',
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
-  store: 'model bytes keyspace auth codec read write snapshot history store.ts watch reference .',
+  store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
   api: 'common arguments store recipes recipes/queue recipes/schedule .',
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/boot core

@@ -5,6 +5,7 @@
  *                        control.ts: cluster time, leases, alarms
  *     range(operation)   range.ts
  *     historyScan()      history-scan.ts, over revision-index.ts
+ *     browse()           browse/: folders, search and changes, within a user's permissions
  *     sweep(keys)        compaction.ts, paced by debt.ts; readers.ts says which compacted versions must stay
  *     freeze()           snapshot.ts -> bytes -> loader.ts -> another store
  *
@@ -17,6 +18,7 @@
 
 import type { Demand } from './auth/judge.js';
 import { Rights } from './auth/permissions.js';
+import { BrowseView } from './browse/view.js';
 import { unreachable } from './bytes/bytes.js';
 import { type ControlOperation, isControl } from './codec/control.js';
 import { PlainPutReader } from './codec/plain-put.js';
@@ -24,6 +26,7 @@ import { Sweeper } from './history/compaction.js';
 import { Debt } from './history/debt.js';
 import { HeldHistory } from './history/held-history.js';
 import { changesOf, type KeyChange } from './history/key-changes.js';
+import { RevisionDates } from './history/revision-dates.js';
 import { checkKeyspace } from './keyspace/invariants.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { compareByDeadline } from './keyspace/leases.js';
@@ -65,7 +68,7 @@ import type { ReadView } from './read/read-view.js';
 import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js';
 import { type FrozenState, FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
 import type { Applied } from './write/applied.js';
-import { Control, mayPut } from './write/control.js';
+import { Control } from './write/control.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
@@ -80,6 +83,8 @@ export class Store {
   readonly keyspace: Keyspace;
   readonly readers: Readers;
   readonly debt: Debt;
+  /** The store's owner notes the dates. They are no part of the replicated state. */
+  readonly dates: RevisionDates = new RevisionDates();
   readonly #control: Control;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
@@ -348,7 +353,7 @@ export class Store {
   }
 
   #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: Writer): Applied {
-    const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#alarmed(operation);
+    const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#control.alarmAgainst(operation);
     if (invalid !== undefined) return refused(invalid);
     let response: Response;
     switch (operation.kind) {
@@ -382,14 +387,6 @@ export class Store {
       this.#markedKeysMin,
       this.#control,
     );
-  }
-
-  /** The alarm that forbids the operation, if any [E38]. */
-  #alarmed(operation: PutOperation | DeleteOperation | TxnOperation): StoreErrorCode | undefined {
-    const control = this.#control;
-    if (control.alarms.length === 0) return undefined;
-    if (control.hasAlarm('corrupt')) return 'corrupt';
-    return control.hasAlarm('no-space') && mayPut(operation) && !usesReserve(operation) ? 'no-space' : undefined;
   }
 
   /**
@@ -569,6 +566,11 @@ export class Store {
   /** Returns up to `changesMax` uncompacted changes of a key, newest first. */
   changesOf(key: Key, changesMax: number): readonly KeyChange[] {
     return changesOf(this.keyspace, this.#compactRevision, this.#control.rights.authors, key, changesMax);
+  }
+
+  /** Returns a view for the functions in browse/. Call its release() when done. */
+  browse(): BrowseView {
+    return new BrowseView(this.#platform, this, this.#control.rights);
   }
 
   #state(root: Node): FrozenState {

@@ -147,6 +147,7 @@ export class Replica implements NetworkInput {
       requests: this.#requests,
       counters: this.counters,
       time: this.time,
+      calendar: seams.calendar,
       watches: this.watches,
       work: this.#work,
       resultsMax,
@@ -474,10 +475,8 @@ export class Replica implements NetworkInput {
     }
     this.#duties.leaderChanged(leader, this.#nowTick);
     this.#storeDuties.roleChanged();
-    if (leader !== this.#leader) {
-      this.#leader = leader;
-      this.#owner.leaderChanged?.(leader);
-    }
+    if (leader !== this.#leader) this.#owner.leaderChanged?.(leader);
+    this.#leader = leader;
     if (leader === NO_MEMBER) return;
     this.counters.leaderChanges += 1;
     this.#leaderless.ended();
@@ -500,6 +499,7 @@ export class Replica implements NetworkInput {
         refuseNonsense(message.message);
         if (this.#storeDuties.overdue.holds(message.message)) break;
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
+        if (message.message.type === 'append') this.#applier.dates.leaderCommit = message.message.commit;
         if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
         break;
       case 'forward':

@@ -42,7 +42,7 @@ export interface Caller {
 }
 
 /** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
-export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'longQuery' | 'changesOf'>;
+export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse'>;
 
 type Done = (result: Result<Response>) => void;
 
@@ -81,7 +81,11 @@ export class UserDoor implements ServedDoor {
     this.#isOwner = caller === SYSTEM;
     this.#caller = caller === SYSTEM ? undefined : caller;
     this.header = door.header;
-    this.#store = judgedStore(door, (demand) => this.refusalOf(demand));
+    this.#store = judgedStore(
+      door,
+      (demand) => this.refusalOf(demand),
+      () => (this.#isLoginOver ? undefined : this.#author),
+    );
   }
 
   refusalOf(demand: Demand): AuthErrorCode | undefined {
@@ -263,7 +267,11 @@ function forbidden(): never {
 }
 
 /** Wraps the store with permission checks on methods that return keys or values. Metadata is readable by every user. */
-function judgedStore(door: ServedDoor, refusalOf: (demand: Demand) => AuthErrorCode | undefined): ServedStore {
+function judgedStore(
+  door: ServedDoor,
+  refusalOf: (demand: Demand) => AuthErrorCode | undefined,
+  author: () => Author | undefined,
+): ServedStore {
   const judged = <Answer>(demand: Demand, read: () => Answer): Answer | ErrorResponse => {
     const code = refusalOf(demand);
     return code === undefined ? read() : refused(code);
@@ -309,6 +317,7 @@ function judgedStore(door: ServedDoor, refusalOf: (demand: Demand) => AuthErrorC
     leasesDue: forbidden,
     get: (key) => readable(key, () => door.store().get(key)),
     changesOf: (key, changesMax) => readable(key, () => door.store().changesOf(key, changesMax)),
+    browse: () => door.store().browse().restrictTo(author()),
     range: (operation) => judged(operation, () => door.store().range(operation)),
     rangeInSlices: (operation) => judged(operation, () => door.store().rangeInSlices(operation)),
     walkRange: (operation) => judged(operation, () => door.store().walkRange(operation)),

@@ -49,6 +49,10 @@ export class Authors {
     this.#buffer = platform.allocate(0);
   }
 
+  get isEmpty(): boolean {
+    return this.#newest === undefined;
+  }
+
   /** Attributes all changes from `revision` onwards to `author`, until a later call names another author. */
   note(revision: number, author: Author | undefined): void {
     const user = author === undefined || author === SYSTEM ? NOBODY : author.user;

@@ -11,7 +11,7 @@ import { KeyRanges } from '../keyspace/key-ranges.js';
 import { slotRange } from '../keyspace/slots.js';
 import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
 import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
-import { hasOnlyMarkers, mayHaveMarkers, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
+import { hasOnlyMarkers, mayHaveMarkers, mirrorsAt, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
 export type OtherDemand =
@@ -78,6 +78,19 @@ export class Judge {
     if (author.revision < state.revision) return 'auth-old';
     if (user === undefined) return 'permission-denied';
     return user.roles.includes(ROOT) || this.#mayKeys(this.#rangesOf(user), demand) ? undefined : 'permission-denied';
+  }
+
+  /** Returns the keys that the author may read, or undefined for all keys. Markers of `once` count only if a permission names them. */
+  readableBy(author: Author | undefined): KeyRanges | undefined {
+    if (!this.#state.isEnabled || author === SYSTEM) return undefined;
+    const readable = new KeyRanges();
+    const user = author && this.#state.users.get(author.user);
+    if (user === undefined || this.refusalOf(author, { kind: 'user' }) !== undefined) return readable;
+    if (user.roles.includes(ROOT)) return undefined;
+    const { read } = this.#rangesOf(user);
+    readable.addAll(read);
+    if (this.#knowsRecipes) for (const mirror of mirrorsAt(this.#clusterVersion())) readable.addBelow(mirror, read);
+    return readable;
   }
 
   #mayKeys(ranges: Ranges, demand: Demand): boolean {

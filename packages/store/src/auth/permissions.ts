@@ -1,5 +1,6 @@
 /** A store's auth data: users and roles, the permission checker for them, and the author of each change. */
 
+import type { KeyRanges } from '../keyspace/key-ranges.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
@@ -34,6 +35,11 @@ export class Rights {
   /** Returns an error code if the request is denied, or undefined if it is allowed. */
   refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
     return this.#judge.refusalOf(author, demand);
+  }
+
+  /** See Judge.readableBy(). */
+  readableBy(author: Author | undefined): KeyRanges | undefined {
+    return this.#judge.readableBy(author);
   }
 
   /** Applies an auth change at the store's current `revision`. Returns an error code if the change is rejected. */

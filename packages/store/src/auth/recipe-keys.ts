@@ -19,13 +19,16 @@ const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
 const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
 const MARKERS = 'quorate/once/';
 
+/** Returns the prefixes below which a record belongs to the rest of its key. */
+export function mirrorsAt(clusterVersion: number): readonly Key[] {
+  return clusterVersion < QUEUE_KEYS_VERSION ? FIRST_MIRRORS : MIRRORS;
+}
+
 /** Returns the ranges to which all keys in `range` belong, or undefined unless these keys are records of one recipe. */
 export function ownersOf(range: KeyRange, clusterVersion: number): readonly KeyRange[] | undefined {
   const { key, rangeEnd } = range;
   if (key.startsWith(MARKERS)) return rangeEnd === undefined ? writtenRangesOf(key) : undefined;
-  const mirror = (clusterVersion < QUEUE_KEYS_VERSION ? FIRST_MIRRORS : MIRRORS).find((prefix) =>
-    isBelow(prefix, range),
-  );
+  const mirror = mirrorsAt(clusterVersion).find((prefix) => isBelow(prefix, range));
   return mirror === undefined
     ? undefined
     : [{ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) }];

@@ -6,16 +6,33 @@
 
 import { countBelow } from '../model/search.js';
 import type { Key, KeyRange } from '../model/types.js';
-import { endOf } from './cursor.js';
+import { EVERY_KEY_FROM, endOf } from './cursor.js';
 
 /** The keys in [from, end). */
-interface Interval {
+export interface Interval {
   readonly from: Key;
   readonly end: Key;
 }
 
 /** The end of a range without an upper bound. A key has one byte per character, so every key is less than this string. */
 const NO_END = '\u0100';
+
+/** Returns the interval of the keys that begin with `prefix`. */
+export function prefixInterval(prefix: Key): Interval {
+  let length = prefix.length;
+  while (prefix[length - 1] === '\xff') length--;
+  const end =
+    length === 0 ? NO_END : prefix.slice(0, length - 1) + String.fromCharCode(prefix.charCodeAt(length - 1) + 1);
+  return { from: prefix, end };
+}
+
+export function keyInterval(key: Key): Interval {
+  return { from: key, end: `${key}\0` };
+}
+
+export function keyRangeOf({ from, end }: Interval): KeyRange {
+  return { key: from, rangeEnd: end === NO_END ? EVERY_KEY_FROM : end };
+}
 
 export class KeyRanges {
   #intervals: Interval[] = [];
@@ -31,6 +48,24 @@ export class KeyRanges {
 
   addAll(other: KeyRanges): void {
     for (const interval of other.#intervals) this.#push(interval);
+  }
+
+  /** Adds every key that consists of `prefix` and a key of `other`. */
+  addBelow(prefix: Key, other: KeyRanges): void {
+    for (const { from, end } of other.#intervals) {
+      this.#push({ from: prefix + from, end: end === NO_END ? prefixInterval(prefix).end : prefix + end });
+    }
+  }
+
+  /** Returns the parts of an interval that are in the set, sorted. */
+  within({ from, end }: Interval): Interval[] {
+    this.#merge();
+    const intervals = this.#intervals;
+    const first = countBelow(intervals.length, (at) => (intervals[at] as Interval).end <= from);
+    const after = countBelow(intervals.length, (at) => (intervals[at] as Interval).from < end);
+    return intervals
+      .slice(first, after)
+      .map((part) => ({ from: part.from < from ? from : part.from, end: part.end < end ? part.end : end }));
   }
 
   has(key: Key): boolean {

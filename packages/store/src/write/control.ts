@@ -34,6 +34,7 @@ import {
   NO_LEASE,
   type Operation,
   type StoreErrorCode,
+  usesReserve,
 } from '../model/types.js';
 
 /** Maximum number of active alarms. Additional alarms are ignored. */
@@ -196,6 +197,13 @@ export class Control {
       default:
         return unreachable(action);
     }
+  }
+
+  /** The alarm that forbids the write, if any [E38]. */
+  alarmAgainst(operation: Exclude<Operation, { kind: 'range' }>): StoreErrorCode | undefined {
+    if (this.alarms.length === 0) return undefined;
+    if (this.hasAlarm('corrupt')) return 'corrupt';
+    return this.hasAlarm('no-space') && mayPut(operation) && !usesReserve(operation) ? 'no-space' : undefined;
   }
 
   hasAlarm(kind: AlarmKind): boolean {

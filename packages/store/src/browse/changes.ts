@@ -1,0 +1,147 @@
+/** Lists the revisions that changed a key or a prefix, and compares two revisions. */
+import { compareBytes } from '../bytes/bytes.js';
+import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import type { Key, KeyValue } from '../model/types.js';
+import { type Bounds, type BrowseView, BYTES_PER_WORK, type Sliced } from './view.js';
+
+/** Number of keys that a ChangedRevision names. */
+const NAMED_KEYS_MAX = 5;
+/** Work of finding a revision in the index of changes. */
+const LOOKUP_WORK = 2;
+
+export interface ChangedKey {
+  readonly key: Key;
+  readonly change: 'created' | 'changed' | 'deleted';
+  /** Length of the new value. */
+  readonly bytes: number;
+}
+
+export interface ChangedRevision {
+  readonly revision: number;
+  readonly user: string | undefined;
+  readonly dateMs: number | undefined;
+  /** Number of changes among the keys that were asked for. `keys` has the first few. */
+  readonly count: number;
+  readonly keys: readonly ChangedKey[];
+}
+
+export interface ChangesQuery extends Bounds {
+  /** The newest revision to list. */
+  readonly through: number;
+}
+
+export interface Changes {
+  /** Newest first. */
+  readonly revisions: readonly ChangedRevision[];
+  /** The `through` for the next call. */
+  readonly next: number | undefined;
+}
+
+/** Lists a key's changes. The oldest may be from before the last compaction, which keeps the version that was current. */
+export function* changesOfKey(view: BrowseView, key: Key, { through, limit }: ChangesQuery): Sliced<Changes> {
+  const { versions } = view.keyspace;
+  const revisions: ChangedRevision[] = [];
+  const { head } = view.walk(view.shown([keyInterval(key)]), 0);
+  let version = versions.visible(head, view.compactRevision);
+  for (; version !== NO_VERSION; version = versions.visibleBelow(version, view.compactRevision)) {
+    if (view.spend(1 / 4)) yield;
+    const revision = versions.modRevision(version);
+    // A transaction can change a key twice, and only its last change can be read.
+    if (revision > through || revision === revisions.at(-1)?.revision) continue;
+    if (revisions.length === limit) return { revisions, next: revision };
+    revisions.push(changedRevision(view, revision, 1, [changedKey(view, version)]));
+  }
+  return { revisions, next: undefined };
+}
+
+/** Lists the changes below a prefix since the last compaction. */
+export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery): Sliced<Changes> {
+  const { versions, changes } = view.keyspace;
+  const interval = prefixInterval(prefix);
+  const range = keyRangeOf(interval);
+  const shown = new KeyRanges(view.shown([interval]).map(keyRangeOf));
+  const revisions: ChangedRevision[] = [];
+  const newest = Math.min(query.through, view.revision);
+  for (let revision = newest; revision > Math.max(1, view.compactRevision); revision--) {
+    // The bound counts revisions and not work, because the work would reveal the number of changes to hidden keys.
+    if (revisions.length === query.limit || (newest - revision) * LOOKUP_WORK >= query.workMax) {
+      return { revisions, next: revision };
+    }
+    if (view.spend(LOOKUP_WORK)) yield;
+    const keys: ChangedKey[] = [];
+    let count = 0;
+    for (const cursor = changes.cursor(revision, range, revision); cursor.version !== NO_VERSION; cursor.next()) {
+      const { version } = cursor;
+      const isShown = versions.compareKey(version, prefix) >= 0 && shown.has(versions.key(version));
+      if (isShown && ++count <= NAMED_KEYS_MAX) keys.push(changedKey(view, version));
+      if (view.spend(1)) yield;
+    }
+    if (count > 0) revisions.push(changedRevision(view, revision, count, keys));
+  }
+  return { revisions, next: undefined };
+}
+
+function changedRevision(view: BrowseView, revision: number, count: number, keys: ChangedKey[]): ChangedRevision {
+  return { revision, user: view.userOf(revision), dateMs: view.dates.dateOf(revision), count, keys };
+}
+
+function changedKey({ keyspace: { record, versions } }: BrowseView, version: Version): ChangedKey {
+  record.read(version);
+  const change = isTombstone(version) ? 'deleted' : record.version === 1 ? 'created' : 'changed';
+  return { key: versions.key(version), change, bytes: record.valueLength };
+}
+
+export interface DifferenceQuery extends Bounds {
+  /** Sorted, without overlaps. */
+  readonly intervals: readonly Interval[];
+  /** The two revisions, in any order. */
+  readonly left: number;
+  readonly right: number;
+  /** The `next` of an earlier call, or ''. */
+  readonly from: Key;
+}
+
+/** A key whose value or lease differs. A side is undefined if the key did not exist. */
+export interface Difference {
+  readonly key: Key;
+  readonly left: KeyValue | undefined;
+  readonly right: KeyValue | undefined;
+}
+
+export interface Differences {
+  readonly differences: readonly Difference[];
+  readonly next: Key | undefined;
+}
+
+export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sliced<Differences> {
+  const { versions } = view.keyspace;
+  const older = Math.min(query.left, query.right);
+  const differences: Difference[] = [];
+  const walk = view.walk(view.shown(query.intervals, query.from), older);
+  while (walk.head !== NO_VERSION) {
+    if (view.spend(1 / 4)) yield;
+    if (versions.modRevision(walk.head) > older) {
+      const difference = yield* differenceOf(view, walk.head, query);
+      if (difference !== undefined && differences.length === query.limit) break;
+      if (difference !== undefined) differences.push(difference);
+    }
+    walk.next();
+    if (view.work >= query.workMax) break;
+  }
+  return { differences, next: walk.key };
+}
+
+function* differenceOf(view: BrowseView, head: Version, query: DifferenceQuery): Sliced<Difference | undefined> {
+  const leftVersion = yield* view.versionAt(head, query.left);
+  const rightVersion = yield* view.versionAt(head, query.right);
+  view.work += 1;
+  if (leftVersion === rightVersion) return undefined;
+  const left = leftVersion === NO_VERSION ? undefined : view.keyValue(leftVersion);
+  const right = rightVersion === NO_VERSION ? undefined : view.keyValue(rightVersion);
+  if (left !== undefined && left.lease === right?.lease && left.value.length === right.value.length) {
+    view.work += left.value.length / BYTES_PER_WORK;
+    if ((view.platform.compare ?? compareBytes)(left.value, right.value) === 0) return undefined;
+  }
+  return { key: view.keyspace.versions.key(head), left, right };
+}
