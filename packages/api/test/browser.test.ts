@@ -1,6 +1,6 @@
-/** Tests the client in a real browser, where a page makes cross-origin requests to a Quorate member. Skipped without Chromium. */
+/** Tests the client in a real browser, where a page makes cross-origin requests to a Quorate member. */
 import assert from 'node:assert/strict';
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -10,10 +10,11 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import { rolldown } from 'rolldown';
 
 const ENTRY = fileURLToPath(new URL('../../../server/dist/programs/browser.js', import.meta.url));
-const skip = spawnSync('chromium', ['--version']).status !== 0 && 'there is no chromium on PATH';
+const skip = skipWithout('chromium');
 
 /** Returns the page's script, which reports its results to the server that served the page. */
 function pageOf(endpoint: string): string {

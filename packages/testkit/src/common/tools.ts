@@ -13,6 +13,7 @@ export const TOOLS: string = fileURLToPath(new URL('../../../../../.tools', impo
 /** The program that the installer needs for each tool. */
 const INSTALLERS: Readonly<Record<string, string>> = {
   actionlint: 'micromamba',
+  chromium: 'apt-get',
   'docker-compose': 'micromamba',
   etcd: 'apt-get',
   etcdctl: 'apt-get',
