@@ -11,23 +11,25 @@ export async function loadSession(abort?: AbortSignal): Promise<void> {
   const response = await call('session', {}, abort);
   batch(() => {
     current.value = response;
-    needsLogin.value = response.needsLogin;
+    needsLogin.value = response.isLoginNeeded;
   });
 }
 
-export async function logIn(user: string, password: string): Promise<void> {
+export async function logIn(name: string, password: string): Promise<void> {
   token.value = undefined;
-  token.value = (await call('login', { user, password })).token;
+  token.value = (await call('login', { name, password })).token;
   await loadSession();
 }
 
 /** Forgets the token. Loading the page again also clears the user's data from memory. */
-export function logOut(): void {
+export async function logOut(): Promise<void> {
+  // The tab forgets the token even if the member cannot be reached.
+  await call('logout', {}, AbortSignal.timeout(2000)).catch(() => undefined);
   token.value = undefined;
   location.reload();
 }
 
 /** The address at which programs reach the cluster, for samples of code. */
 export function endpoint(): string {
-  return session.value?.endpoint ?? location.origin;
+  return location.origin;
 }

@@ -43,7 +43,7 @@ function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
 
 function Frame(): VNode {
   const entry = pages().find(({ name }) => name === route.value.page);
-  const member = session.value?.member;
+  const environment = session.value?.environment?.name;
   useEffect(() => {
     addEventListener('keydown', pressShortcut);
     return () => {
@@ -53,9 +53,9 @@ function Frame(): VNode {
     };
   }, []);
   useEffect(() => {
-    document.title = [entry?.title, member, 'Quorate'].filter(Boolean).join(' · ');
+    document.title = [entry?.title, environment, 'Quorate'].filter(Boolean).join(' · ');
     return dismissQuestion;
-  }, [entry, member]);
+  }, [entry, environment]);
   return (
     <div class="frame">
       <button

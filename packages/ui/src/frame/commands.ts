@@ -44,7 +44,7 @@ function settings(): Command[] {
     setting('Show local times', 'clock', () => (timeStyle.value = 'local')),
     setting('Show times in UTC', 'clock', () => (timeStyle.value = 'utc')),
     setting('Show keyboard shortcuts', 'keyboard', () => (overlay.value = 'help')),
-    ...(session.value?.user === undefined ? [] : [setting('Log out', 'logout', logOut)]),
+    ...(session.value?.loginBy === 'password' ? [setting('Log out', 'logout', logOut)] : []),
   ];
 }
 

@@ -107,5 +107,5 @@ const PAGES: readonly PageEntry[] = [
 ];
 
 export function pages(): readonly PageEntry[] {
-  return PAGES.filter(({ name }) => name !== 'playground' || session.value?.hasPlayground);
+  return PAGES.filter(({ name }) => name !== 'playground' || session.value?.isPlayground);
 }

@@ -82,12 +82,12 @@ export function Sidebar(): VNode {
           Shortcuts
         </Button>
         {user !== undefined && (
-          <>
-            <span class="sidebar-user">
-              <KeyText value={user} />
-            </span>
-            <Button kind="quiet" small icon="logout" label="Log out" onClick={logOut} />
-          </>
+          <span class="sidebar-user">
+            <KeyText value={user} />
+          </span>
+        )}
+        {session.value?.loginBy === 'password' && (
+          <Button kind="quiet" small icon="logout" label="Log out" onClick={logOut} />
         )}
       </div>
     </nav>

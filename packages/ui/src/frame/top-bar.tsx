@@ -5,17 +5,26 @@ import { connection, resume } from '../common/connection.js';
 import { formatAge } from '../common/format.js';
 import { href } from '../common/route.js';
 import { session } from '../common/session.js';
-import { Button, type Crumb, crumbs, Icon, Pill, Status } from '../kit/index.js';
+import { Button, type Crumb, crumbs, Icon, Pill, Status, type Tone } from '../kit/index.js';
+import type { NameColor } from '../protocol/session.js';
 import { overlay } from './overlay.js';
 import type { PageEntry } from './pages.js';
 import { PALETTE_KEYS } from './shortcuts.js';
+
+const TONES: Readonly<Record<NameColor, Tone>> = {
+  red: 'bad',
+  amber: 'warn',
+  green: 'ok',
+  blue: 'accent',
+  purple: 'past',
+};
 
 function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
   const steps: readonly Crumb[] = [...(page ? [{ label: page.title, href: href(page.name) }] : []), ...crumbs.value];
   return (
     <nav class="path" aria-label="Path">
       <span class="path-member" title="The member that serves this page">
-        {session.value?.member ?? location.host}
+        {location.host}
       </span>
       {steps.map(({ label, href: address }, at) => (
         <Fragment key={at}>
@@ -32,6 +41,7 @@ function State(): VNode {
 }
 
 export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNode {
+  const environment = session.value?.environment;
   return (
     <header class="top-bar">
       <span class="menu-button">
@@ -44,8 +54,9 @@ export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNod
           }}
         />
       </span>
+      {environment && <Pill tone={TONES[environment.color]}>{environment.name}</Pill>}
       <Path page={page} />
-      {session.value?.isReadOnly && <Pill title="The server refuses every change from this page.">Read-only</Pill>}
+      {session.value?.isReadOnly && <Pill title={session.value.readOnlyReason}>Read-only</Pill>}
       <State />
       <button
         type="button"
@@ -71,7 +82,7 @@ export function Disconnected(): VNode | null {
     <div class="disconnected warn">
       <Icon name="alert" />
       <p class="grow">
-        <strong role="alert">{session.value?.member ?? location.host} cannot be reached.</strong> What you see is{' '}
+        <strong role="alert">{location.host} cannot be reached.</strong> What you see is{' '}
         {formatAge(now.value - state.lastHeardAt)} old. The page keeps trying.
       </p>
       <Button small onClick={resume}>

@@ -25,7 +25,8 @@ export interface ButtonProps {
 export function Button(props: ButtonProps): VNode {
   const { children, kind, icon, label, small, writes, disabled, pressed, submit, onClick } = props;
   const [isBusy, setBusy] = useState(false);
-  const refusal = writes && session.value?.isReadOnly ? 'This page is read-only.' : disabled;
+  const refusal =
+    writes && session.value?.isReadOnly ? (session.value.readOnlyReason ?? 'This page is read-only.') : disabled;
   const reason = typeof refusal === 'string' ? refusal : undefined;
   const click = (event: Event): void => {
     if (refusal || isBusy) {

@@ -1,18 +1,4 @@
 /** All calls of the page, by name. */
+import type { SampleCalls, SessionCalls } from './session.js';
 
-export type Calls = {
-  session: {
-    request: object;
-    response: {
-      needsLogin: boolean;
-      isReadOnly: boolean;
-      user?: string;
-      member?: string;
-      version: string;
-      endpoint?: string;
-      hasPlayground: boolean;
-    };
-  };
-  login: { request: { user: string; password: string }; response: { token: string } };
-  stream: { request: object; message: object };
-};
+export type Calls = SessionCalls & SampleCalls;

@@ -1,0 +1,99 @@
+/**
+ * Runs tests of the web page in Chromium. All test files of this directory share one browser and two clusters, so each test uses keys,
+ * queues and users of its own. Members that a test kills are started again before the next.
+ *
+ *     browserTest('a key is shown', async ({ store, open }) => {
+ *       await store.kv.put('shown/a', 'b');
+ *       const page = await open('keys?prefix=shown/');
+ *       await page.getByRole('cell', { name: 'a' }).waitFor();
+ *     });
+ */
+import assert from 'node:assert/strict';
+import { after, type TestContext, test } from 'node:test';
+import type { ClientStore } from '@quorate/client';
+import type { ProcessMember } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
+import type { Browser, Page } from 'playwright-core';
+import { launch, openTab, type TabOptions } from './browser.js';
+import { type Mode, Site } from './site.js';
+
+export type { Page } from 'playwright-core';
+export { checkAccessibility, screenshot } from './browser.js';
+export { PASSWORD, type Site } from './site.js';
+
+export interface OpenOptions extends TabOptions {
+  /** The user who is logged in, in the secure mode. Default: root. With null, the page shows its login form. */
+  readonly user?: string | null;
+  /** The member that serves the page. Default: node1, or with `readOnly` node3. */
+  readonly member?: ProcessMember;
+  readonly readOnly?: boolean;
+}
+
+export interface Visit {
+  readonly t: TestContext;
+  /** Opens a whole address, for a test that starts its own server. */
+  readonly openUrl: (url: string, options?: TabOptions) => Promise<Page>;
+}
+
+export interface SiteVisit extends Visit {
+  readonly mode: Mode;
+  readonly site: Site;
+  /** A client with every permission. */
+  readonly store: ClientStore;
+  /** Opens a view, such as `keys?prefix=a/`, in a new tab. */
+  readonly open: (view: string, options?: OpenOptions) => Promise<Page>;
+}
+
+let browser: Promise<Browser> | undefined;
+const sites = new Map<Mode, Promise<Site>>();
+
+after(() =>
+  Promise.allSettled([
+    browser?.then((one) => one.close()),
+    ...[...sites.values()].map(async (one) => (await one).stop()),
+  ]),
+);
+
+/** Defines a test that needs the browser, but neither of the shared clusters. */
+export function tabTest(name: string, body: (visit: Visit) => Promise<void>): void {
+  test(name, { skip: skipWithout('chromium') }, async (t) => {
+    browser ??= launch();
+    const running = await browser;
+    const faults: string[] = [];
+    try {
+      await body({ t, openUrl: (url, options) => openTab(running, url, faults, options) });
+    } catch (error) {
+      for (const fault of faults) t.diagnostic(fault);
+      for (const page of running.contexts().flatMap((context) => context.pages())) {
+        const text = await page.innerText('body', { timeout: 2000 }).catch(String);
+        t.diagnostic(`${page.url()} shows: ${text.replaceAll(/\s+/g, ' ').slice(0, 2000)}`);
+      }
+      throw error;
+    } finally {
+      await Promise.all(running.contexts().map((context) => context.close()));
+    }
+    assert.deepEqual(faults, []);
+  });
+}
+
+/** Defines a test for each mode. */
+export function browserTest(
+  name: string,
+  body: (visit: SiteVisit) => Promise<void>,
+  modes: readonly Mode[] = ['plain', 'secure'],
+): void {
+  for (const mode of modes) {
+    tabTest(`${name} (${mode})`, async ({ t, openUrl }) => {
+      const starting = sites.get(mode) ?? Site.start(mode);
+      sites.set(mode, starting);
+      const site = await starting;
+      await site.mend();
+      const open = async (view: string, options: OpenOptions = {}): Promise<Page> => {
+        const { user = 'root', readOnly, member = site.cluster.member(readOnly ? 'node3' : 'node1') } = options;
+        const token = mode === 'secure' && user !== null ? await site.token(user) : undefined;
+        return openUrl(`${site.origin(member)}/ui/#/${view}`, { token, ...options });
+      };
+      await body({ t, mode, site, store: site.store, open, openUrl });
+    });
+  }
+}

@@ -1,0 +1,38 @@
+/** The calls that need no login. */
+import type { Nothing } from './common.js';
+
+export type NameColor = 'red' | 'amber' | 'green' | 'blue' | 'purple';
+
+export interface Session {
+  /** Quorate's version. */
+  readonly version: string;
+  /** The name of the environment, such as "production". */
+  readonly environment?: { readonly name: string; readonly color: NameColor };
+  /** A member's URL for code samples. Set only if the page's own origin is not such a URL. */
+  readonly endpoint?: string;
+  readonly isAuthEnabled: boolean;
+  /** True if all other calls fail until the visitor has logged in. */
+  readonly isLoginNeeded: boolean;
+  readonly user?: string;
+  /** The source of the identity. `host` is the program that serves the page. Only a `password` login has a logout. */
+  readonly loginBy?: 'password' | 'certificate' | 'host';
+  /** True if the visitor has every permission, as everybody has while authentication is disabled. */
+  readonly isRoot: boolean;
+  readonly isReadOnly: boolean;
+  /** A sentence that says why the page is read-only. */
+  readonly readOnlyReason?: string;
+  readonly isPlayground: boolean;
+  /** True if the call `sample-data` is served. */
+  readonly offersSample: boolean;
+}
+
+export type SessionCalls = {
+  session: { request: Nothing; response: Session };
+  login: { request: { readonly name: string; readonly password: string }; response: { readonly token: string } };
+  logout: { request: Nothing; response: Nothing };
+};
+
+/** Only `quorate dev` serves this call. The sample's keys begin with `shop/`. */
+export type SampleCalls = {
+  'sample-data': { request: Nothing; response: Nothing };
+};
