@@ -11,7 +11,9 @@ import { leaseCallsOf, type Wire } from './common/wire-backend.js';
 import { Renewals } from './renewals.js';
 import { WatchStreams } from './watch.js';
 
-const TXN = SERVICES['etcdserverpb.KV'].Txn;
+const { Put: PUT, Txn: TXN } = SERVICES['etcdserverpb.KV'];
+/** Neither Quorate nor etcd is meant to store a larger value. */
+const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The messages of a lost lease's abort reason. */
 const LOSSES = {
@@ -23,6 +25,7 @@ export class GrpcWire implements Wire {
   readonly name: string = `${hostname()}/${process.pid}`;
   readonly calls: Calls;
   readonly leases: LeaseKeeper;
+  readonly takesAnyValue: boolean;
   readonly #renewals: Renewals;
 
   constructor(config: ClientConfig) {
@@ -35,6 +38,7 @@ export class GrpcWire implements Wire {
     });
     this.calls = new Calls(config, this.leases);
     this.#renewals = new Renewals(this.calls);
+    this.takesAnyValue = config.settings.messageBytesMax > VALUE_BYTES_MAX;
   }
 
   call<Request, Response>(
@@ -43,8 +47,8 @@ export class GrpcWire implements Wire {
     options: CallOptions,
     onSend?: () => void,
   ): Promise<Response> {
-    // Only a transaction can contain messages that the application has built by hand.
-    if (method.path === TXN.path) checkRequest(request, TXN.request.name);
+    // Only a transaction, or the put that stands for one, can contain messages that the application has built by hand.
+    if (method.path === TXN.path || method.path === PUT.path) checkRequest(request, method.request.name);
     return this.calls.call(method, request, options, onSend);
   }
 

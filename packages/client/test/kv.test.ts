@@ -33,6 +33,28 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(await client.kv.get('nothing'), undefined);
     });
 
+    test('a put reports a new key alike for small and large values, with and without a time to live', async () => {
+      for (const options of kind === 'etcd' ? [{}] : [{}, { ttlMs: 60_000 }]) {
+        for (const value of ['', 'small', 'x'.repeat(5_000)]) {
+          await client.kv.delete('sized');
+          const first = await client.kv.put('sized', value, options);
+          assert.deepEqual(first, { revision: first.revision, created: true, previous: undefined });
+          const second = await client.kv.put('sized', value, options);
+          assert.deepEqual(second, { revision: first.revision + 1, created: false, previous: undefined });
+        }
+      }
+    });
+
+    test('a client that takes only small responses can overwrite a large value', async () => {
+      const modest = new Client({ endpoints: servers.endpoints, messageBytesMax: 1_000 });
+      try {
+        await client.kv.put('overwritten', 'x'.repeat(5_000));
+        assert.equal((await modest.kv.put('overwritten', 'small')).created, false);
+      } finally {
+        await modest.close();
+      }
+    });
+
     test('a result that the program keeps holds no more memory than twice its size', async () => {
       await client.kv.put('kept/1', 'x'.repeat(100));
       await client.kv.put('kept/2', 'y'.repeat(100));

@@ -29,10 +29,7 @@ describe('the terms of leases', () => {
   beforeEach(async () => {
     [ttlSeconds, renewalMs, puts, renewals, revocations] = [1, 0, [], [], 0];
     server = await answeringServer(async (method, request) => {
-      const { ID: id, success = [] } = request as {
-        readonly ID?: bigint;
-        readonly success?: readonly { readonly requestPut?: { readonly value: Uint8Array } }[];
-      };
+      const { ID: id, value = [] } = request as { readonly ID?: bigint; readonly value?: Uint8Array };
       if (method === 'LeaseGrant') return { ID: (lastId += 1n), TTL: ttlSeconds };
       if (method === 'LeaseKeepAlive') {
         renewals.push(id ?? 0n);
@@ -43,7 +40,7 @@ describe('the terms of leases', () => {
         revocations += 1;
         return undefined;
       }
-      for (const { requestPut } of success) if (requestPut) puts.push(Buffer.from(requestPut.value).toString());
+      if (method === 'Put') puts.push(Buffer.from(value).toString());
       return {};
     });
     client = new Client({ endpoints: [server.endpoint] });

@@ -16,12 +16,15 @@ import {
   type WatchSettings,
 } from '@quorate/api';
 import { type MessageInit, type Method, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
+import { countedPutOf, countedPutResultOf } from './counted-put.js';
 import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
 
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch'> {
+  /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
+  readonly takesAnyValue?: boolean;
   /** Makes a unary call. May call `onSend` before each attempt. */
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
@@ -62,6 +65,8 @@ export class WireBackend implements Backend {
   }
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
+    const put = this.#wire.takesAnyValue === true ? countedPutOf(request) : undefined;
+    if (put !== undefined) return countedPutResultOf(await this.#wire.call(KV.Put, put, options));
     return txnResultOf(await this.#wire.call(KV.Txn, request, options));
   }
 
