@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import type { Run, Store } from '@quorate/api';
 import type { MovableClock } from '@quorate/replica/test-store';
+import { waitUntil } from '@quorate/testkit/common/waiting';
 import { z } from 'zod';
 import { type Opened, STORES } from './stores.js';
 
@@ -173,6 +174,8 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       const work = async (): Promise<void> => {
         inside += 1;
         most = Math.max(most, inside);
+        // The first holder stays until a second one is inside, however slow the store is.
+        await waitUntil(() => most >= 2);
         await new Promise((resolve) => setTimeout(resolve, 5));
         inside -= 1;
       };

@@ -10,7 +10,7 @@ import { directDoor, type Member, type OpenOptions, open, QuorateError } from '.
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-halt-'));
 after(() => rmSync(root, { recursive: true, force: true }));
 
-const QUICK = { heartbeatMs: 20, electionMs: 100, peer: { listen: '127.0.0.1:0' } } as const;
+const QUICK = { heartbeatMs: 20, electionMs: 1_000, peer: { listen: '127.0.0.1:0' } } as const;
 
 function optionsOf(name: string): OpenOptions {
   return { ...QUICK, name, dir: mkdtempSync(path.join(root, 'member-')) };

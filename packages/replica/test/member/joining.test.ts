@@ -18,7 +18,7 @@ const LISTEN = '127.0.0.1:0';
 
 async function start(options: Partial<OpenOptions>): Promise<Member> {
   const dir = mkdtempSync(path.join(root, 'member-'));
-  const member = await open({ dir, peer: { listen: LISTEN }, heartbeatMs: 20, electionMs: 100, ...options });
+  const member = await open({ dir, peer: { listen: LISTEN }, heartbeatMs: 20, electionMs: 1_000, ...options });
   opened.push(member);
   return member;
 }

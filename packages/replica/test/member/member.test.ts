@@ -31,13 +31,14 @@ async function withMember<T>(options: OpenOptions, use: (member: Member) => Prom
 
 /** Members of one cluster in this process, each on a free port. */
 async function openCluster(size: number): Promise<Member[]> {
-  const quick = { heartbeatMs: 20, electionMs: 100 };
-  const first = await open({ ...quick, dir: folder(), name: 'node1', peer: { listen: '127.0.0.1:0' } });
+  // Requests fail after one election timeout without a leader, and a handover on a busy machine can take a second.
+  const timing = { heartbeatMs: 20, electionMs: 5_000 };
+  const first = await open({ ...timing, dir: folder(), name: 'node1', peer: { listen: '127.0.0.1:0' } });
   const members = [first];
   for (let n = 2; n <= size; n++) {
     members.push(
       await open({
-        ...quick,
+        ...timing,
         dir: folder(),
         name: `node${n}`,
         peer: { listen: '127.0.0.1:0' },
