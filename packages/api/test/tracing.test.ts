@@ -4,7 +4,7 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Backend, op } from '@quorate/api';
-import { withTracing } from '@quorate/api/store/traced';
+import { wrapped } from '@quorate/api/store/wrapped';
 import { testStore } from '@quorate/replica/test-store';
 import { STORES } from './stores.js';
 
@@ -44,7 +44,7 @@ test('a conditional put keeps its fast path, and is published', async (t) => {
   const result = { revision: 2, succeeded: true, results: [] };
   const backend: Partial<Backend> = { putIf: () => Promise.resolve(result) };
   const calls = listen(t, 'call');
-  assert.equal(await withTracing(backend as Backend).putIf?.('a', 0, 'secret', {}), result);
+  assert.equal(await wrapped(backend as Backend).putIf?.('a', 0, 'secret', {}), result);
   assert.deepEqual(calls, [{ operation: 'put', key: 'a', result: undefined }]);
 });
 

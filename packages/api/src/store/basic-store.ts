@@ -4,12 +4,11 @@ import type { Selecting } from '../arguments/selection.js';
 import { type Clock, pause } from '../common/clock.js';
 import { linked, onAbort } from '../common/signals.js';
 import type { Backend } from './backend.js';
-import { withClosedErrors } from './closed.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
-import { withTracing } from './traced.js';
 import { Txn } from './txn.js';
 import { StoreWatch, type StoreWatchOptions } from './watches.js';
+import { wrapped } from './wrapped.js';
 import { Writes } from './writes.js';
 
 /** Longest time in milliseconds that close() waits for running jobs, unless it is given a timeout. */
@@ -50,7 +49,7 @@ export class BasicStore {
 
   /** Subclasses can pass `kvOf` to supply an extended `kv`. */
   constructor(given: Backend, kvOf: (backend: Backend, writes: Writes) => Kv = (...parts) => new Kv(...parts)) {
-    const backend = withTracing(withClosedErrors(given));
+    const backend = wrapped(given);
     this.#backend = backend;
     this.leases = new Leases(backend.leases);
     this.#writes = new Writes(backend, this.leases);

@@ -15,7 +15,7 @@ import {
 } from '@quorate/api';
 import { CALL } from '@quorate/api/arguments/call-options';
 import { Dialect, isBytes, isDetached } from '@quorate/api/arguments/index';
-import { withTracing } from '@quorate/api/store/traced';
+import { wrapped } from '@quorate/api/store/wrapped';
 import type { Command, Response } from '@quorate/store';
 import { LIMITS } from '../member/arguments/calls.js';
 import { commandOf } from '../member/arguments/commands.js';
@@ -58,7 +58,7 @@ export class MemberKv extends Kv {
   readonly #backend: MemberBackend;
 
   constructor(backend: MemberBackend, writes: Writer) {
-    super(withTracing(backend), writes, DIALECT);
+    super(wrapped(backend), writes, DIALECT);
     this.#backend = backend;
   }
 

@@ -1,0 +1,75 @@
+/**
+ * Adds two things to every backend:
+ * - Its requests are published on the channel `quorate.call`. Without a subscriber, a request passes with one check.
+ * - A call that close() interrupts fails with `stopped` instead of `cancelled`, which then always means that the caller aborted the call.
+ */
+import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
+import type { CallOptions } from '../arguments/call-options.js';
+import { type Bytes, textOf } from '../arguments/values.js';
+import { STORE_CLOSED, StoreError } from '../common/errors.js';
+import { CALLS, type CallEvent } from '../common/tracing.js';
+import type { Backend } from './backend.js';
+
+function eventOf(operation: string, key: Bytes | undefined): CallEvent {
+  return { operation, key: typeof key === 'object' ? textOf(key) : key };
+}
+
+function rangeEventOf({ key, rangeEnd }: MessageInit<RangeRequest>): CallEvent {
+  return eventOf((rangeEnd?.length ?? 0) === 0 ? 'get' : 'range', key);
+}
+
+/** A put or a deletion travels as a transaction, so a transaction with one write is named for that write. */
+function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): CallEvent {
+  const [write, another] = [...success, ...failure].filter(({ requestRange }) => requestRange === undefined);
+  if (another !== undefined) return { operation: 'txn' };
+  if (write?.requestPut !== undefined) return eventOf('put', write.requestPut.key);
+  return write?.requestDeleteRange === undefined
+    ? { operation: 'txn' }
+    : eventOf('delete', write.requestDeleteRange.key);
+}
+
+/** The fast path of a put may decline, so its trace begins just after the put does. */
+function tracedPut<Result>(key: Bytes, result: Promise<Result> | undefined): Promise<Result> | undefined {
+  return result !== undefined && CALLS.isOn ? CALLS.run(eventOf('put', key), () => result) : result;
+}
+
+export function wrapped(backend: Backend): Backend {
+  const { clock, name, closed, leases } = backend;
+  const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
+  const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
+  /** `event` is false while nobody listens. */
+  const run = <Result>(event: CallEvent | false, call: CallOptions, send: () => Promise<Result>): Promise<Result> => {
+    const mapped = (): Promise<Result> =>
+      send().catch((error: unknown) => {
+        const isCancelled = error instanceof StoreError && error.kind === 'cancelled';
+        throw isCancelled && closed.aborted && call.signal?.aborted !== true ? STORE_CLOSED : error;
+      });
+    return event === false ? mapped() : CALLS.run(event, mapped);
+  };
+  return {
+    clock,
+    name,
+    closed,
+    random: () => backend.random(),
+    watch: (range, settings) => backend.watch(range, settings),
+    leases: {
+      grant: (ttlSeconds, call) => run({ operation: 'grant' }, call, () => leases.grant(ttlSeconds, call)),
+      revoke: (id, call) => run({ operation: 'revoke' }, call, () => leases.revoke(id, call)),
+      timeToLive: (id, call) => run({ operation: 'timeToLive' }, call, () => leases.timeToLive(id, call)),
+      list: (call) => run({ operation: 'list' }, call, () => leases.list(call)),
+      keepAliveOnce: (id, call) => run({ operation: 'keepAliveOnce' }, call, () => leases.keepAliveOnce(id, call)),
+    },
+    range: (request, call) => run(CALLS.isOn && rangeEventOf(request), call, () => backend.range(request, call)),
+    txn: (request, call) => run(CALLS.isOn && txnEventOf(request), call, () => backend.txn(request, call)),
+    compact: (revision, call) => run({ operation: 'compact' }, call, () => backend.compact(revision, call)),
+    ...(remove && {
+      delete: (range, call) => run(CALLS.isOn && eventOf('delete', range.key), call, () => remove(range, call)),
+    }),
+    // Only an embedded member has these three, and its close() cancels no call.
+    ...(get && {
+      get: (key, call) => (CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call)),
+    }),
+    ...(put && { put: (key, value, call) => tracedPut(key, put(key, value, call)) }),
+    ...(putIf && { putIf: (key, modRevision, value, call) => tracedPut(key, putIf(key, modRevision, value, call)) }),
+  };
+}
