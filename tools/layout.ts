@@ -30,7 +30,7 @@ const ORDER: Readonly<Record<string, string>> = {
   client: 'common arguments transport calls . browser',
   server: `runtime common config listen tls auth http-api
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
-    metrics run .`,
+    metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes cli .',
   cli: 'common connection cluster backup keys queue schedule users certificates migrate serve etcd-command sharing .',
   testkit: 'common contracts processes . servers',

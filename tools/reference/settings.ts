@@ -12,6 +12,7 @@ const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Member and cluster', /^$/],
   ['Storage', /STORE_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
   ['HTTP', /_HTTP_|^ROUTER_|^SERVICE_(KEY|VAL|MAX)_/],
+  ['Web page', /^QUORATE_UI/],
   ['TLS', /^QUORATE_TLS_/],
   ['Security between members', /_PEER_TLS_|_JOIN_TOKEN/],
   ['Users and rate limits', /_(ROOT|AUTH|PASSWORD|USER)_|_PER_SECOND/],

@@ -14,6 +14,7 @@ import {
   settings,
   VALUE_BYTES_CEILING,
 } from '@quorate/server/config/settings';
+import type { UiConfig } from '@quorate/server/config/ui-settings';
 import { type ListedMember, parseInitialCluster, type Url } from '@quorate/server/config/urls';
 import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '@quorate/server/etcd/common/settings';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
@@ -87,6 +88,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const authToken = readTokens(reader);
   const awaitDisk = readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk;
   const userLeasesMax = readVariable(reader, env, settings.userLeasesMax);
+  const page = readPage(reader, env);
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -98,6 +100,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const config: Config = {
     ...keyApiDefaults(),
     ...times,
+    ...page,
     serverAddress: client,
     advertiseAddress: advertisedClient(urls),
     raftStoreDir: dir,
@@ -137,6 +140,16 @@ function readTokens(reader: Reader): string {
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined) reader.errors.push(`--auth-token=${text}: allowed is ${kind.allowed}`);
   return text;
+}
+
+function readPage(reader: Reader, env: Environment): UiConfig {
+  const defaults = keyApiDefaults();
+  return {
+    ui: readVariable(reader, env, settings.ui),
+    uiName: readVariable(reader, env, settings.uiName),
+    uiColor: readVariable(reader, env, settings.uiColor) ?? defaults.uiColor,
+    uiFrameAncestors: readVariable(reader, env, settings.uiFrameAncestors) ?? defaults.uiFrameAncestors,
+  };
 }
 
 /** Reads a QUORATE_* variable for which etcd has no flag. */

@@ -63,6 +63,11 @@ export function basicOf(authorization: string): { readonly name: string; readonl
   return colon < 1 ? undefined : { name: pair.slice(0, colon), password: pair.slice(colon + 1) };
 }
 
+/** Leaves out the signature, which has more than one spelling. */
+function signedPartOf(token: string): string {
+  return token.slice(0, token.lastIndexOf('.'));
+}
+
 export class Callers {
   /** Returns true while the member gives way to a second cluster. The gates then admit no call for data. */
   isYielding: () => boolean = () => false;
@@ -73,6 +78,8 @@ export class Callers {
   readonly #failures = new FailedLogins();
   /** Cache of verified Basic headers: maps a header's digest to its user and password revision. */
   readonly #checked = new Map<string, { readonly user: string; readonly passwordRevision: number }>();
+  /** The signed parts of tokens whose users have logged out at this member. */
+  readonly #loggedOut = new Set<string>();
   readonly #salt = randomBytes(SALT_BYTES);
 
   /** Tokens name the cluster that `clusterId` returns. Throws if the keys for JSON Web Tokens cannot be used. */
@@ -116,6 +123,7 @@ export class Callers {
       return isPresent ? { ...known, revision: undefined } : 'unchecked';
     }
     const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
+    if (this.#loggedOut.size > 0 && this.#loggedOut.has(signedPartOf(token))) return 'invalid';
     if (this.#jwt !== undefined) {
       const claims = this.#jwt.read(token);
       return claims === undefined ? 'invalid' : { user: nameOf(claims.username), revision: claims.revision };
@@ -124,6 +132,20 @@ export class Callers {
     if (user === undefined) return 'invalid';
     const { tokenKey, users } = auth;
     return { user, revision: undefined, passwordRevision: users.get(user)?.passwordRevision, tokenKey };
+  }
+
+  /** Whether a token is still valid. Unlike identify(), this check does not count as a use of the token. */
+  isLive(authorization: string): boolean {
+    const token = authorization.replace(BEARER, '');
+    if (this.#loggedOut.has(signedPartOf(token))) return false;
+    return (this.#jwt ? this.#jwt.read(token) : this.#tokens.userOf(this.#rights().auth, token, false)) !== undefined;
+  }
+
+  /** Makes this member refuse a valid token until its next start. Other members accept the token until it expires. */
+  logOut(authorization: string): void {
+    const [oldest = ''] = this.#loggedOut;
+    if (this.#loggedOut.size >= CHECKED_MAX) this.#loggedOut.delete(oldest);
+    this.#loggedOut.add(signedPartOf(authorization.replace(BEARER, '')));
   }
 
   /** Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. */
@@ -149,6 +171,8 @@ export class Callers {
     if (verdict.outcome !== 'ok') return verdict;
     const { auth } = this.#rights();
     const token = this.#jwt === undefined ? this.#tokens.issue(auth, user) : this.#jwt.issue(name, auth.revision);
+    // Two JSON Web Tokens that a user gets within one second are equal.
+    if (token !== undefined) this.#loggedOut.delete(signedPartOf(token));
     return { outcome: 'ok', token };
   }
 

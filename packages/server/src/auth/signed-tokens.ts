@@ -59,8 +59,8 @@ export class SignedTokens {
     return `${text}.${signature(auth.tokenKey, text).toString('base64url')}`;
   }
 
-  /** Returns the token's user, or undefined if the token is invalid or expired. */
-  userOf(auth: AuthState, token: string): string | undefined {
+  /** Returns the token's user, or undefined if the token is invalid or expired. A check with `isUse` extends the token's life. */
+  userOf(auth: AuthState, token: string, isUse = true): string | undefined {
     if (auth.tokenKey !== this.#key) {
       // Clear the token cache only if the signing key's bytes have changed. Loading a snapshot creates a new key object with the same
       // bytes.
@@ -76,7 +76,7 @@ export class SignedTokens {
       this.#known.delete(token);
       return undefined;
     }
-    known.usedMs = Math.max(known.usedMs, nowMs);
+    if (isUse) known.usedMs = Math.max(known.usedMs, nowMs);
     return known.user;
   }
 

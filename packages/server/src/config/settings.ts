@@ -7,6 +7,7 @@ import { type AuthConfig, authSettings } from './auth-settings.js';
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 import { type TlsConfig, tlsSettings } from './tls-settings.js';
+import { type UiConfig, uiSettings } from './ui-settings.js';
 
 export type { Setting } from './setting.js';
 
@@ -30,7 +31,7 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */
-export interface Config extends TlsConfig, AuthConfig {
+export interface Config extends TlsConfig, AuthConfig, UiConfig {
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -255,6 +256,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   ...tlsSettings,
   ...authSettings,
+  ...uiSettings,
   logLevel: setting(
     'QUORATE_LOG_LEVEL',
     choice('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),

@@ -42,7 +42,7 @@ const KV: Descriptions<Kv> = {
   execute: ({ operation }) => operation,
 };
 
-const CLUSTER: Descriptions<Cluster> = {
+export const CLUSTER_CHANGES: Descriptions<Cluster> = {
   status: undefined,
   members: undefined,
   join: (request) => request,
@@ -66,7 +66,7 @@ export function noting(kv: Kv, cluster: Cluster, note: Note): readonly [Kv, Clus
     ]);
     return Object.fromEntries(methods) as Api;
   };
-  return [wrap(kv, KV), wrap(cluster, CLUSTER)];
+  return [wrap(kv, KV), wrap(cluster, CLUSTER_CHANGES)];
 }
 
 /** Serves a request, and records it. `serve` must use handlers whose APIs come from noting(). */

@@ -55,6 +55,8 @@ export interface HttpServerOptions {
    * `Expect: 100-continue` itself.
    */
   readonly gateway?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
+  /** Like `gateway`, but called before the checks of `Origin` and `Host`, because the web page has stricter ones. */
+  readonly page?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
   /** Called with the result of every request. The status is 0 if the client disconnected before the response. */
   readonly observe?: (method: string, path: string, status: number, seconds: number) => void;
   readonly onForeign?: ForeignListener | undefined;
@@ -238,6 +240,7 @@ export class HttpServer implements ConnectionsOwner {
     incoming.url = originForm(incoming.url ?? '/');
     const entrance = this.#entrances.get(incoming.socket);
     const isServed = entrance?.serves?.(incoming.url) ?? true;
+    if (isServed && this.#options.page?.(incoming, outgoing) === true) return;
     const answer = isServed ? this.#earlyAnswers.find(incoming, outgoing) : entrance?.refusal;
     if (answer !== undefined) this.#answer(incoming, outgoing, answer);
     else if (this.#options.gateway?.(incoming, outgoing) !== true) {

@@ -1,11 +1,10 @@
 /** Enables authentication at a cluster's first start, or warns that strangers can reach a port that asks for nothing. */
-import { isIP } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Member } from '@quorate/replica';
 import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
 import { declareRoot } from '@quorate/replica/embedded/declared-auth';
 import { errorFields } from '../common/error-fields.js';
-import { parseAddress } from '../config/address.js';
+import { isLoopback } from '../config/address.js';
 import { declaresRoot } from '../config/root-relations.js';
 import type { Config } from '../config/settings.js';
 import type { Log } from './log.js';
@@ -51,9 +50,4 @@ function warnIfOpen({ addresses, requireCertificates }: ClientPorts, log: Log): 
   if (open.length === 0) return;
   const advice = 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/operating/security.md), or listen on localhost';
   log.warn({ addresses: open, advice }, 'anybody who reaches this port can read and write all keys');
-}
-
-function isLoopback(address: string): boolean {
-  const { host = '' } = parseAddress(address) ?? {};
-  return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
 }

@@ -27,6 +27,7 @@ import { auditedForeign } from '../http-api/audited.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
 import { Metrics } from '../metrics/metrics.js';
+import { PageRoute } from '../ui/server-route.js';
 import { foundersOf, writeBootstrapList } from './bootstrap-list.js';
 import type { EtcdOptions } from './etcd-options.js';
 import { joinCluster } from './join.js';
@@ -156,17 +157,14 @@ async function startWith(
     onFault,
   });
   metrics.addCalls(etcd);
+  const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
+  const page = new PageRoute({ config, users, member: () => opened.member, addresses, api, onFault });
   const http = new HttpServer(api, {
-    bodyBytesMax: config.bodyBytesMax,
-    requestTimeoutMs: config.requestTimeoutMs,
-    writeTimeoutMs: config.raftTimeoutMs,
-    requestsMax: config.requestsMax,
-    connectionsMax: config.connectionsMax,
-    origins: config.origins,
-    hosts: config.hosts,
+    ...httpSettings(config),
     tls: tls.http,
     http2: (socket, head) => etcd.accept(socket, head),
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
+    page: (incoming, outgoing) => page.take(incoming, outgoing),
     observe,
     onForeign: users.audit && auditedForeign(users.audit),
     onFault,
@@ -184,14 +182,19 @@ async function startWith(
   const { member } = opened;
   api.attach(member, recordedFounders(config, member));
   etcd.attach(member);
-  becomeReady(member, config, { api, tls, users, log }, etcdOptions);
+  becomeReady(member, config, { api, tls, users, log }, addresses);
   const access = { security: tls.calls, token: config.joinToken };
   const second = watchForSecondCluster(member, config, { api, tls, callers, access, log });
   metrics.addCluster(second);
   void member.stopped.then(() => tls.close());
-  const server = new Server(config, log, { api, http, etcd, second, users }, member, formatAddress(taken));
+  const server = new Server(config, log, { api, http, etcd, page, second, users }, member, formatAddress(taken));
   accesses.set(server, access);
   return server;
+}
+
+function httpSettings(config: Config): HttpServerOptions {
+  const { bodyBytesMax, requestTimeoutMs, raftTimeoutMs, requestsMax, connectionsMax, origins, hosts } = config;
+  return { bodyBytesMax, requestTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
 }
 
 /** The parts of a server that exist before its member. */
@@ -206,11 +209,10 @@ function becomeReady(
   member: Member,
   config: Config,
   { api, tls, users, log }: Parts & { readonly users: ServerUsers },
-  etcdOptions: EtcdOptions | undefined,
+  addresses: readonly string[],
 ): void {
   const gate = users.callers.gateOf(member.door as ServedDoor);
   api.health.awaitsAuth = () => gate.awaitsAuth;
-  const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
   const secured = secureStart(member, config, { gate, addresses, requireCertificates }, log);
   void secured.then(() => warnIfPeerPortIsOpen(member, config, tls, log));
@@ -313,6 +315,7 @@ interface Interfaces {
   readonly api: HttpApi;
   readonly http: HttpServer;
   readonly etcd: EtcdEndpoint;
+  readonly page: PageRoute;
   readonly second: SecondClusterWatch;
   readonly users: ServerUsers;
 }
@@ -352,8 +355,9 @@ class Server implements RunningServer {
     const startedAtMs = performance.now();
     const timeoutMs = this.#config.shutdownTimeoutMs;
     const leftMs = (): number => Math.max(0, timeoutMs - (performance.now() - startedAtMs));
-    const { api, http, etcd, second, users } = this.#interfaces;
+    const { api, http, etcd, page, second, users } = this.#interfaces;
     second.close();
+    page.close();
     api.beginStop();
     // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are open.
     const etcdClosed = etcd.close(timeoutMs / 2);

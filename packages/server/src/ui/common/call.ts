@@ -1,0 +1,97 @@
+/**
+ * The definition of a call of the web page. Each area exports a Table of calls that read(), write() and stream() have made.
+ *
+ * A call reaches the member only through its context, which has the visitor's permissions. Only the context of a write() can change
+ * anything, and each such change gets a line in the audit log.
+ */
+import type { Store } from '@quorate/api';
+import type { Shape } from '@quorate/api/arguments/index';
+import type { Cluster, UserDoor } from '@quorate/replica';
+import type { Demand } from '@quorate/store';
+import { checks } from './arguments.js';
+
+export interface BareContext {
+  /** Aborted when the call is over: answered, abandoned by the visitor, timed out, or no longer permitted. */
+  readonly signal: AbortSignal;
+}
+
+export interface CallContext extends BareContext {
+  /**
+   * The visitor's door. Unlike a plain UserDoor, it also judges watches and leases. Call store() again after each `await`, because
+   * permissions may change. rights() has all users and their password hashes, so call demand() before you reveal a part of it.
+   */
+  readonly door: UserDoor;
+  /** The recipes' API over `door`. It is closed when the call is over. */
+  readonly store: Store;
+  readonly cluster: Cluster;
+  /** Undefined while authentication is disabled, and for a visitor who acts as the member's owner. */
+  readonly user: string | undefined;
+  /** Whether the page refuses this visitor's writes. */
+  readonly isReadOnly: boolean;
+  /** Throws unless the visitor has the permission. */
+  readonly demand: (demand: Demand) => void;
+  /** Hashes a new password. Rejects if the password is too short. */
+  readonly hashPassword: (password: string) => Promise<string>;
+}
+
+export interface CallSettings {
+  /** The least that the visitor must be. Default: `user`. */
+  readonly needs?: 'nobody' | 'user' | 'root';
+  /**
+   * Default: `data`, for which the member first catches up with its leader, so that door.store() is current. A `status` call also runs
+   * without a leader. Its door refuses keys while the member serves no clients.
+   */
+  readonly purpose?: 'data' | 'status';
+  /** Marks a call that works for many turns, such as a search. Such calls wait for each other. */
+  readonly isSlow?: boolean;
+}
+
+/**
+ * Sends one message of a stream, and resolves when there is room for the next. Never rejects: after the stream's end, it does nothing.
+ */
+export type Send<Message> = (message: Message) => Promise<void>;
+
+export interface Call<Response = unknown, Message = unknown, Context = CallContext> extends CallSettings {
+  readonly kind: 'read' | 'write' | 'stream';
+  /** Checks the arguments, and runs the call. */
+  readonly run: (body: unknown, context: Context, send: Send<Message>) => Promise<Response>;
+}
+
+export type AnyTable<Context = CallContext> = Readonly<Record<string, Call<unknown, unknown, Context>>>;
+
+/** The implementation of an area's calls, as its file in the page's `protocol/` declares them. */
+export type Table<Calls, Context = CallContext> = {
+  readonly [Name in keyof Calls]: Calls[Name] extends { message: infer Message }
+    ? Call<void, Message, Context>
+    : Call<Calls[Name] extends { response: infer Response } ? Response : never, never, Context>;
+};
+
+type Run<Arguments, Context, Response> = (given: Arguments, context: Context) => Response | Promise<Response>;
+
+export function read<Arguments extends object, Response, Context = CallContext>(
+  shape: Shape<Arguments>,
+  run: Run<Arguments, Context, Response>,
+  settings: CallSettings = {},
+): Call<Response, never, Context> {
+  const check = checks.record(shape);
+  return { ...settings, kind: 'read', run: async (body, context) => await run(check('', body), context) };
+}
+
+/** A call that may change something. A read-only page refuses it. */
+export function write<Arguments extends object, Response, Context = CallContext>(
+  shape: Shape<Arguments>,
+  run: Run<Arguments, Context, Response>,
+  settings: CallSettings = {},
+): Call<Response, never, Context> {
+  return { ...read(shape, run, settings), kind: 'write' };
+}
+
+/** A call that sends server-sent events until `run` settles. It has no timeout, so `run` must end when the signal is aborted. */
+export function stream<Arguments extends object, Message, Context = CallContext>(
+  shape: Shape<Arguments>,
+  run: (given: Arguments, context: Context, send: Send<Message>) => Promise<void>,
+  settings: CallSettings = {},
+): Call<void, Message, Context> {
+  const check = checks.record(shape);
+  return { ...settings, kind: 'stream', run: async (body, context, send) => await run(check('', body), context, send) };
+}

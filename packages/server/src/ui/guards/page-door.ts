@@ -1,0 +1,119 @@
+/**
+ * The door of one call. It adds to a UserDoor all that etcd's services check themselves, so that a call of the page cannot forget it:
+ * the gate, the permissions for watches and leases, and the audit log. It also enforces read-only mode.
+ */
+import { type Caller, type Result, type ServedDoor, UserDoor } from '@quorate/replica';
+import { failure } from '@quorate/replica/core/common/failure';
+import type { LongListener } from '@quorate/replica/core/requests/requests';
+import { storeError } from '@quorate/replica/member/key-value';
+import type { ServedStore } from '@quorate/replica/member/user-door';
+import type { Command, Demand, Response, SYSTEM, Watcher, WatchOptions, WatchSink } from '@quorate/store';
+import type { Release } from '../../auth/audit.js';
+import { CallError } from '../common/errors.js';
+import type { Trail } from './trail.js';
+
+export interface DoorRules {
+  readonly mayWrite: boolean;
+  /** Whether the member serves keys to clients. */
+  isOpen(): boolean;
+  readonly trail: Trail | undefined;
+  /** Ends the call, because a watch has lost its permission. */
+  fail(error: Error): void;
+}
+
+export const NO_WRITES: CallError = new CallError(403, 'read-only', 'this call may not change anything');
+const AUDIT_FULL = failure('busy', 'rejected', 'the audit log has no room for this change');
+
+export class PageDoor extends UserDoor {
+  readonly #rules: DoorRules;
+
+  constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined, rules: DoorRules) {
+    super(door, caller);
+    this.#rules = rules;
+  }
+
+  /** Throws unless the caller has the permission. */
+  demand(demand: Demand): void {
+    const code = this.refusalOf(demand);
+    if (code !== undefined) throw storeError({ kind: 'error', code });
+  }
+
+  override execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
+    const { mayWrite, trail } = this.#rules;
+    if (!mayWrite) throw NO_WRITES;
+    this.#checkGate();
+    if (trail === undefined) {
+      super.execute(command, done, long);
+      return;
+    }
+    const run = (release: Release | undefined): void => {
+      const finish = (result: Result<Response>): void => {
+        release?.();
+        if (result.ok) trail.executed(command, result.value);
+        else trail.failed(command, result.message, result.outcome === 'unknown');
+      };
+      const whole = (result: Result<Response>): void => {
+        finish(result);
+        done(result);
+      };
+      const sliced: LongListener = (answer, resultsMax) => {
+        finish({ ok: true, value: answer.response });
+        long?.(answer, resultsMax);
+      };
+      try {
+        if (release === undefined) whole(AUDIT_FULL);
+        else super.execute(command, whole, long && sliced);
+      } catch (error) {
+        release?.();
+        throw error;
+      }
+    };
+    const room = trail.reserve(command);
+    if (room instanceof Promise) room.then(run).catch((error: Error) => this.#rules.fail(error));
+    else run(room);
+  }
+
+  override put(): never {
+    throw new Error('a call of the web page writes with execute(), which the audit log can describe');
+  }
+
+  override snapshot(): never {
+    throw new Error('the web page serves no backups');
+  }
+
+  override store(): ServedStore {
+    this.#checkGate();
+    const store = super.store();
+    if (!this.rights().auth.isEnabled) return store;
+    const leases: Pick<ServedStore, 'leases' | 'leaseKeys'> = {
+      leases: () => store.leases().filter(({ lease }) => this.refusalOf({ kind: 'lease-keys', lease }) === undefined),
+      leaseKeys: (lease) => {
+        this.demand({ kind: 'lease-keys', lease });
+        return store.leaseKeys(lease);
+      },
+    };
+    return Object.assign(Object.create(store) as ServedStore, leases);
+  }
+
+  override watch(options: WatchOptions, sink: WatchSink): Watcher {
+    const demand = { kind: 'watch', key: options.key, rangeEnd: options.rangeEnd } as const;
+    this.#checkGate();
+    this.demand(demand);
+    return super.watch(options, {
+      events: (events, revision) => {
+        if (this.stillMay(demand)) return sink.events(events, revision);
+        this.#rules.fail(storeError({ kind: 'error', code: 'permission-denied' }));
+        return false;
+      },
+      prepare: (events) => sink.prepare?.(events) ?? false,
+      isFull: (isRetry) => sink.isFull?.(isRetry) ?? false,
+      caughtUp: (revision) => sink.caughtUp?.(revision),
+      compacted: (revision) => sink.compacted(revision),
+    });
+  }
+
+  #checkGate(): void {
+    if (!this.#rules.isOpen())
+      throw new CallError(503, 'no-leader', 'this member serves no keys yet: /readyz says why');
+  }
+}

@@ -1,0 +1,91 @@
+/** Writes one call's lines to the audit log: each change as the member executed it, and a refusal. */
+import { StoreError } from '@quorate/api';
+import type { Command, Operation, Response, TxnOperation } from '@quorate/store';
+import type { Audit, AuditEntry, Release } from '../../auth/audit.js';
+import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
+import { textOf } from '../../auth/callers.js';
+
+export class Trail {
+  /** The caller's name, once it is known. */
+  user: string | undefined;
+  /** Whether a change of this call has been refused and recorded. */
+  hasRefusal = false;
+  readonly #audit: Audit;
+  readonly #address: string;
+  readonly #call: string;
+
+  constructor(audit: Audit, address: string, name: string) {
+    this.#audit = audit;
+    this.#address = address;
+    this.#call = `ui/${name}`;
+  }
+
+  record(
+    outcome: string,
+    change?: object,
+    isRefusal = false,
+    result?: Pick<AuditEntry, 'revision' | 'succeeded'>,
+  ): void {
+    const about = (isRefusal ? brieflyAbout : aboutOf)(fieldsOf(change));
+    const who = { user: this.user, address: this.#address };
+    this.hasRefusal ||= isRefusal;
+    this.#audit.record({ ...who, call: this.#call, about, outcome: outcome.slice(0, TEXT_MAX), ...result }, isRefusal);
+  }
+
+  /** Records a change of the membership. */
+  async around<Value>(change: object, work: Promise<Value>): Promise<Value> {
+    try {
+      const value = await work;
+      this.record('ok', change);
+      return value;
+    } catch (error) {
+      this.record((error as Error).message, change, error instanceof StoreError && error.outcome !== 'unknown');
+      throw error;
+    }
+  }
+
+  /** Reserves room for the line of a command. Undefined means that the command must not run. */
+  reserve({ operation }: Command): Release | Promise<Release | undefined> | undefined {
+    const fields = fieldsOf(described(operation));
+    return fields === undefined || this.#audit.reserve === undefined ? () => {} : this.#audit.reserve(fields, 0);
+  }
+
+  executed({ operation }: Command, response: Response): void {
+    const result = {
+      ...('revision' in response && { revision: response.revision }),
+      ...(response.kind === 'txn' && { succeeded: response.succeeded }),
+    };
+    if (response.kind === 'error') this.record(response.code, described(operation), true);
+    else this.record('ok', described(operation, response), false, result);
+  }
+
+  failed({ operation }: Command, message: string, mayHaveRun: boolean): void {
+    this.record(message, described(operation), !mayHaveRun);
+  }
+}
+
+const bytesOf = (key: string | undefined): Buffer => Buffer.from(key ?? '', 'latin1');
+
+/** Gives an operation the field names of etcd's requests, so that one search of the log finds the changes of every client. */
+function described(operation: Command['operation'], response?: Response): object {
+  if (operation.kind === 'txn') return branchesOf(operation, response);
+  const { key, rangeEnd, user, role, type, update, ...rest } = operation as Partial<
+    Record<'key' | 'rangeEnd' | 'user' | 'role' | 'type', string> & { update: object }
+  >;
+  const names = { user: textOf(user ?? ''), role: textOf(role ?? '') };
+  return { ...rest, ...update, ...names, key: bytesOf(key), rangeEnd: bytesOf(rangeEnd), permType: type };
+}
+
+/** With a response, only the branch that ran. */
+function branchesOf({ success, failure }: TxnOperation, response: Response | undefined): object {
+  const ran = response?.kind === 'txn' ? response : undefined;
+  const step = (operation: Operation, index: number): object => {
+    if (operation.kind === 'range') return {};
+    const field = { put: 'requestPut', delete: 'requestDeleteRange', txn: 'requestTxn' }[operation.kind];
+    return { [field]: described(operation, ran?.responses[index]) };
+  };
+  return {
+    success: ran?.succeeded === false ? [] : success.map(step),
+    failure: ran?.succeeded === true ? [] : failure.map(step),
+  };
+}

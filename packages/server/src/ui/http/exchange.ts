@@ -1,0 +1,193 @@
+/** One request for a call, and its response: JSON, an error, or server-sent events. */
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
+import { onAbort } from '@quorate/api';
+import { GatheredBytes } from '../../listen/gathered-bytes.js';
+import { CallError, callErrorOf, invalid } from '../common/errors.js';
+
+/** Interval at which a stream's visitor is judged again and gets a comment, which keeps proxies from closing the stream. */
+const HEARTBEAT_MS = 5_000;
+/** Longest time for which the visitor may leave a response unread, or go on sending a request that has been answered. */
+const STALLED_MS = 30_000;
+/** Most bytes of a stream that may wait for the visitor. Only a call that does not wait for send() can reach this limit. */
+const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
+
+const HEADERS = {
+  'cache-control': 'no-store',
+  'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
+  'cross-origin-resource-policy': 'same-origin',
+  'x-content-type-options': 'nosniff',
+} as const;
+
+/** `no-transform` and `x-accel-buffering` keep compressing middleware and nginx from holding events back. */
+const STREAM_HEADERS = {
+  ...HEADERS,
+  'cache-control': 'no-store, no-transform',
+  connection: 'close',
+  'content-type': 'text/event-stream',
+  'x-accel-buffering': 'no',
+} as const;
+
+const OVER = new CallError(503, 'cancelled', 'the call is over');
+const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
+
+export class Exchange {
+  readonly incoming: IncomingMessage;
+  /** Resolves when the response has been sent, or the connection has closed. */
+  readonly closed: Promise<void>;
+  /** The error with which the exchange has ended. */
+  error: CallError | undefined;
+  /** True once a write has begun. An interruption then leaves its outcome unknown. */
+  isWriting = false;
+  readonly #outgoing: ServerResponse;
+  readonly #onFault: (error: unknown) => void;
+  readonly #over = new AbortController();
+  #deadline: NodeJS.Timeout;
+  #drained: Promise<void> | undefined;
+
+  constructor(
+    incoming: IncomingMessage,
+    outgoing: ServerResponse,
+    timeoutMs: number,
+    onFault: (error: unknown) => void,
+  ) {
+    this.incoming = incoming;
+    this.#outgoing = outgoing;
+    this.#onFault = onFault;
+    const late = (): void => this.interrupt(504, 'timeout', `the call took longer than ${timeoutMs} ms`);
+    this.#deadline = setTimeout(late, timeoutMs).unref();
+    // A member's port allows half-closed connections, so a closed tab shows only as the end of the socket's input.
+    const { socket } = incoming;
+    const left = (): void => void (this.isWriting || outgoing.destroy());
+    socket.once('end', left);
+    this.closed = new Promise((resolve) => {
+      const close = (): void => {
+        socket.off('end', left);
+        clearTimeout(this.#deadline);
+        this.#over.abort(OVER);
+        resolve();
+      };
+      if (socket.destroyed) close();
+      else outgoing.once('close', close);
+    });
+  }
+
+  /** Aborted when nothing more can be sent. */
+  get signal(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  /** Reads the body as JSON. */
+  async body(bytesMax: number): Promise<unknown> {
+    const { incoming } = this;
+    // A body parser of the application has read the body already.
+    const parsed: unknown = incoming.readableEnded ? (incoming as { body?: unknown }).body : await this.#read(bytesMax);
+    if (typeof parsed !== 'string' && !Buffer.isBuffer(parsed)) return parsed ?? {};
+    try {
+      return parsed.length === 0 ? {} : JSON.parse(parsed.toString());
+    } catch {
+      throw invalid('the body is not JSON');
+    }
+  }
+
+  #read(bytesMax: number): Promise<Buffer> {
+    const { incoming } = this;
+    return new Promise((resolve, reject) => {
+      const body = new GatheredBytes();
+      const tooLarge = (): void =>
+        reject(new CallError(413, 'request-too-large', `the request is longer than ${bytesMax} bytes`));
+      if (Number(incoming.headers['content-length']) > bytesMax) return tooLarge();
+      const gather = (chunk: Buffer): void => (body.length + chunk.length > bytesMax ? tooLarge() : body.push(chunk));
+      incoming.on('data', gather).once('end', () => resolve(body.take()));
+      onAbort(this.signal, () => {
+        incoming.off('data', gather);
+        reject(OVER);
+      });
+    });
+  }
+
+  respond(value: unknown): void {
+    this.#finish(200, JSON.stringify(value ?? {}));
+  }
+
+  /** Ends the exchange with an error, unless it has ended already. */
+  fail(cause: unknown): void {
+    if (this.signal.aborted) return;
+    const error = callErrorOf(cause) ?? INTERNAL;
+    if (error === INTERNAL) this.#onFault(cause);
+    this.error = error;
+    const body = JSON.stringify(error.body);
+    const { retryAfterMs } = error.extras;
+    if (this.#outgoing.headersSent) this.#end(`event: error\ndata: ${body}\n\n`);
+    else this.#finish(error.status, body, retryAfterMs ? { 'retry-after': `${Math.ceil(retryAfterMs / 1000)}` } : {});
+  }
+
+  /** Ends the exchange while its call still runs. */
+  interrupt(status: number, code: string, message: string): void {
+    this.fail(new CallError(status, code, message, this.isWriting ? { outcome: 'unknown' } : {}));
+  }
+
+  /** Sends the whole response: server-sent events. `judge` throws if the visitor may receive no more. */
+  async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, judge: () => void): Promise<void> {
+    clearTimeout(this.#deadline);
+    const send = (text: string): Promise<void> => {
+      try {
+        if (!this.signal.aborted) judge();
+      } catch (error) {
+        this.fail(error);
+      }
+      return this.signal.aborted ? Promise.resolve() : this.#write(text);
+    };
+    const heartbeat = setInterval(() => void send(':\n\n'), HEARTBEAT_MS).unref();
+    onAbort(this.signal, () => clearInterval(heartbeat));
+    const running = run(send);
+    // The head waits for one turn, so that wrong arguments get their status.
+    const head = setImmediate(() => void send(':\n\n'));
+    await running.finally(() => clearImmediate(head));
+    await send(':\n\n');
+    if (!this.signal.aborted) this.#end('');
+  }
+
+  #write(text: string): Promise<void> {
+    const outgoing = this.#outgoing;
+    if (!outgoing.headersSent) outgoing.writeHead(200, STREAM_HEADERS);
+    if (outgoing.writableLength > UNSENT_BYTES_MAX) outgoing.destroy();
+    else if (outgoing.write(text)) return Promise.resolve();
+    this.#drained ??= new Promise((resolve) => {
+      const stalled = setTimeout(() => outgoing.destroy(), STALLED_MS).unref();
+      const done = (): void => {
+        clearTimeout(stalled);
+        this.#drained = undefined;
+        resolve();
+      };
+      const stop = onAbort(this.signal, done);
+      outgoing.once('drain', () => {
+        stop();
+        done();
+      });
+    });
+    return this.#drained;
+  }
+
+  #finish(status: number, body: string, headers: OutgoingHttpHeaders = {}): void {
+    if (this.signal.aborted) return;
+    const content = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+    this.#outgoing.writeHead(status, { ...HEADERS, ...content, ...headers });
+    this.#end(body);
+  }
+
+  #end(text: string): void {
+    this.#outgoing.end(text);
+    clearTimeout(this.#deadline);
+    this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();
+    this.#over.abort(this.error ?? OVER);
+  }
+}
+
+/** Closes the connection if the request's body is still arriving long after the response. node:http would discard it for ever. */
+export function limitRest(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  outgoing.once('finish', () => {
+    if (incoming.complete) return;
+    const timer = setTimeout(() => void (incoming.complete || incoming.socket.destroy()), STALLED_MS).unref();
+    incoming.once('close', () => clearTimeout(timer));
+  });
+}

@@ -1,0 +1,139 @@
+/**
+ * Serves the web page under any path: its files, and its calls below `api/1/`. A member's port, an application's router, `quorate ui` and
+ * the playground all use this handler. They differ in the Responder that executes the calls.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ForeignListener } from '../../listen/early-responses.js';
+import { hostOf, OwnHosts } from '../../listen/own-hosts.js';
+import type { AnyTable, BareContext, Call } from '../common/call.js';
+import { CallError } from '../common/errors.js';
+import { Exchange, limitRest } from './exchange.js';
+import { sendFile, sendText } from './files.js';
+import { foreignReason } from './origin.js';
+
+const CALLS = '/api/1/';
+const TIMEOUT_MS = 30_000;
+const KIBIBYTE = 1024;
+
+/** The longest request of each kind of call. A write has room for etcd's largest value in base64. */
+export const BODY_BYTES_MAX: Readonly<Record<Call['kind'], number>> = {
+  read: 256 * KIBIBYTE,
+  stream: 256 * KIBIBYTE,
+  write: 4096 * KIBIBYTE,
+};
+
+/** Executes a call and responds, or throws. */
+export type Responder = (name: string, exchange: Exchange) => Promise<void>;
+
+export interface PageHandlerOptions {
+  readonly responder: Responder;
+  /** Origins that may show the page in a frame. Default: none. */
+  readonly frameAncestors?: readonly string[] | undefined;
+  /** The host names that are served without TLS. Default: IP addresses and local names. */
+  readonly hosts?: OwnHosts;
+  /** The name of the setting that lists further host names, for the error. */
+  readonly hostsSetting?: string;
+  /** The longest time for a call that is no stream, in milliseconds. Default: 30,000. */
+  readonly timeoutMs?: number;
+  readonly onForeign?: ForeignListener | undefined;
+  readonly onFault: (error: unknown) => void;
+}
+
+export class PageHandler {
+  readonly #options: PageHandlerOptions;
+  readonly #hosts: OwnHosts;
+  readonly #exchanges = new Set<Exchange>();
+  #isClosed = false;
+
+  constructor(options: PageHandlerOptions) {
+    this.#options = options;
+    this.#hosts = options.hosts ?? new OwnHosts(undefined, () => []);
+  }
+
+  /** `base` is the path under which the page is served, without a final slash. `url` must begin with it. */
+  handle(incoming: IncomingMessage, outgoing: ServerResponse, base: string, url: string = incoming.url ?? ''): void {
+    const { frameAncestors = [], hostsSetting, onForeign, onFault } = this.#options;
+    const [path = ''] = url.slice(base.length).split('?', 1);
+    const { host = '' } = incoming.headers;
+    limitRest(incoming, outgoing);
+    // DNS rebinding makes another site's page same-origin, and shows only in the Host header. With TLS, the certificate prevents it.
+    if (!('encrypted' in incoming.socket) && !this.#hosts.has(hostOf(host.toLowerCase()))) {
+      onForeign?.(incoming, 'Host', host);
+      const advice = hostsSetting === undefined ? '' : `: ${hostsSetting} does not list it`;
+      sendText(outgoing, 421, `this server is not known as ${JSON.stringify(host.slice(0, 253))}${advice}`);
+    } else if (path === '') {
+      // The page's addresses are relative. So is this one, because a proxy may have removed a part of the path.
+      sendText(outgoing, 302, 'Found', { location: `./${base.slice(base.lastIndexOf('/') + 1)}/` });
+    } else if (path.startsWith(CALLS)) void this.#call(path.slice(CALLS.length), incoming, outgoing);
+    else {
+      sendFile(incoming, outgoing, path.slice(1) || 'index.html', frameAncestors).catch((error: unknown) => {
+        onFault(error);
+        outgoing.destroy();
+      });
+    }
+  }
+
+  /** Ends the streams and reads, and refuses further calls. Writes in progress may finish. */
+  close(): void {
+    this.#isClosed = true;
+    for (const exchange of this.#exchanges) if (!exchange.isWriting) exchange.fail(STOPPING);
+  }
+
+  async #call(name: string, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+    const { responder, timeoutMs = TIMEOUT_MS, onForeign, onFault } = this.#options;
+    const exchange = new Exchange(incoming, outgoing, timeoutMs, onFault);
+    this.#exchanges.add(exchange);
+    void exchange.closed.then(() => this.#exchanges.delete(exchange));
+    try {
+      const reason = foreignReason(incoming.headers);
+      if (reason !== undefined) {
+        onForeign?.(incoming, 'Origin', incoming.headers.origin ?? '');
+        throw new CallError(403, 'foreign-origin', reason);
+      }
+      if (incoming.method !== 'POST') {
+        outgoing.setHeader('allow', 'POST');
+        throw new CallError(405, 'method-not-allowed', 'a call is a POST');
+      }
+      if (this.#isClosed) {
+        outgoing.setHeader('connection', 'close');
+        throw STOPPING;
+      }
+      await responder(name, exchange);
+    } catch (error) {
+      exchange.fail(error);
+    }
+  }
+}
+
+const STOPPING = new CallError(503, 'stopped', 'this server is stopping');
+
+/** Runs a call with its arguments, and responds. `judge` throws if the visitor may no longer get a response. */
+export async function execute<Context>(
+  call: Call<unknown, unknown, Context>,
+  body: unknown,
+  context: Context,
+  exchange: Exchange,
+  judge: () => void = () => {},
+): Promise<void> {
+  exchange.signal.throwIfAborted();
+  exchange.isWriting = call.kind === 'write';
+  if (call.kind === 'stream') {
+    await exchange.stream(async (send) => {
+      await call.run(body, context, (message) => send(`data: ${JSON.stringify(message)}\n\n`));
+    }, judge);
+    return;
+  }
+  const response = await call.run(body, context, async () => {});
+  // A write is not judged again, because it may have ended its own caller's login.
+  if (call.kind === 'read') judge();
+  exchange.respond(response);
+}
+
+/** Adds calls that need no member, such as the playground's. Everybody who reaches the handler may call them. */
+export function withOwnCalls(table: AnyTable<BareContext>, others: Responder): Responder {
+  return async (name, exchange) => {
+    const call = Object.hasOwn(table, name) ? table[name] : undefined;
+    if (call === undefined) await others(name, exchange);
+    else await execute(call, await exchange.body(BODY_BYTES_MAX[call.kind]), { signal: exchange.signal }, exchange);
+  };
+}

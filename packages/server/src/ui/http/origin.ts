@@ -1,0 +1,24 @@
+/**
+ * Keeps other web pages from calling. Browsers send client certificates and an application's cookies by themselves, so a request must
+ * prove that it comes from the page:
+ * - It has the header `quorate-ui`. Another origin can add a header only after a preflight, which is never granted.
+ * - The browser's own account of the request's origin, if there is one, names this origin. Another port is another origin.
+ *
+ * QUORATE_HTTP_ORIGINS opens the key API and etcd's API to other origins, but not these calls.
+ */
+import type { IncomingHttpHeaders } from 'node:http';
+
+/** Returns the reason why the request does not count as the page's own, or undefined. */
+export function foreignReason(headers: IncomingHttpHeaders): string | undefined {
+  const { origin, host = '', 'sec-fetch-site': site } = headers;
+  // Sec-Fetch-Site stays right behind a proxy that changes the Host header. Browsers send it only over HTTPS and to loopback.
+  const isOwn = site === undefined ? origin === undefined || isOriginOf(host, origin) : site === 'same-origin';
+  if (!isOwn) return 'a page of another origin may not call the web page';
+  return headers['quorate-ui'] === '1' ? undefined : 'a call needs the header quorate-ui: 1';
+}
+
+function isOriginOf(host: string, origin: string): boolean {
+  const [, scheme, authority] = /^(https?):\/\/(.+)$/.exec(origin.toLowerCase()) ?? [];
+  const defaultPort = scheme === 'https' ? /:443$/ : /:80$/;
+  return authority?.replace(defaultPort, '') === host.toLowerCase().replace(defaultPort, '');
+}

@@ -1,0 +1,168 @@
+/**
+ * Executes the page's calls on a member. Each call takes the steps of any other client's request:
+ *
+ *     rate limits -> ClientGate -> identify the visitor -> read-only? -> a free slot -> the body -> the call -> judge the visitor again
+ */
+import type { IncomingMessage } from 'node:http';
+import { directDoor, type Member, type ServedDoor } from '@quorate/replica';
+import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
+import { settler } from '@quorate/replica/member/interface/member-errors';
+import type { Session } from '@quorate/ui/protocol/session';
+import type { Audit } from '../auth/audit.js';
+import type { Callers } from '../auth/callers.js';
+import type { RequestLimits } from '../auth/request-limits.js';
+import type { AnyTable, Call } from './common/call.js';
+import { CallError, callErrorOf } from './common/errors.js';
+import { contextOf } from './guards/context.js';
+import { type DoorRules, PageDoor } from './guards/page-door.js';
+import { Queue, Slots } from './guards/slots.js';
+import { Trail } from './guards/trail.js';
+import { Visitor } from './guards/visitor.js';
+import type { Exchange } from './http/exchange.js';
+import { BODY_BYTES_MAX, execute } from './http/handler.js';
+import { catchUp, type SessionContext } from './session.js';
+import { CALLS } from './tables.js';
+
+/** The longest request of a call that needs no login. */
+const OPEN_BODY_BYTES_MAX = 8 * 1024;
+const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
+
+/** The host's decision about one request. */
+export interface Access {
+  /** A sentence that says why writes are refused. Undefined allows them. */
+  readonly readOnlyReason: string | undefined;
+  /** Whether the visitor has every permission without a login. */
+  readonly isOwner?: boolean;
+}
+
+export interface MemberCallsOptions {
+  /** Returns the member, or undefined until it is open. */
+  readonly member: () => Pick<Member, 'door' | 'cluster'> | undefined;
+  readonly callers: Callers;
+  /** May throw a CallError to refuse the request. */
+  readonly access: (incoming: IncomingMessage) => Access | Promise<Access>;
+  readonly audit?: Audit | undefined;
+  readonly requestLimits?: RequestLimits | undefined;
+  readonly environment?: Session['environment'] | undefined;
+  /** Calls besides those of every member. */
+  readonly calls?: AnyTable | undefined;
+}
+
+/** One call in progress. */
+interface Visit {
+  readonly call: Call<unknown, unknown, SessionContext>;
+  readonly exchange: Exchange;
+  readonly visitor: Visitor;
+  readonly access: Access;
+  readonly trail: Trail | undefined;
+}
+
+export class MemberCalls {
+  readonly #options: MemberCallsOptions;
+  readonly #calls: typeof CALLS;
+  readonly #slots: Readonly<Record<Call['kind'], Slots>> = {
+    read: new Slots('reads', 32, 128),
+    write: new Slots('writes', 8, 16),
+    stream: new Slots('streams', 16, 64),
+  };
+  readonly #slow = new Queue();
+
+  constructor(options: MemberCallsOptions) {
+    this.#options = options;
+    this.#calls = new Map([...CALLS, ...Object.entries(options.calls ?? {})]);
+  }
+
+  readonly respond = async (name: string, exchange: Exchange): Promise<void> => {
+    const { callers, audit } = this.#options;
+    const access = await this.#options.access(exchange.incoming);
+    const call = this.#calls.get(name);
+    if (call === undefined)
+      throw new CallError(404, 'unknown-call', `there is no call ${JSON.stringify(name.slice(0, 100))}`);
+    const visitor = new Visitor(exchange.incoming, callers, access.isOwner === true);
+    const trail = audit && new Trail(audit, visitor.address, name);
+    await this.#admit({ call, exchange, visitor, access, trail }).catch((error: unknown) => exchange.fail(error));
+    const { error } = exchange;
+    if (error !== undefined && DENIED.has(error.status) && trail?.hasRefusal === false) {
+      trail.user = visitor.user;
+      trail.record(error.message, undefined, true);
+    }
+  };
+
+  async #admit(visit: Visit): Promise<void> {
+    const { call, exchange, visitor, access } = visit;
+    const { callers, requestLimits } = this.#options;
+    const member = this.#options.member();
+    if (member === undefined)
+      throw new CallError(503, 'starting', 'this member is starting, or looking for its cluster');
+    const door = directDoor(member.door) as ServedDoor;
+    const waitMs = requestLimits?.refuseFor(visitor.credentials, visitor.address);
+    if (waitMs !== undefined) {
+      visitor.identify(door);
+      throw new CallError(429, 'too-many-requests', 'too many requests', { retryAfterMs: Math.ceil(waitMs) });
+    }
+    const gate = callers.gateOf(door);
+    await new Promise((resolve, reject) => gate.pass(call.purpose ?? 'data', settler(resolve, reject)));
+    // A refusal is not sent at once, because this member may lack a recent user or password.
+    if (!visitor.identify(door) && visitor.hasCredentials && door.hasLeader()) await catchUp(door);
+    const isKnown = visitor.identify(door);
+    if (visit.trail !== undefined) visit.trail.user = visitor.user;
+    const run = (body: unknown): Promise<void> => this.#run(visit, body, { door, gate, cluster: member.cluster });
+    // A call without a login takes no slot, so that strangers cannot use them up.
+    if (call.needs === 'nobody') return await run(await exchange.body(OPEN_BODY_BYTES_MAX));
+    if (!isKnown) throw visitor.refusal;
+    if (call.kind === 'write' && access.readOnlyReason !== undefined) {
+      throw new CallError(403, 'read-only', access.readOnlyReason);
+    }
+    const caller = visitor.user ?? visitor.address.slice(0, visitor.address.lastIndexOf(':'));
+    await this.#slots[call.kind].during(caller, async () => {
+      const body = await exchange.body(BODY_BYTES_MAX[call.kind]);
+      await (call.isSlow === true ? this.#slow.during(exchange.signal, () => run(body)) : run(body));
+      // An unread response occupies memory, so it keeps its slot.
+      await exchange.closed;
+    });
+  }
+
+  async #run(
+    { call, exchange, visitor, access, trail }: Visit,
+    body: unknown,
+    member: Pick<Member, 'cluster'> & { readonly door: ServedDoor; readonly gate: ClientGate },
+  ): Promise<void> {
+    const { callers, environment } = this.#options;
+    const { readOnlyReason } = access;
+    const isReadOnly = readOnlyReason !== undefined;
+    const rules: DoorRules = {
+      mayWrite: call.kind === 'write' && !isReadOnly,
+      isOpen: () => member.gate.isOpen,
+      trail,
+      fail: (error) => exchange.fail(error),
+    };
+    const door = new PageDoor(member.door, visitor.caller, rules);
+    const { isOwner, user } = visitor;
+    const { signal } = exchange;
+    const facts = {
+      ...(environment && { environment }),
+      ...(isReadOnly && { readOnlyReason }),
+      offersSample: this.#calls.has('sample-data'),
+    };
+    const context = Object.assign(
+      contextOf({ door, rules, cluster: member.cluster, isOwner, callers, signal, user, isReadOnly }),
+      { visitor, callers, trail, facts },
+    );
+    const judge = (): void => {
+      if (call.needs !== 'nobody') visitor.judgeAgain();
+      if (call.needs === 'root') door.demand({ kind: 'root' });
+    };
+    const stop = member.door.onStop(() => exchange.interrupt(503, 'stopped', 'this member has stopped'));
+    try {
+      if (call.purpose !== 'status') await catchUp(door);
+      judge();
+      await execute(call, body, context, exchange, judge);
+    } catch (error) {
+      // The page shows its login form if the cause of a refusal is the end of the login.
+      if (callErrorOf(error)?.code === 'permission-denied') visitor.judgeAgain();
+      throw error;
+    } finally {
+      stop();
+    }
+  }
+}

@@ -1,0 +1,47 @@
+/** Connects the web page to a server's settings, users and member. */
+import type { Member } from '@quorate/replica';
+import { isLoopback } from '../config/address.js';
+import type { Config } from '../config/settings.js';
+import { auditedForeign } from '../http-api/audited.js';
+import { OwnHosts } from '../listen/own-hosts.js';
+import type { RequestHandler } from '../listen/types.js';
+import { PageHandler } from './http/handler.js';
+import { MemberCalls, type MemberCallsOptions } from './member-calls.js';
+
+export interface ServerPageParts {
+  readonly config: Config;
+  readonly users: Pick<MemberCallsOptions, 'callers' | 'audit' | 'requestLimits'>;
+  readonly member: () => Member | undefined;
+  /** The host:port of each listener for clients. */
+  readonly addresses: readonly string[];
+  readonly api: Pick<RequestHandler, 'advertisedAddresses'>;
+  readonly onFault: (error: unknown) => void;
+}
+
+const BY_SETTING = 'this page is read-only: QUORATE_UI is read-only';
+const BY_DEFAULT =
+  'this page is read-only, because other machines can reach it without a login: enable authentication, or set QUORATE_UI=on';
+
+export function serverPage({ config, users, member, addresses, api, onFault }: ServerPageParts): PageHandler {
+  const { ui, uiName, uiColor } = config;
+  const isLocal = addresses.every(isLoopback);
+  const readOnlyReason = (): string | undefined => {
+    if (ui === 'read-only') return BY_SETTING;
+    return ui === 'on' || isLocal || users.callers.isNeeded ? undefined : BY_DEFAULT;
+  };
+  const calls = new MemberCalls({
+    ...users,
+    member,
+    access: () => ({ readOnlyReason: readOnlyReason() }),
+    environment: uiName === undefined ? undefined : { name: uiName, color: uiColor },
+  });
+  return new PageHandler({
+    responder: calls.respond,
+    frameAncestors: config.uiFrameAncestors,
+    hosts: new OwnHosts(config.hosts, () => api.advertisedAddresses()),
+    hostsSetting: 'QUORATE_HTTP_HOSTS',
+    timeoutMs: config.requestTimeoutMs,
+    onForeign: users.audit && auditedForeign(users.audit),
+    onFault,
+  });
+}

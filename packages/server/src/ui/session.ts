@@ -1,0 +1,102 @@
+/** The calls that need no login: who the visitor is, and logging in and out. */
+import type { ServedDoor } from '@quorate/replica';
+import { settler } from '@quorate/replica/member/interface/member-errors';
+import { ROOT } from '@quorate/store';
+import type { Session, SessionCalls } from '@quorate/ui/protocol/session';
+import { type Callers, nameOf } from '../auth/callers.js';
+import { QUORATE_VERSION } from '../common/version.js';
+import { checks } from './common/arguments.js';
+import { type CallContext, read, type Table } from './common/call.js';
+import { CallError, invalid } from './common/errors.js';
+import type { Trail } from './guards/trail.js';
+import type { Visitor } from './guards/visitor.js';
+
+export interface SessionContext extends CallContext {
+  readonly visitor: Visitor;
+  readonly callers: Callers;
+  readonly trail: Trail | undefined;
+  readonly facts: Pick<Session, 'environment' | 'readOnlyReason' | 'offersSample'>;
+}
+
+const FOR_ANYBODY = { needs: 'nobody', purpose: 'status' } as const;
+
+/** An error does not repeat the value, which may be a password. */
+function secret(name: string, value: unknown): string {
+  if (typeof value === 'string') return value;
+  throw invalid(`${name} is no string`);
+}
+
+export const SESSION_CALLS: Table<SessionCalls, SessionContext> = {
+  session: read({}, (_, context: SessionContext) => sessionOf(context), FOR_ANYBODY),
+  login: read({ name: checks.name, password: secret }, logIn, FOR_ANYBODY),
+  logout: read(
+    {},
+    (_, { visitor, callers, trail }: SessionContext) => {
+      const { authorization } = visitor.credentials;
+      if (visitor.user === undefined || authorization === undefined) return {};
+      callers.logOut(authorization);
+      trail?.record('ok');
+      return {};
+    },
+    FOR_ANYBODY,
+  ),
+};
+
+function sessionOf({ door, cluster, visitor, callers, isReadOnly, facts }: SessionContext): Session {
+  const isLoginNeeded = door.refusalOf({ kind: 'user' }) !== undefined;
+  const user = isLoginNeeded ? undefined : visitor.user;
+  const loginBy = visitor.credentials.authorization === undefined ? 'certificate' : 'password';
+  return {
+    version: QUORATE_VERSION,
+    ...facts,
+    isAuthEnabled: callers.isNeeded,
+    isLoginNeeded,
+    ...(!isLoginNeeded && { member: cluster.status().name }),
+    ...(user !== undefined && { user, loginBy }),
+    ...(visitor.isOwner && { loginBy: 'host' }),
+    isRoot: door.refusalOf({ kind: 'root' }) === undefined,
+    isReadOnly,
+    isPlayground: false,
+  };
+}
+
+export function catchUp(door: Pick<ServedDoor, 'read'>): Promise<undefined> {
+  return new Promise((resolve, reject) => door.read('linearizable', settler(resolve, reject)));
+}
+
+/** As in etcd's API here, only an administrator logs in without a leader, on the users that this member knows. */
+async function logIn(
+  { name, password }: SessionCalls['login']['request'],
+  { door, visitor, callers, trail, signal }: SessionContext,
+): Promise<SessionCalls['login']['response']> {
+  let behind: unknown;
+  await catchUp(door).catch((error: unknown) => {
+    const isAdministrator = door.rights().auth.users.get(nameOf(name))?.roles.includes(ROOT) === true;
+    if (!isAdministrator || (error as { readonly code?: string }).code !== 'no-leader') throw error;
+    behind = error;
+  });
+  const login = await callers.login(name, password, visitor.address, () => !signal.aborted);
+  if (login.outcome === 'disabled') throw invalid('authentication is not enabled');
+  // An unknown name is not logged, because it may be a password in the wrong field.
+  const about = callers.hasUser(name) ? { name } : undefined;
+  if (login.outcome === 'ok') {
+    if (login.token === undefined)
+      throw invalid('this member has no key to sign tokens: QUORATE_AUTH_TOKEN lacks priv-key');
+    trail?.record('ok', about);
+    return { token: login.token };
+  }
+  const error =
+    login.outcome === 'wait'
+      ? new CallError(
+          429,
+          'too-many-requests',
+          `too many failed logins, try again in ${Math.ceil(login.waitMs / 1000)} s`,
+          {
+            retryAfterMs: login.waitMs,
+          },
+        )
+      : new CallError(401, 'login-failed', 'the user name or the password is wrong');
+  trail?.record(error.message, about, true);
+  // The password may be newer than this member's state.
+  throw behind ?? error;
+}

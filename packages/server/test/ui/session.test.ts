@@ -1,0 +1,38 @@
+/** Logging in to the web page and out of it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { runPage } from '@quorate/testkit/servers/page-calls';
+import { QUORATE_VERSION } from '../../src/index.js';
+
+test('without users, the session has every permission and names the environment', async (t) => {
+  const { page } = await runPage(t, { env: { QUORATE_UI_NAME: 'production', QUORATE_UI_COLOR: 'red' } });
+  assert.deepEqual(await page.call('session'), {
+    version: QUORATE_VERSION,
+    environment: { name: 'production', color: 'red' },
+    member: 'debug',
+    isAuthEnabled: false,
+    isLoginNeeded: false,
+    isRoot: true,
+    isReadOnly: false,
+    isPlayground: false,
+    offersSample: false,
+  });
+  assert.equal(await page.outcome('login', { name: 'root', password: 'any' }), '400 invalid-argument');
+});
+
+test('a login lasts until the logout, also for another spelling of the token', async (t) => {
+  const { page } = await runPage(t, { users: { zoë: {} } });
+  const anonymous = await page.call('session');
+  assert.deepEqual([anonymous.isLoginNeeded, anonymous.isRoot, anonymous.member], [true, false, undefined]);
+  assert.equal(await page.outcome('login', { name: 'zoë', password: 'wrong' }), '401 login-failed');
+  const other = await page.logIn('zoë');
+  const { token } = await page.call('login', { name: 'zoë', password: PASSWORD });
+  const zoe = page.with({ authorization: `Bearer ${token}` });
+  const { user, loginBy, isRoot } = await zoe.call('session');
+  assert.deepEqual({ user, loginBy, isRoot }, { user: 'zoë', loginBy: 'password', isRoot: false });
+  await zoe.call('logout');
+  assert.equal((await zoe.call('session')).isLoginNeeded, true);
+  assert.equal((await page.with({ authorization: `Bearer ${token}=` }).call('session')).isLoginNeeded, true);
+  assert.equal((await other.call('session')).user, 'zoë');
+});

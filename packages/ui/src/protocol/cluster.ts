@@ -1,0 +1,2 @@
+/** The calls of the area "cluster". */
+export type ClusterCalls = Record<never, never>;

@@ -1,0 +1,2 @@
+/** The calls of the area "keys". */
+export type KeysCalls = Record<never, never>;

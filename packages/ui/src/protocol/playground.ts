@@ -1,0 +1,2 @@
+/** The calls of the area "playground". */
+export type PlaygroundCalls = Record<never, never>;

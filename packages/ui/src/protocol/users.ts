@@ -1,0 +1,2 @@
+/** The calls of the area "users". */
+export type UsersCalls = Record<never, never>;

@@ -1,0 +1,2 @@
+/** The calls of the area "work". */
+export type WorkCalls = Record<never, never>;
