@@ -24,6 +24,9 @@ export interface ResourceOptions {
 }
 
 const RETRY_MS = 3000;
+/** A poll rests this many times as long as its call took, so that a costly page keeps a member busy for only a small share of the time. */
+const REST_FACTOR = 10;
+const REST_MAX_MS = 15_000;
 
 type Outcome<T> = Pick<Resource<T>, 'data' | 'error' | 'loadedAt'> & { readonly scope?: object };
 const NOTHING: Outcome<never> = { data: undefined, error: undefined, loadedAt: 0 };
@@ -44,7 +47,9 @@ export function useResource<T>(
     const attempt = async (signal: AbortSignal): Promise<void> => {
       let nextMs = everyMs;
       try {
+        const startedAt = Date.now();
         const data = await latest.current?.(signal);
+        nextMs &&= Math.max(nextMs, Math.min(REST_FACTOR * (Date.now() - startedAt), REST_MAX_MS));
         if (!signal.aborted) setOutcome({ data, error: undefined, loadedAt: Date.now(), scope });
       } catch (error) {
         const mayPass = isPassing(error);

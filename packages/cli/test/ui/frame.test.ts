@@ -1,0 +1,114 @@
+/** Tests what all pages share: the login, the keyboard, the palette, a lost connection, a phone's layout, and the size of the first load. */
+import assert from 'node:assert/strict';
+import { waitUntil } from '@quorate/testkit';
+import { browserTest, checkAccessibility, PASSWORD, type Page, screenshot } from './harness.js';
+
+/** The most bytes that the browser may load before it shows a page. */
+const FIRST_LOAD_MAX = 80_000;
+
+function shows(page: Page, title: string): Promise<void> {
+  return page.getByRole('navigation', { name: 'Path' }).getByRole('link', { name: title, exact: true }).waitFor();
+}
+
+async function command(page: Page, text: string, option: string): Promise<void> {
+  await page.keyboard.press('Control+k');
+  await page.getByRole('combobox', { name: 'Find pages' }).fill(text);
+  await page.getByRole('option', { name: option, selected: true }).waitFor();
+  await page.keyboard.press('Enter');
+}
+
+async function logIn(page: Page, user: string, password: string): Promise<void> {
+  await page.getByLabel('User', { exact: true }).fill(user);
+  await page.getByLabel('Password').fill(password);
+  await page.keyboard.press('Enter');
+}
+
+browserTest(
+  'a visitor logs in, gets the view of the link, and logs out',
+  async ({ site, open }) => {
+    await site.addUser('visitor');
+    const page = await open('leases', { user: null });
+    await logIn(page, 'visitor', 'a wrong password');
+    await page.getByRole('alert').waitFor();
+    await screenshot(page, 'login');
+    await checkAccessibility(page);
+    await logIn(page, 'visitor', PASSWORD);
+    await shows(page, 'Leases');
+    await page.reload();
+    await page.getByRole('navigation', { name: 'Pages' }).getByText('visitor').waitFor();
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.getByRole('heading', { name: 'Log in' }).waitFor();
+    assert.doesNotMatch(await page.evaluate<string>('JSON.stringify([sessionStorage, localStorage])'), /token/);
+  },
+  ['secure'],
+);
+
+browserTest(
+  'the login form returns when the token stops working',
+  async ({ site, store, open }) => {
+    await site.addUser('leaver');
+    const page = await open('overview', { user: 'leaver' });
+    await shows(page, 'Overview');
+    await store.client.auth.deleteUser('leaver');
+    await page.getByRole('heading', { name: 'Log in' }).waitFor();
+  },
+  ['secure'],
+);
+
+browserTest(
+  'the keyboard opens pages, the palette and the help',
+  async ({ open }) => {
+    const page = await open('overview');
+    await shows(page, 'Overview');
+    await page.keyboard.type('gm');
+    await shows(page, 'Members');
+    await command(page, 'sched', 'Schedules');
+    await shows(page, 'Schedules');
+    await page.goBack();
+    await shows(page, 'Members');
+
+    await command(page, 'dark', 'Use the dark theme');
+    await page.locator('html[data-theme=dark]').waitFor();
+    await page.reload();
+    await page.getByRole('radio', { name: 'Dark', checked: true }).press('ArrowLeft');
+    await page.locator('html[data-theme=light]').waitFor();
+
+    await page.keyboard.press('?');
+    await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor();
+    await screenshot(page, 'help');
+    await checkAccessibility(page);
+    await page.keyboard.press('Escape');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    await page.keyboard.press('Control+k');
+    await page.getByRole('combobox', { name: 'Find pages' }).waitFor();
+    await screenshot(page, 'palette');
+    await checkAccessibility(page);
+  },
+  ['plain'],
+);
+
+browserTest(
+  'a phone reaches the pages through the menu',
+  async ({ open }) => {
+    const page = await open('overview', { width: 390 });
+    await page.getByRole('button', { name: 'Menu' }).click();
+    await page.getByRole('dialog').getByRole('link', { name: 'Queues' }).click();
+    await shows(page, 'Queues');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+  },
+  ['plain'],
+);
+
+browserTest(
+  'the first load is small',
+  async ({ open }) => {
+    const page = await open('overview');
+    await shows(page, 'Overview');
+    await waitUntil(async () => (await page.getByRole('progressbar').count()) === 0);
+    const bytes = await page.evaluate<number>(
+      `performance.getEntries().filter((one) => !one.name.includes('/api/')).reduce((sum, one) => sum + (one.encodedBodySize ?? 0), 0)`,
+    );
+    assert.ok(bytes > 10_000 && bytes < FIRST_LOAD_MAX, `${bytes} bytes`);
+  },
+  ['plain'],
+);
