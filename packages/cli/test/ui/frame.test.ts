@@ -50,6 +50,7 @@ browserTest(
     const page = await open('overview', { user: 'leaver' });
     await shows(page, 'Overview');
     await store.client.auth.deleteUser('leaver');
+    await page.evaluate('dispatchEvent(new Event("online"))');
     await page.getByRole('heading', { name: 'Log in' }).waitFor();
   },
   ['secure'],
