@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { CONDITION_TIMEOUT_MS } from '@quorate/testkit';
+import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { findTool } from '@quorate/testkit/common/tools';
 import type { Browser, Page } from 'playwright-core';
 
@@ -128,4 +128,17 @@ export async function screenshot(
     }
   }
   if (size !== null) await page.setViewportSize(size);
+}
+
+/** Waits until the page that the address names is drawn, and none of its parts is still loading. */
+export async function settled(page: Page): Promise<void> {
+  await page.locator('main h1').waitFor();
+  const isSettled = `(async () => {
+    for (let frame = 0; frame < 5; frame += 1) {
+      await new Promise(requestAnimationFrame);
+      if (document.querySelector('.loading')) return false;
+    }
+    return true;
+  })()`;
+  await waitUntil(() => page.evaluate<boolean>(isSettled), 'the page has loaded');
 }

@@ -18,7 +18,7 @@ import { launch, openTab, type TabOptions } from './browser.js';
 import { type Mode, Site } from './site.js';
 
 export type { Page } from 'playwright-core';
-export { checkAccessibility, screenshot } from './browser.js';
+export { checkAccessibility, screenshot, settled } from './browser.js';
 export { PASSWORD, type Site } from './site.js';
 
 export interface OpenOptions extends TabOptions {
