@@ -4,13 +4,11 @@ import { octets } from '../../common/octets.js';
 import { type Linked, linked } from '../../common/signals.js';
 import { JOBS } from '../../common/tracing.js';
 import type { BasicStore } from '../../store/basic-store.js';
+import { messageOf } from '../messages.js';
 import { warn } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
 import type { JobWork, WorkedQueue, WorkOptions } from './options.js';
-
-/** Error messages stored with a job are truncated to this length. */
-const ERROR_CHARS_MAX = 500;
 
 /** The state that the attempts of one worker share. */
 export interface Workplace<Type> {
@@ -122,12 +120,4 @@ export class Attempt<Type> {
 function pauseOf<Type>({ retryAfterMs, retryAfterMaxMs }: WorkedQueue<Type>, failures: number): number {
   // The exponent is limited, because 0 times Infinity is not a number.
   return Math.min(retryAfterMs * 2 ** Math.min(failures - 1, 64), retryAfterMaxMs);
-}
-
-export function messageOf(error: unknown): string {
-  try {
-    return String(error instanceof Error ? error.message : error).slice(0, ERROR_CHARS_MAX);
-  } catch {
-    return 'the handler threw a value that has no text';
-  }
 }

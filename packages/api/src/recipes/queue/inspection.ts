@@ -1,9 +1,10 @@
 /** The reads that show a queue to people: counts, jobs and workers. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
-import type { KeyValue, OperationResult } from '../../store/backend.js';
+import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
+import { firstOf } from '../results.js';
 import { Backlog } from './backlog.js';
 import { CRASHED, jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, type StoredJob } from './keys.js';
 import type { QueueWorker } from './presence.js';
@@ -148,8 +149,4 @@ export async function workersOf(
       return [];
     }
   });
-}
-
-export function firstOf(result: OperationResult | undefined): KeyValue | undefined {
-  return result?.kind === 'range' ? result.keyValues[0] : undefined;
 }

@@ -4,10 +4,10 @@ import { linked, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
+import { commit, leasesOf } from '../reserve.js';
 import type { Claims } from './claims.js';
 import type { WorkedQueue } from './options.js';
 import { register } from './registry.js';
-import { commit, leasesOf } from './reserve.js';
 
 /** A running call of work(), with its settings. */
 export interface QueueWorker {

@@ -16,12 +16,13 @@ import { BasicStore } from '../../store/basic-store.js';
 import { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
+import { commit, leasesOf } from '../reserve.js';
+import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
 import { delaying, unranking } from './claims.js';
 import {
   countsOf,
   errorOf,
-  firstOf,
   JOB_STATES,
   type JobState,
   jobOf,
@@ -42,7 +43,6 @@ import {
 } from './options.js';
 import type { QueueWorker } from './presence.js';
 import { queueBelow, register, unregistering } from './registry.js';
-import { commit, leasesOf } from './reserve.js';
 import { work } from './worker.js';
 
 /** A job that failed on every attempt. */

@@ -10,7 +10,7 @@ import { StoreError } from '../../common/errors.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
-import { commit } from './reserve.js';
+import { commit } from '../reserve.js';
 
 const PREFIX = 'quorate/queues/';
 /** Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue. */

@@ -4,7 +4,7 @@ import { linked, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
-import { commit, leasesOf } from '../queue/reserve.js';
+import { commit, leasesOf } from '../reserve.js';
 import { isPassingSomeDay, persist } from '../retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 

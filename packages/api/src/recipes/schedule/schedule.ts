@@ -7,7 +7,7 @@ import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
-import { commit } from '../queue/reserve.js';
+import { commit } from '../reserve.js';
 import { certain } from '../retry.js';
 import {
   type EndedRun,

@@ -4,11 +4,11 @@
  *
  * A write asks for the store's reserve only after it has been refused, because a cluster below version 5 refuses every write that asks.
  */
-import type { CallOptions } from '../../arguments/call-options.js';
-import { StoreError } from '../../common/errors.js';
-import type { Condition, Operation, TxnResult } from '../../store/backend.js';
-import { BasicStore } from '../../store/basic-store.js';
-import { Leases } from '../../store/leases.js';
+import type { CallOptions } from '../arguments/call-options.js';
+import { StoreError } from '../common/errors.js';
+import type { Condition, Operation, TxnResult } from '../store/backend.js';
+import { BasicStore } from '../store/basic-store.js';
+import { Leases } from '../store/leases.js';
 
 /** Matches the errors of a server that lacks the reserve, or the `ttlMs` of a put. */
 const UNKNOWN_TO_SERVER = /needs cluster version|lease is provided|unknown field/;
