@@ -14,6 +14,7 @@ import { StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
+import { participantOf } from './participant.js';
 import type { Place } from './place.js';
 import { abandon, acquire, HOLD, type HoldOptions, patiently, queueOf } from './wait-queue.js';
 
@@ -38,7 +39,8 @@ export async function barrier(store: BasicStore, name: string, options: BarrierO
     if (holdOptions.deadlineMs === undefined) waits(MISSING);
     for (;;) {
       const arrival = { ...holdOptions, waitMs: round.isPatient ? Infinity : 0, signal };
-      const arrived = await acquire(store, name, arrival, { holdersMax: Infinity });
+      const value = participantOf(store, 'barrier', round.count);
+      const arrived = await acquire(store, name, arrival, { holdersMax: Infinity, value });
       waits(MISSING);
       if (await pass(store, arrived, round, signal)) return arrived;
     }

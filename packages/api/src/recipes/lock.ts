@@ -7,6 +7,7 @@
 import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
+import { participantOf } from './participant.js';
 import type { Place } from './place.js';
 import { acquire, HOLD, type Hold, type HoldOptions } from './wait-queue.js';
 
@@ -19,7 +20,9 @@ export type LockOptions = HoldOptions;
 export type LockedWork<Result> = (lock: Lock) => Result | PromiseLike<Result>;
 
 export function lock(store: BasicStore, name: string, options?: LockOptions): Promise<Place> {
-  return acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD));
+  return acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD), {
+    value: participantOf(store, 'lock'),
+  });
 }
 
 /** Runs `work`, then releases the lock. Rejects with `lock-lost` if the lock was lost before the work finished. */

@@ -3,6 +3,7 @@
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
+import { participantOf } from './participant.js';
 import type { Place } from './place.js';
 import { acquire, HOLD, type HoldOptions } from './wait-queue.js';
 
@@ -15,5 +16,7 @@ const SEMAPHORE: Table<SemaphoreOptions> = { ...HOLD, count: checks.integer(1) }
 
 export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<Place> {
   const { count, ...holdOptions } = checks.optionsOf('semaphore', options, SEMAPHORE);
-  return await acquire(store, checks.name('name', name), holdOptions, { holdersMax: SEMAPHORE.count('count', count) });
+  checks.name('name', name);
+  const holdersMax = SEMAPHORE.count('count', count);
+  return await acquire(store, name, holdOptions, { holdersMax, value: participantOf(store, 'semaphore', holdersMax) });
 }

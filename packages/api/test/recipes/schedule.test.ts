@@ -300,6 +300,21 @@ test('the status has the settings, the processes, the next run and the last ten 
   });
 });
 
+test('a schedule without processes reports the first time that it has missed', async () => {
+  const all = new Deployment();
+  const stopping = new AbortController();
+  all.start(0, { signal: stopping.signal });
+  const missedAt = async (second: number): Promise<number | undefined> => {
+    await all.until(second);
+    return (await all.schedule.status())?.missedAt;
+  };
+  assert.equal(await missedAt(70), undefined);
+  stopping.abort();
+  assert.deepEqual([await missedAt(119), await missedAt(400)], [undefined, START + 2 * MINUTE_MS]);
+  all.start(0);
+  assert.equal(await missedAt(401), undefined);
+});
+
 test('nested names and values that are not understood disturb no schedule', async () => {
   const store = testStore();
   for (const key of ['last', 'run/ab', ...['begun', 'runs', 'trigger', 'processes/1'].map((own) => `.schedule/${own}`)])

@@ -15,6 +15,9 @@ export type JobState = 'running' | 'waiting' | 'delayed' | 'failed';
 
 export const JOB_STATES: readonly JobState[] = ['running', 'waiting', 'delayed', 'failed'];
 
+/** The keys among which the jobs of each state are found. */
+export const HOMES = { running: 'claims', waiting: 'jobs', delayed: 'delays', failed: 'failed' } as const;
+
 /** The number of jobs in each state, all at one revision. */
 export interface QueueCounts {
   readonly running: number;
@@ -120,13 +123,14 @@ export async function* jobsOf<Type>(
   }
 }
 
-async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
+/** Returns the ids of all jobs in a state, in the order of a listing. */
+export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
   if (state === 'waiting') {
     const { entries } = await new Backlog(keys).read(store, call);
     const waiting = [...entries].filter((entry) => entry.isWaiting);
     return waiting.toSorted(byRank).map(({ id }) => id);
   }
-  const prefix = keys.of(state === 'running' ? 'claims' : state === 'delayed' ? 'delays' : 'failed', '');
+  const prefix = keys.of(HOMES[state], '');
   const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
   // The value of a delay is the time at which it ends. The other keys are read without values.
   const ranked = keyValues.map((found) => ({ found, rank: Number(textOf(found.value)) || found.createRevision }));

@@ -5,6 +5,7 @@
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
+import type { SelectionOptions } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import type { Operation } from '../../store/backend.js';
@@ -12,7 +13,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 
-const PREFIX = 'quorate/queues/';
+export const PREFIX = 'quorate/queues/';
 /** Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue. */
 const AGAIN_MS = 60_000;
 /** Time in milliseconds until the next write after the store has denied one. Each denial adds a line to the audit log. */
@@ -54,7 +55,16 @@ export function unregistering(store: BasicStore, name: string): Operation {
 
 export async function queues(store: BasicStore, options?: QueuesOptions): Promise<readonly string[]> {
   const { prefix = '', ...call } = checks.optionsOf('queues', options, QUEUES);
-  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  return await queuesIn(store, { prefix: PREFIX + prefix }, call);
+}
+
+/** Returns the names in a part of the list. `keys` must be below PREFIX. */
+export async function queuesIn(
+  store: BasicStore,
+  keys: SelectionOptions,
+  call: CallOptions,
+): Promise<readonly string[]> {
+  const { keyValues } = await store.kv.range({ ...keys, keysOnly: true, ...call });
   const names = keyValues.map(({ key }) => textOf(key).slice(PREFIX.length, -1));
   return names.filter((name) => name !== '').toSorted();
 }

@@ -2,6 +2,7 @@
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
+import type { SelectionOptions } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
@@ -37,6 +38,8 @@ export interface ScheduleStatus {
   readonly paused: boolean;
   /** Next time of the pattern, by the caller's clock. Absent while the schedule is paused. */
   readonly nextAt?: number;
+  /** First time of the pattern that has passed since the last run. Present only while no process takes part. */
+  readonly missedAt?: number;
   /** Time of a call to trigger() whose run has not begun. */
   readonly triggeredAt?: number;
   /** The run in progress. A process of release 0.3.0 reports only its name. */
@@ -51,7 +54,16 @@ export interface ScheduleStatus {
 
 export async function schedules(store: BasicStore, options?: SchedulesOptions): Promise<readonly string[]> {
   const { prefix = '', ...call } = checks.optionsOf('schedules', options, SCHEDULES);
-  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  return await schedulesIn(store, { prefix: PREFIX + prefix }, call);
+}
+
+/** Returns the names of the schedules among some keys. `keys` must be below PREFIX. */
+export async function schedulesIn(
+  store: BasicStore,
+  keys: SelectionOptions,
+  call: CallOptions,
+): Promise<readonly string[]> {
+  const { keyValues } = await store.kv.range({ ...keys, keysOnly: true, ...call });
   return [...new Set(keyValues.flatMap(({ key }) => nameIn(textOf(key)) ?? []))].toSorted();
 }
 
@@ -74,10 +86,16 @@ export class Schedule {
     const settings = processes.at(-1) ?? state.settings;
     if ((settings ?? state.last ?? holder) === undefined) return undefined;
     const begun = state.begun && startedOf(state.begun);
+    const nowMs = this.#store.clock.dateMs();
+    const planned = paused ? undefined : settings;
+    const isDeserted = processes.length === 0 && holder === undefined;
+    const sinceMs = Math.max(state.lastMs || 0, begun?.plannedAt ?? 0, settings?.startedAt ?? 0);
+    const dueAt = planned && isDeserted ? await timeAfter(planned, sinceMs) : undefined;
     const optional = {
       pattern: settings?.pattern,
       timeZone: settings?.timeZone,
-      nextAt: settings === undefined || paused ? undefined : await this.#nextAt(settings),
+      nextAt: planned && (await timeAfter(planned, nowMs)),
+      missedAt: dueAt !== undefined && dueAt < nowMs ? dueAt : undefined,
       triggeredAt,
       running: holder && ((state.isBegunHeld ? begun : undefined) ?? { process: textOf(holder.value) }),
       interrupted: state.isBegunHeld ? undefined : begun,
@@ -132,14 +150,14 @@ export class Schedule {
   async #put(key: string, value: string, call: CallOptions): Promise<boolean> {
     return (await commit(this.#store, [when.exists(this.#keys.settings)], [op.put(key, value)], [], call)).succeeded;
   }
+}
 
-  async #nextAt({ pattern, timeZone }: ScheduleProcess): Promise<number | undefined> {
-    const { timesOf } = await import('../times.js');
-    try {
-      return timesOf(pattern, timeZone).nextRun(new Date(this.#store.clock.dateMs()))?.getTime();
-    } catch {
-      // The pattern has no further time, or this runtime lacks the time zone.
-      return undefined;
-    }
+async function timeAfter({ pattern, timeZone }: ScheduleProcess, dateMs: number): Promise<number | undefined> {
+  const { timesOf } = await import('../times.js');
+  try {
+    return timesOf(pattern, timeZone).nextRun(new Date(dateMs))?.getTime();
+  } catch {
+    // The pattern has no further time, or this runtime lacks the time zone.
+    return undefined;
   }
 }

@@ -1,0 +1,37 @@
+/**
+ * The value of a place in a lock, a semaphore or a barrier, which shows people who waits for what. No recipe depends on it: etcd's clients
+ * and earlier releases leave the value empty, and the value of a candidate in an election is its name.
+ */
+import { textOf } from '../arguments/values.js';
+import type { BasicStore } from '../store/basic-store.js';
+
+export interface Participant {
+  readonly kind: 'lock' | 'semaphore' | 'barrier';
+  /** The `count` of a semaphore or a barrier. */
+  readonly count?: number | undefined;
+  /** Host name and process id. */
+  readonly process: string;
+  /** Time at which the process asked for its place, in milliseconds since 1970. */
+  readonly askedAt: number;
+}
+
+/** Longer values are not parsed. */
+const VALUE_BYTES_MAX = 1024;
+const KINDS: readonly unknown[] = ['lock', 'semaphore', 'barrier'];
+
+export function participantOf(store: BasicStore, kind: Participant['kind'], count?: number): string {
+  return JSON.stringify({ kind, count, process: store.processName, askedAt: store.clock.dateMs() });
+}
+
+/** Returns undefined for a value that participantOf() has not made. */
+export function participantIn(value: Uint8Array): Participant | undefined {
+  if (value.length === 0 || value.length > VALUE_BYTES_MAX) return undefined;
+  try {
+    const { kind, count, process, askedAt } = JSON.parse(textOf(value)) as Participant;
+    const hasCount = kind === 'lock' ? count === undefined : Number.isInteger(count);
+    const isValid = KINDS.includes(kind) && hasCount && typeof process === 'string' && typeof askedAt === 'number';
+    return isValid ? { kind, count, process, askedAt } : undefined;
+  } catch {
+    return undefined;
+  }
+}

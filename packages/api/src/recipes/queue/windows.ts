@@ -1,0 +1,44 @@
+/**
+ * Reads whose cost does not grow with a queue, for the web page. The store has no index of the jobs by age or by rank, so these reads look
+ * through a *window*: a limited number of keys, in the order of their ids.
+ */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { textOf } from '../../arguments/values.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { HOMES, type JobState } from './inspection.js';
+import type { QueueKeys } from './keys.js';
+
+export interface WindowOptions extends CallOptions {
+  readonly state: JobState;
+  /** The id after which the window begins. */
+  readonly after?: string | undefined;
+  readonly keysMax: number;
+}
+
+export interface JobWindow {
+  /** The jobs that are in the state, each with the revision at which its key was created. */
+  readonly jobs: readonly { readonly id: string; readonly revision: number }[];
+  /** The `after` of the next window; undefined for the last window. */
+  readonly next: string | undefined;
+}
+
+export async function windowOf(store: BasicStore, keys: QueueKeys, options: WindowOptions): Promise<JobWindow> {
+  const { state, after, keysMax, ...call } = options;
+  const read = async (home: JobState, last?: string): Promise<JobWindow> => {
+    const prefix = keys.of(HOMES[home], '');
+    const from = `${prefix}${after ?? ''}\0`;
+    // The digit 0 follows the slash that ends the prefix.
+    const to = last === undefined ? `${prefix.slice(0, -1)}0` : `${prefix}${last}\0`;
+    const { keyValues, more } = await store.kv.range({ from, to, keysOnly: true, limit: keysMax, ...call });
+    const jobs = keyValues.map((found) => ({
+      id: textOf(found.key).slice(prefix.length),
+      revision: found.createRevision,
+    }));
+    return { jobs, next: more ? jobs.at(-1)?.id : undefined };
+  };
+  const { jobs, next } = await read(state);
+  if (state !== 'waiting' || jobs.length === 0) return { jobs, next };
+  const others = await Promise.all([read('running', next), read('delayed', next)]);
+  const taken = new Set(others.flatMap((window) => window.jobs.map(({ id }) => id)));
+  return { jobs: jobs.filter(({ id }) => !taken.has(id)), next };
+}
