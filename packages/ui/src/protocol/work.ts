@@ -1,2 +1,150 @@
-/** The calls of the area "work". */
-export type WorkCalls = Record<never, never>;
+/** The calls about queues, schedules, locks and leases. Times are milliseconds since 1970, and the id of a lease is hexadecimal. */
+import type { BytesArgument, JsonBytes, Nothing } from './common.js';
+
+/** A page of a list that is sorted by name. */
+export interface NamesRequest {
+  /** Text that a name must contain. */
+  readonly filter?: string | undefined;
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined;
+}
+
+export interface Paged<Row> {
+  readonly rows: readonly Row[];
+  /** The `after` of the next page; absent on the last page. */
+  readonly next?: string | undefined;
+  /** Number of rows on all pages, if that is cheap to tell. */
+  readonly total?: number | undefined;
+}
+
+export type JobState = 'running' | 'waiting' | 'delayed' | 'failed';
+
+export interface QueueRow extends Readonly<Record<JobState, number>> {
+  readonly name: string;
+  readonly workers: number;
+  readonly paused: boolean;
+  /** The oldest waiting job. `isExact` is false in a large queue, which may have an older one. */
+  readonly oldest?: { readonly addedAt: number; readonly isExact: boolean } | undefined;
+}
+
+export interface Worker {
+  readonly process: string;
+  readonly startedAt: number;
+  readonly parallel: number;
+  readonly attempts: number;
+}
+
+export interface Job {
+  readonly id: string;
+  readonly state: JobState;
+  /** The value as JSON. A list has only its beginning. */
+  readonly json: string;
+  readonly bytes: number;
+  readonly priority: number;
+  readonly failures: number;
+  readonly attempts?: number | undefined;
+  readonly error?: string | undefined;
+  readonly addedAt?: number | undefined;
+  readonly failedAt?: number | undefined;
+  readonly dueAt?: number | undefined;
+  readonly process?: string | undefined;
+}
+
+export type JobChange = 'retry' | 'promote' | 'remove';
+
+export interface Run {
+  readonly plannedAt?: number | undefined;
+  readonly startedAt?: number | undefined;
+  readonly process: string;
+  readonly attempt?: number | undefined;
+  readonly triggered?: boolean | undefined;
+  readonly durationMs?: number | undefined;
+  readonly error?: string | undefined;
+}
+
+/** The result of `store.scheduled(name).status()`. */
+export interface Schedule {
+  readonly name: string;
+  readonly pattern?: string;
+  readonly timeZone?: string;
+  readonly paused: boolean;
+  readonly nextAt?: number;
+  readonly missedAt?: number;
+  readonly triggeredAt?: number;
+  readonly running?: Run;
+  readonly interrupted?: Run;
+  /** Newest first. */
+  readonly runs: readonly Run[];
+  readonly processes: readonly { readonly process: string; readonly startedAt: number; readonly pattern: string }[];
+}
+
+export interface LeaseTimes {
+  readonly id: string;
+  readonly ttlMs: number;
+  /** Time until the lease ends, unless it is renewed. */
+  readonly leftMs: number;
+  /** The user who asked for the lease. Only root and that user see the name. */
+  readonly user?: string | undefined;
+}
+
+/** A key in the line of a lock. */
+export interface Place {
+  /** Name of the process or candidate. etcd's clients leave none in a lock. */
+  readonly process?: JsonBytes | undefined;
+  readonly askedAt?: number | undefined;
+  readonly revision: number;
+  readonly lease: LeaseTimes;
+}
+
+export interface Lock {
+  readonly name: JsonBytes;
+  readonly kind: 'lock' | 'semaphore' | 'barrier' | 'election';
+  /** Number of permits of a semaphore, or of processes that a barrier waits for; otherwise 1. */
+  readonly count: number;
+  /** Number of holders and waiters. */
+  readonly length: number;
+  /** The first places in line. */
+  readonly places: readonly Place[];
+}
+
+export interface Lease extends LeaseTimes {
+  /** Whether a put with `ttlMs` has created the lease. */
+  readonly isOfKey: boolean;
+  readonly keyCount: number;
+  /** The first keys. */
+  readonly keys: readonly JsonBytes[];
+}
+
+export type WorkCalls = {
+  queues: { request: NamesRequest; response: Paged<QueueRow> };
+  queue: { request: { name: string }; response: { queue: QueueRow; workers: readonly Worker[] } };
+  'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: Nothing };
+  /** `order` is `id` if the jobs are too many to sort. A page may be short, or even empty, although it has a `next`. */
+  jobs: {
+    request: { queue: string; state: JobState; after?: string | undefined };
+    response: Paged<Job> & { order: 'turn' | 'id' };
+  };
+  /** Changes some of the failed jobs. The caller repeats the call for as long as it returns a `next`. */
+  'jobs/change-failed': {
+    request: { queue: string; change: 'retry' | 'remove'; after?: string | undefined };
+    response: { changed: number; next?: string | undefined };
+  };
+  /** `job` is absent if the job is done or removed. `lease` belongs to the claim of a running job. */
+  job: { request: { queue: string; id: string }; response: { job?: Job | undefined; lease?: LeaseTimes | undefined } };
+  'job/change': { request: { queue: string; id: string; change: JobChange }; response: Nothing };
+  'job/add': {
+    request: { queue: string; json: string; id?: string | undefined; delayMs?: number; priority?: number };
+    response: { id: string };
+  };
+  schedules: { request: NamesRequest; response: Paged<Schedule> };
+  schedule: { request: { name: string }; response: { schedule?: Schedule | undefined } };
+  'schedule/change': { request: { name: string; change: 'trigger' | 'pause' | 'resume' }; response: Nothing };
+  locks: { request: NamesRequest; response: Paged<Lock> };
+  /** `lock` is absent if nobody holds the lock. */
+  lock: { request: { name: BytesArgument }; response: { lock?: Lock | undefined } };
+  /** Lists the leases in the order of their grants. `filter` applies to ids and keys. */
+  leases: { request: NamesRequest; response: Paged<Lease> };
+  lease: { request: { id: string }; response: { lease?: Lease | undefined } };
+  /** Fails with `conflict` unless the lease still has `keyCount` keys. */
+  'lease/revoke': { request: { id: string; keyCount: number }; response: Nothing };
+};

@@ -1,5 +1,87 @@
-/** The calls of the area "users". */
-import type { UsersCalls } from '@quorate/ui/protocol/users';
-import type { Table } from '../common/call.js';
+/** The calls about users and roles. As in etcd's API, a visitor without the root role sees only itself and its own roles. */
+import type { Check } from '@quorate/api/arguments/index';
+import { type User as Account, type AuthState, ROOT, type Store } from '@quorate/store';
+import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
+import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
+import { bytesArgument, checks } from '../common/arguments.js';
+import { jsonKey } from '../common/bytes.js';
+import { type CallContext, read, type Table } from '../common/call.js';
+import { invalid, notFound } from '../common/errors.js';
+import { isRoot } from '../work/leases.js';
+import { keyOf, NAMES, pageOf, rowsOf } from '../work/pages.js';
+import { effective, granted } from './permissions.js';
+import { demandOf, verdictOf } from './verdict.js';
 
-export const USERS_CALLS: Table<UsersCalls> = {};
+/** Number of permissions that are shown of one user or role. A row of a list has only the first. */
+const PERMISSIONS_MAX = 500;
+
+/** A name as the store keeps it: one character per byte. */
+const name: Check<string> = (field, value) => bytesArgument(field, value).toString('latin1');
+
+function userOf({ roles }: AuthState, account: Account, shownMax: number): User {
+  const permissions = account.roles.flatMap((role) => roles.get(role)?.permissions ?? []);
+  return {
+    name: jsonKey(account.name),
+    roles: account.roles.map(jsonKey),
+    isRoot: account.roles.includes(ROOT),
+    permissions: effective(permissions, shownMax),
+  };
+}
+
+function roleOf({ roles }: AuthState, role: string, shownMax: number): Role {
+  return {
+    name: jsonKey(role),
+    isRoot: role === ROOT,
+    permissions: granted(roles.get(role)?.permissions ?? [], shownMax),
+  };
+}
+
+function accountOf(user: string, { door, demand }: CallContext): Account {
+  demand({ kind: 'show-user', user });
+  const account = door.rights().auth.users.get(user);
+  if (account === undefined) throw notFound('there is no user of this name');
+  return account;
+}
+
+async function listOf<Row>(
+  names: Iterable<string>,
+  request: NamesRequest,
+  rowOf: (name: string) => Row,
+): Promise<Paged<Row>> {
+  const page = pageOf(names, { ...request, filter: keyOf(request.filter ?? '') });
+  return { ...page, rows: await rowsOf(page.rows, async (one) => rowOf(one)) };
+}
+
+export const USERS_CALLS: Table<UsersCalls> = {
+  users: read(NAMES, async (request, context) => {
+    const { auth } = context.door.rights();
+    const seesAll = isRoot(context);
+    const names = seesAll ? auth.users.keys() : [accountOf(keyOf(context.user ?? ''), context).name];
+    const page = await listOf(names, request, (user) => userOf(auth, auth.users.get(user) as Account, 1));
+    return { ...page, isEnabled: auth.isEnabled, seesAll };
+  }),
+  user: read({ name }, (given, context) =>
+    userOf(context.door.rights().auth, accountOf(given.name, context), PERMISSIONS_MAX),
+  ),
+  roles: read(NAMES, (request, context) => {
+    const { auth } = context.door.rights();
+    const names = isRoot(context) ? auth.roles.keys() : accountOf(keyOf(context.user ?? ''), context).roles;
+    return listOf(names, request, (role) => roleOf(auth, role, 1));
+  }),
+  role: read({ name }, ({ name: role }, { door, demand }) => {
+    demand({ kind: 'show-role', role });
+    const { auth } = door.rights();
+    // The root role can be granted without having been added.
+    if (role !== ROOT && !auth.roles.has(role)) throw notFound('there is no role of this name');
+    return roleOf(auth, role, PERMISSIONS_MAX);
+  }),
+  'user/may': read(
+    { user: name, action: checks.oneOf('read', 'write', 'administer'), key: name, isPrefix: checks.flag },
+    ({ user, action, key, isPrefix }, context) => {
+      if (key === '' && !isPrefix && action !== 'administer') throw invalid('key is empty; allowed: at least one byte');
+      // The store behind rights() is the member's own. The status of a member without Raft has no version.
+      const { auth, clusterVersion } = context.door.rights() as Store;
+      return verdictOf(auth, clusterVersion, accountOf(user, context), demandOf(action, key, isPrefix));
+    },
+  ),
+};

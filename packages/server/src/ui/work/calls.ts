@@ -1,5 +1,82 @@
-/** The calls of the area "work". */
+/** The calls about queues, schedules, locks and leases. */
+import type { Check } from '@quorate/api/arguments/index';
+import { JOB_STATES } from '@quorate/api/recipes/queue/inspection';
+import type { LeaseId } from '@quorate/store';
+import type { Nothing } from '@quorate/ui/protocol/common';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
-import type { Table } from '../common/call.js';
+import { bytesArgument, checks } from '../common/arguments.js';
+import { read, type Table, write } from '../common/call.js';
+import { invalid } from '../common/errors.js';
+import { listLeases, revokeLease, showLease } from './leases.js';
+import { listLocks, showLock } from './locks.js';
+import { NAMES } from './pages.js';
+import { addJob, changeFailed, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
+import { changeSchedule, listSchedules } from './schedules.js';
 
-export const WORK_CALLS: Table<WorkCalls> = {};
+const { name } = checks;
+const after = checks.optional(checks.text);
+
+const leaseId: Check<LeaseId> = (field, value) => {
+  const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(checks.text(field, value)) ?? [];
+  if (digits === undefined) throw checks.wrong(field, value, 'up to 16 hexadecimal digits');
+  return BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign === '' ? 1n : -1n));
+};
+
+const json: Check<unknown> = (field, value) => {
+  const text = checks.text(field, value);
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    throw invalid(`${field} is not JSON; write a text in double quotes, such as "hello"`);
+  }
+};
+
+async function done(change: Promise<void>): Promise<Nothing> {
+  await change;
+  return {};
+}
+
+export const WORK_CALLS: Table<WorkCalls> = {
+  queues: read(NAMES, listQueues),
+  queue: read({ name }, showQueue),
+  'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>
+    done(store.queue(given.name)[given.change]({ signal })),
+  ),
+  jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES), after }, listJobs),
+  'jobs/change-failed': write({ queue: name, change: checks.oneOf('retry', 'remove'), after }, changeFailed),
+  job: read({ queue: name, id: name }, showJob),
+  'job/change': write({ queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove') }, (given, context) =>
+    done(changeJob(given, context)),
+  ),
+  'job/add': write(
+    {
+      queue: name,
+      json,
+      id: checks.optional(name),
+      delayMs: checks.optional(checks.storedTime(0)),
+      priority: checks.optional(checks.integer(-1_000_000, 1_000_000)),
+    },
+    addJob,
+  ),
+
+  schedules: read(NAMES, listSchedules),
+  schedule: read({ name }, async (given, { store, signal }) => ({
+    schedule: await store.scheduled(given.name).status({ signal }),
+  })),
+  'schedule/change': write({ name, change: checks.oneOf('trigger', 'pause', 'resume') }, (given, context) =>
+    done(changeSchedule(given, context)),
+  ),
+
+  locks: read(NAMES, listLocks, { isSlow: true }),
+  lock: read(
+    { name: bytesArgument },
+    async (given, context) => ({ lock: await showLock(given.name.toString('latin1'), context) }),
+    { isSlow: true },
+  ),
+
+  leases: read(NAMES, listLeases, { isSlow: true }),
+  lease: read({ id: leaseId }, ({ id }, context) => ({ lease: showLease(id, context) })),
+  'lease/revoke': write({ id: leaseId, keyCount: checks.count }, ({ id, keyCount }, context) =>
+    done(revokeLease(id, keyCount, context)),
+  ),
+};

@@ -1,7 +1,175 @@
-/** The page Leases. */
+/** The list of leases, and a panel with the keys of one. */
 import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+import { call } from '../../common/calls.js';
+import { formatAge, formatCount, formatNumber } from '../../common/format.js';
+import { useCall } from '../../common/resource.js';
+import { href, route, setParams } from '../../common/route.js';
+import { endpoint } from '../../common/session.js';
+import {
+  Button,
+  type Column,
+  CopyAsCode,
+  confirm,
+  Facts,
+  KeyText,
+  Loaded,
+  NothingFound,
+  NothingYet,
+  Page,
+  Panel,
+  Section,
+  Table,
+  toast,
+} from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { Lease } from '../../protocol/work.js';
+import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+
+function FirstKey({ lease: { keys, keyCount } }: { readonly lease: Lease }): VNode {
+  if (keys[0] === undefined) return <span class="muted">No keys</span>;
+  return (
+    <span class="work-line">
+      <KeyText value={keys[0]} />
+      {keyCount > 1 && <span class="muted">and {formatNumber(keyCount - 1)} more</span>}
+    </span>
+  );
+}
+
+function columnsOf(leases: readonly Lease[], loadedAt: number): readonly Column<Lease>[] {
+  const user: Column<Lease> = {
+    title: 'User',
+    width: 120,
+    needs: 'wide',
+    cell: (lease) => lease.user !== undefined && <KeyText value={lease.user} />,
+  };
+  return [
+    { title: 'Lease', width: 160, needs: 'medium', cell: ({ id }) => <span class="mono muted">{id}</span> },
+    { title: 'Keys', cell: (lease) => <FirstKey lease={lease} /> },
+    ...(leases.some((lease) => lease.user !== undefined) ? [user] : []),
+    { title: 'Time to live', kind: 'number', width: 108, needs: 'wide', cell: ({ ttlMs }) => formatAge(ttlMs) },
+    { title: 'Ends in', width: 140, cell: (lease) => <Countdown lease={lease} loadedAt={loadedAt} /> },
+  ];
+}
+
+function KeyLink({ value }: { readonly value: JsonBytes }): VNode {
+  const { text } = value;
+  const shown = <KeyText value={value} wrap />;
+  return text === undefined ? (
+    shown
+  ) : (
+    <a href={href('keys', { prefix: text.slice(0, text.lastIndexOf('/') + 1), key: text })}>{shown}</a>
+  );
+}
+
+function Keys({ lease: { keys, keyCount }, hasLinks }: { readonly lease: Lease; readonly hasLinks?: boolean }): VNode {
+  return (
+    <ul class="work-names">
+      {keys.map((key) => (
+        <li key={key.base64}>{hasLinks ? <KeyLink value={key} /> : <KeyText value={key} wrap />}</li>
+      ))}
+      {keyCount > keys.length && <li class="muted">and {formatNumber(keyCount - keys.length)} more</li>}
+    </ul>
+  );
+}
+
+function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: () => Promise<void> }): VNode {
+  const found = useCall('lease', { id }, LIVE);
+  const shown = found.data?.lease;
+  const close = (): void => setParams({ id: undefined });
+  const revoke = async (lease: Lease): Promise<void> => {
+    const { keyCount } = lease;
+    const keys = formatCount(keyCount, 'key');
+    const body =
+      keyCount === 0 ? (
+        <p>The lease has no keys. Its process cannot use it any more.</p>
+      ) : (
+        <>
+          <p>Revoking deletes {keys}. A process that holds a lock or a job with this lease loses it.</p>
+          <Keys lease={lease} />
+        </>
+      );
+    const action = keyCount === 0 ? 'Revoke the lease' : `Revoke and delete ${keys}`;
+    if (!(await confirm({ title: 'Revoke this lease?', body, action, danger: true }))) return;
+    await call('lease/revoke', { id, keyCount });
+    toast('The lease is revoked.');
+    close();
+    await onChange();
+  };
+  const samples = (): Record<string, string> => ({
+    TypeScript: program(`console.log(await store.leases.timeToLive(${id.replace(/^-?/, '$&0x')}n, { keys: true }));`),
+    etcdctl: `etcdctl --endpoints ${endpoint()} lease timetolive --keys -- ${id}`,
+  });
+  const footer = shown && (
+    <Button writes icon="trash" onClick={() => revoke(shown)}>
+      Revoke
+    </Button>
+  );
+  return (
+    <Panel
+      title={<KeyText value={id} />}
+      actions={shown && <CopyAsCode small samples={samples} />}
+      footer={footer}
+      onClose={close}
+    >
+      <Loaded resource={found}>
+        {({ lease }) =>
+          lease === undefined ? (
+            <NothingFound title="There is no such lease">It may have ended, together with its keys.</NothingFound>
+          ) : (
+            <>
+              <Facts
+                facts={{
+                  'Ends in': <Countdown lease={lease} loadedAt={found.loadedAt} />,
+                  'Time to live': formatAge(lease.ttlMs),
+                  Origin: lease.isOfKey ? 'A put with a time to live' : 'A grant; it lasts while its process renews it',
+                  User: lease.user !== undefined && <KeyText value={lease.user} />,
+                }}
+              />
+              <Section title="Keys" summary={lease.keyCount === 0 ? 'none' : formatNumber(lease.keyCount)}>
+                <Keys lease={lease} hasLinks />
+              </Section>
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}
 
 export function LeasesPage(): VNode {
-  return <Page title="Leases" />;
+  const { id } = route.value.params;
+  const leases = useCall('leases', namesRequest(), LIVE_LIST);
+  const total = leases.data?.total;
+  const samples = {
+    TypeScript: program("await store.kv.put('sessions/anna', 'hello', { ttlMs: 60_000 });"),
+    etcdctl: `etcdctl --endpoints ${endpoint()} lease grant 60`,
+  };
+  const nothing = (
+    <NothingYet icon="lease" title="No leases" samples={samples}>
+      A lease deletes its keys when its time is up, unless a process renews it.
+    </NothingYet>
+  );
+  return (
+    <Page
+      title="Leases"
+      summary={total ? formatCount(total, 'lease') : undefined}
+      actions={<Filter label="Filter by key or id" />}
+      panel={id && <LeasePanel key={id} id={id} onChange={leases.reload} />}
+    >
+      <Loaded resource={leases}>
+        {(page) => (
+          <Table
+            label="Leases"
+            columns={columnsOf(page.rows, leases.loadedAt)}
+            rows={page.rows}
+            rowKey={(row) => row.id}
+            openKey={id}
+            onOpen={(row) => setParams({ id: row.id })}
+            empty={emptyOf('leases', nothing)}
+            footer={pagerOf(page, 'oldest first')}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
 }

@@ -1,7 +1,189 @@
-/** The page Locks. */
+/** The locks, semaphores, barriers and elections that somebody holds, and a panel with the line of one. */
 import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { useCall } from '../../common/resource.js';
+import { href, route, setParams } from '../../common/route.js';
+import { endpoint } from '../../common/session.js';
+import {
+  AllDone,
+  type Column,
+  Flash,
+  KeyText,
+  Loaded,
+  NothingYet,
+  Page,
+  Panel,
+  Section,
+  Table,
+  Time,
+} from '../../kit/index.js';
+import type { Lock, Place } from '../../protocol/work.js';
+import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+
+const KINDS: Readonly<Record<Lock['kind'], { readonly word: string; readonly holders: string }>> = {
+  lock: { word: 'Lock', holders: 'Holder' },
+  semaphore: { word: 'Semaphore', holders: 'Holders' },
+  barrier: { word: 'Barrier', holders: 'Arrived' },
+  election: { word: 'Election', holders: 'Leader' },
+};
+
+function holdersOf({ kind, count, length }: Lock): number {
+  return kind === 'barrier' ? length : Math.min(count, length);
+}
+
+function kindOf({ kind, count }: Lock): string {
+  return kind === 'lock' || kind === 'election' ? KINDS[kind].word : `${KINDS[kind].word} for ${formatNumber(count)}`;
+}
+
+function Who({ place: { process, lease } }: { readonly place: Place }): VNode {
+  return process ? (
+    <KeyText value={process} />
+  ) : (
+    <span class="muted">
+      Lease <span class="mono">{lease.id}</span>
+    </span>
+  );
+}
+
+function columnsOf(loadedAt: number): readonly Column<Lock>[] {
+  const holder = (lock: Lock): VNode | undefined =>
+    lock.places[0] && (
+      <span class="work-line">
+        <Who place={lock.places[0]} />
+        {holdersOf(lock) > 1 && <span class="muted">and {formatNumber(holdersOf(lock) - 1)} more</span>}
+      </span>
+    );
+  const waiting = (lock: Lock): VNode => {
+    const count = lock.length - holdersOf(lock);
+    return (
+      <Flash value={count}>
+        <span class={count === 0 ? 'muted' : undefined}>{formatNumber(count)}</span>
+      </Flash>
+    );
+  };
+  return [
+    { title: 'Name', cell: ({ name }) => <KeyText value={name} /> },
+    { title: 'Kind', width: 140, needs: 'medium', cell: kindOf },
+    { title: 'Held by', needs: 'medium', cell: holder },
+    { title: 'Waiting', kind: 'number', width: 84, cell: waiting },
+    {
+      title: 'Holder’s lease',
+      width: 180,
+      needs: 'wide',
+      cell: ({ places: [first] }) => first && <Countdown lease={first.lease} loadedAt={loadedAt} />,
+    },
+  ];
+}
+
+function Line(props: {
+  readonly title: string;
+  readonly places: readonly Place[];
+  readonly count: number;
+  readonly loadedAt: number;
+}): VNode {
+  const { title, places, count, loadedAt } = props;
+  const summary =
+    count === 0 ? 'nobody' : count > places.length && `the first ${places.length} of ${formatNumber(count)}`;
+  return (
+    <Section title={title} summary={summary}>
+      <ol class="work-list" aria-label={title}>
+        {places.map((place, at) => (
+          <li key={place.revision}>
+            <div class="row">
+              {count > 1 && <span class="muted">{at + 1}.</span>}
+              <span class="grow work-line">
+                <Who place={place} />
+              </span>
+              <Countdown lease={place.lease} loadedAt={loadedAt} />
+            </div>
+            <p class="label">
+              {place.askedAt !== undefined && (
+                <>
+                  Asked <Time at={place.askedAt} /> ·{' '}
+                </>
+              )}
+              {place.lease.user !== undefined && (
+                <>
+                  User <KeyText value={place.lease.user} /> ·{' '}
+                </>
+              )}
+              Revision {place.revision} · <a href={href('leases', { id: place.lease.id })}>Show the lease</a>
+            </p>
+          </li>
+        ))}
+      </ol>
+    </Section>
+  );
+}
+
+function LockPanel({ name }: { readonly name: string }): VNode {
+  const found = useCall('lock', { name: { base64: name } }, LIVE);
+  const shown = found.data?.lock;
+  return (
+    <Panel title={shown ? <KeyText value={shown.name} /> : 'Lock'} onClose={() => setParams({ lock: undefined })}>
+      <Loaded resource={found}>
+        {({ lock }) =>
+          lock === undefined ? (
+            <AllDone title="Nobody holds this lock" />
+          ) : (
+            <>
+              <p class="muted">{kindOf(lock)}. A process keeps its place until it leaves, or until its lease ends.</p>
+              <Line
+                title={KINDS[lock.kind].holders}
+                places={lock.places.slice(0, holdersOf(lock))}
+                count={holdersOf(lock)}
+                loadedAt={found.loadedAt}
+              />
+              {lock.kind !== 'barrier' && (
+                <Line
+                  title="Waiting"
+                  places={lock.places.slice(holdersOf(lock))}
+                  count={lock.length - holdersOf(lock)}
+                  loadedAt={found.loadedAt}
+                />
+              )}
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}
 
 export function LocksPage(): VNode {
-  return <Page title="Locks" />;
+  const { lock } = route.value.params;
+  const locks = useCall('locks', namesRequest(), LIVE_LIST);
+  const total = locks.data?.total;
+  const samples = {
+    TypeScript: program("await store.lock('deploy', () => new Promise((done) => setTimeout(done, 60_000)));"),
+    etcdctl: `etcdctl --endpoints ${endpoint()} lock deploy`,
+  };
+  const nothing = (
+    <NothingYet icon="lock" title="Nobody holds a lock" samples={samples}>
+      Locks, semaphores, barriers and elections appear here for as long as a process takes part.
+    </NothingYet>
+  );
+  return (
+    <Page
+      title="Locks and elections"
+      summary={total ? `${formatCount(total, 'name')} in use` : undefined}
+      actions={<Filter label="Filter locks" />}
+      panel={lock && <LockPanel key={lock} name={lock} />}
+    >
+      <Loaded resource={locks}>
+        {(page) => (
+          <Table
+            label="Locks"
+            columns={columnsOf(locks.loadedAt)}
+            rows={page.rows}
+            rowKey={({ name }) => name.base64}
+            openKey={lock}
+            onOpen={({ name }) => setParams({ lock: name.base64 })}
+            empty={emptyOf('locks', nothing)}
+            footer={pagerOf(page)}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
 }

@@ -1,7 +1,90 @@
-/** The page Queues. */
+/** The list of queues. With a name in the address, the page shows that queue instead. */
 import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { useCall } from '../../common/resource.js';
+import { go, route } from '../../common/route.js';
+import { type Column, Flash, KeyText, Loaded, Meter, NothingYet, Page, Table } from '../../kit/index.js';
+import type { JobState, QueueRow } from '../../protocol/work.js';
+import { emptyOf, Filter, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+import { OldestAge, QueueState, STATES, TONES, WORDS } from './queue-state.js';
+import { QueueView } from './queue-view.js';
+
+function Count({ value, isBad }: { readonly value: number; readonly isBad?: boolean }): VNode {
+  return (
+    <Flash value={value}>
+      <span class={value === 0 ? 'muted' : isBad ? 'toned bad' : undefined}>{formatNumber(value)}</span>
+    </Flash>
+  );
+}
+
+function Bar({ queue }: { readonly queue: QueueRow }): VNode {
+  const label = STATES.map((state) => `${formatNumber(queue[state])} ${state}`).join(', ');
+  return <Meter label={label} parts={STATES.map((state) => ({ value: queue[state], tone: TONES[state] }))} />;
+}
+
+function countColumn(state: JobState): Column<QueueRow> {
+  return {
+    title: WORDS[state],
+    kind: 'number',
+    width: 84,
+    cell: (queue) => <Count value={queue[state]} isBad={state === 'failed'} />,
+  };
+}
+
+const COLUMNS: readonly Column<QueueRow>[] = [
+  { title: 'Queue', cell: ({ name }) => <KeyText value={name} /> },
+  { title: 'State', width: 108, cell: (queue) => <QueueState queue={queue} /> },
+  { title: 'Jobs', width: 160, needs: 'wide', cell: (queue) => <Bar queue={queue} /> },
+  { ...countColumn('failed'), width: 64 },
+  { ...countColumn('waiting'), needs: 'medium' },
+  { ...countColumn('running'), needs: 'medium' },
+  { ...countColumn('delayed'), needs: 'wide' },
+  {
+    title: 'Oldest waiting',
+    kind: 'number',
+    width: 120,
+    needs: 'medium',
+    cell: (queue) => <OldestAge queue={queue} />,
+  },
+  { title: 'Workers', kind: 'number', width: 84, needs: 'wide', cell: ({ workers }) => <Count value={workers} /> },
+];
+
+function QueueList(): VNode {
+  const queues = useCall('queues', namesRequest(), LIVE_LIST);
+  const total = queues.data?.total;
+  const code = program(
+    "await store.queue('emails').add({ to: 'anna@example.com' });",
+    "await store.queue('emails').work((job) => console.log(job.value));",
+  );
+  const nothing = (
+    <NothingYet icon="queue" title="No queues yet" samples={{ TypeScript: code }}>
+      A queue appears here with its first job or worker.
+    </NothingYet>
+  );
+  return (
+    <Page
+      title="Queues"
+      summary={total ? formatCount(total, 'queue') : undefined}
+      actions={<Filter label="Filter queues" />}
+    >
+      <Loaded resource={queues}>
+        {(page) => (
+          <Table
+            label="Queues"
+            columns={COLUMNS}
+            rows={page.rows}
+            rowKey={({ name }) => name}
+            onOpen={({ name }) => go('queues', { name })}
+            empty={emptyOf('queues', nothing)}
+            footer={pagerOf(page)}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
+}
 
 export function QueuesPage(): VNode {
-  return <Page title="Queues" />;
+  const { name } = route.value.params;
+  return name ? <QueueView key={name} name={name} /> : <QueueList />;
 }

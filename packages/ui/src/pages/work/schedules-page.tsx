@@ -1,7 +1,252 @@
-/** The page Schedules. */
+/** The list of schedules, and a panel with one schedule's runs. */
 import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+import { call } from '../../common/calls.js';
+import { formatCount, formatDuration, formatTime } from '../../common/format.js';
+import { useCall } from '../../common/resource.js';
+import { route, setParams } from '../../common/route.js';
+import { endpoint } from '../../common/session.js';
+import { shellWord } from '../../common/text.js';
+import {
+  Button,
+  type Column,
+  CopyAsCode,
+  Facts,
+  KeyText,
+  Loaded,
+  NothingFound,
+  NothingYet,
+  Notice,
+  Page,
+  Panel,
+  Pill,
+  Section,
+  Status,
+  Table,
+  Time,
+  toast,
+} from '../../kit/index.js';
+import type { Run, Schedule } from '../../protocol/work.js';
+import { ErrorText, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+import { wordsOf } from './pattern.js';
+
+/** Number of runs that a schedule records. */
+const MARKS = 10;
+/** Number of processes that the panel names. */
+const PROCESSES_MAX = 20;
+
+function State({ schedule }: { readonly schedule: Schedule }): VNode {
+  const { running, interrupted, paused, missedAt, triggeredAt, pattern, processes, runs } = schedule;
+  if (running) return <Status tone="accent">Running</Status>;
+  if (interrupted) return <Pill tone="warn">Interrupted</Pill>;
+  if (missedAt !== undefined) return <Pill tone="bad">Overdue</Pill>;
+  if (pattern === undefined) return <Status>Unknown</Status>;
+  if (processes.length === 0) return <Pill tone="warn">No processes</Pill>;
+  if (triggeredAt !== undefined) return <Status tone="accent">Starting</Status>;
+  if (paused) return <Pill>Paused</Pill>;
+  return runs[0]?.error === undefined ? <Status tone="ok">On time</Status> : <Pill tone="bad">Failed</Pill>;
+}
+
+/** The last runs, oldest first. A failure's mark is taller, so that it differs by more than its colour. */
+function Marks({ runs }: { readonly runs: readonly Run[] }): VNode {
+  const failed = runs.filter(({ error }) => error !== undefined).length;
+  const slots = Array.from({ length: MARKS }, (_, at) => runs[MARKS - 1 - at]);
+  return (
+    <span class="schedule-marks" role="img" aria-label={`${formatCount(runs.length, 'run')}, ${failed} failed`}>
+      {slots.map((run) =>
+        run === undefined ? (
+          <span />
+        ) : (
+          <span
+            class={run.error === undefined ? 'ok' : 'bad'}
+            title={`${formatTime(run.startedAt ?? 0)}\n${run.error ?? 'Done'}`}
+          />
+        ),
+      )}
+    </span>
+  );
+}
+
+const NONE = <span class="muted">–</span>;
+
+const COLUMNS: readonly Column<Schedule>[] = [
+  { title: 'Schedule', cell: ({ name }) => <KeyText value={name} /> },
+  { title: 'State', width: 120, cell: (schedule) => <State schedule={schedule} /> },
+  {
+    title: 'When',
+    needs: 'medium',
+    cell: ({ pattern }) => (pattern === undefined ? NONE : <span title={pattern}>{wordsOf(pattern)}</span>),
+  },
+  { title: 'Time zone', width: 150, needs: 'wide', cell: ({ timeZone }) => <span class="muted">{timeZone}</span> },
+  {
+    title: 'Next run',
+    width: 172,
+    needs: 'wide',
+    cell: ({ nextAt }) => (nextAt === undefined ? NONE : <Time at={nextAt} />),
+  },
+  { title: 'Last ten runs', width: 112, needs: 'medium', cell: ({ runs }) => <Marks runs={runs} /> },
+];
+
+function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
+  const { missedAt, interrupted, processes, pattern } = schedule;
+  if (pattern === undefined)
+    return (
+      <Notice>
+        Processes of releases before 0.5.0 run this schedule. They record no pattern and no runs, and ignore “Run now”
+        and “Pause”.
+      </Notice>
+    );
+  if (processes.length > 0) return null;
+  const title = interrupted ? (
+    'A run has lost its process, and waits to be repeated.'
+  ) : missedAt === undefined ? (
+    'No process takes part.'
+  ) : (
+    <>
+      The run that was due <Time at={missedAt} /> has not happened.
+    </>
+  );
+  return (
+    <Notice tone={missedAt === undefined ? 'warn' : 'bad'} title={title}>
+      Start a process that calls <code>schedule()</code> with this name.
+    </Notice>
+  );
+}
+
+function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: boolean }): VNode {
+  const { startedAt, durationMs, process, triggered, attempt = 1, error } = run;
+  const notes = [
+    durationMs !== undefined && formatDuration(durationMs),
+    triggered && 'on request',
+    attempt > 1 && `attempt ${attempt}`,
+  ];
+  return (
+    <li>
+      <div class="row">
+        <Status tone={isRunning ? 'accent' : error === undefined ? 'ok' : 'bad'}>
+          {isRunning ? 'Running' : error === undefined ? 'Done' : 'Failed'}
+        </Status>
+        {startedAt !== undefined && <Time at={startedAt} />}
+        <span class="muted grow">{notes.filter(Boolean).join(' · ')}</span>
+        <KeyText value={process} />
+      </div>
+      {error !== undefined && <ErrorText text={error} />}
+    </li>
+  );
+}
+
+function Details({ schedule }: { readonly schedule: Schedule }): VNode {
+  const { pattern, timeZone, nextAt, triggeredAt, running, runs, processes } = schedule;
+  return (
+    <>
+      <Problem schedule={schedule} />
+      <Facts
+        facts={{
+          State: <State schedule={schedule} />,
+          When: pattern && wordsOf(pattern),
+          Pattern: pattern && <KeyText value={pattern} wrap />,
+          'Time zone': timeZone,
+          'Next run': nextAt !== undefined && <Time at={nextAt} />,
+          'Run requested': triggeredAt !== undefined && <Time at={triggeredAt} />,
+          Processes: processes.length > 0 && (
+            <ul class="work-names">
+              {processes.slice(0, PROCESSES_MAX).map((one) => (
+                <li>
+                  <KeyText value={one.process} wrap />
+                  {one.pattern !== pattern && (
+                    <>
+                      {' '}
+                      <Pill tone="warn">Other pattern: {one.pattern}</Pill>
+                    </>
+                  )}
+                </li>
+              ))}
+              {processes.length > PROCESSES_MAX && <li class="muted">and {processes.length - PROCESSES_MAX} more</li>}
+            </ul>
+          ),
+        }}
+      />
+      <Section title="Last runs" summary={!running && runs.length === 0 && 'none yet'} actions={<Marks runs={runs} />}>
+        <ol class="work-list">
+          {running && <RunItem run={running} isRunning />}
+          {runs.map((run) => (
+            <RunItem run={run} />
+          ))}
+        </ol>
+      </Section>
+    </>
+  );
+}
+
+function SchedulePanel({ name, onChange }: { readonly name: string; readonly onChange: () => Promise<void> }): VNode {
+  const found = useCall('schedule', { name }, LIVE);
+  const shown = found.data?.schedule;
+  const apply = async (change: 'trigger' | 'pause' | 'resume'): Promise<void> => {
+    await call('schedule/change', { name, change });
+    if (change === 'trigger')
+      toast(shown?.processes.length ? 'The run is requested.' : 'The run is requested, and waits for a process.');
+    await Promise.all([found.reload(), onChange()]);
+  };
+  const samples = (): Record<string, string> => ({
+    TypeScript: program(`await store.scheduled(${JSON.stringify(name)}).trigger();`),
+    quorate: `quorate schedule trigger --endpoint ${endpoint()} -- ${shellWord(name)}`,
+  });
+  const footer = shown?.pattern !== undefined && (
+    <>
+      <Button writes kind="primary" icon="bolt" onClick={() => apply('trigger')}>
+        Run now
+      </Button>
+      <Button writes icon={shown.paused ? 'play' : 'pause'} onClick={() => apply(shown.paused ? 'resume' : 'pause')}>
+        {shown.paused ? 'Resume' : 'Pause'}
+      </Button>
+    </>
+  );
+  return (
+    <Panel
+      title={<KeyText value={name} />}
+      actions={<CopyAsCode small samples={samples} />}
+      footer={footer}
+      onClose={() => setParams({ name: undefined })}
+    >
+      <Loaded resource={found}>
+        {({ schedule }) =>
+          schedule ? <Details schedule={schedule} /> : <NothingFound title="There is no schedule of this name" />
+        }
+      </Loaded>
+    </Panel>
+  );
+}
 
 export function SchedulesPage(): VNode {
-  return <Page title="Schedules" />;
+  const { name } = route.value.params;
+  const schedules = useCall('schedules', namesRequest(), LIVE_LIST);
+  const total = schedules.data?.total;
+  const code = program("await store.schedule('report', '0 3 * * *', () => console.log('03:00'));");
+  const nothing = (
+    <NothingYet icon="schedule" title="No schedules yet" samples={{ TypeScript: code }}>
+      A schedule runs a function at set times, in one of the processes that take part.
+    </NothingYet>
+  );
+  return (
+    <Page
+      title="Schedules"
+      summary={total ? formatCount(total, 'schedule') : undefined}
+      actions={<Filter label="Filter schedules" />}
+      panel={name && <SchedulePanel key={name} name={name} onChange={schedules.reload} />}
+    >
+      <Loaded resource={schedules}>
+        {(page) => (
+          <Table
+            label="Schedules"
+            columns={COLUMNS}
+            rows={page.rows}
+            rowKey={(row) => row.name}
+            openKey={name}
+            onOpen={(row) => setParams({ name: row.name })}
+            empty={emptyOf('schedules', nothing)}
+            footer={pagerOf(page)}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
 }

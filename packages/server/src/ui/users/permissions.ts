@@ -1,0 +1,53 @@
+/** Describes permissions for people, and adds up those of several roles. */
+import type { Permission as Granted, PermissionType } from '@quorate/store';
+import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import type { Permission, Permissions } from '@quorate/ui/protocol/users';
+import { jsonKey } from '../common/bytes.js';
+
+const EVERYTHING = prefixInterval('');
+
+interface Access extends Interval {
+  readonly type: PermissionType;
+}
+
+function permissionOf({ type, from, end }: Access): Permission {
+  const key = jsonKey(from);
+  // No key is empty, so the zero byte is the first key.
+  if (end === EVERYTHING.end) return { type, key, shape: from <= '\0' ? 'all' : 'range' };
+  if (end === keyInterval(from).end) return { type, key, shape: 'key' };
+  return end === prefixInterval(from).end
+    ? { type, key, shape: 'prefix' }
+    : { type, key, shape: 'range', end: jsonKey(end) };
+}
+
+function listOf(all: readonly Access[], shownMax: number): Permissions {
+  return { first: all.slice(0, shownMax).map(permissionOf), count: all.length };
+}
+
+const byStart = (one: Access, other: Access): number => Number(one.from > other.from) - Number(one.from < other.from);
+
+/** Returns the permissions as they were granted. */
+export function granted(permissions: readonly Granted[], shownMax: number): Permissions {
+  const first = permissions
+    .slice(0, shownMax)
+    .flatMap((one) => new KeyRanges([one]).within(EVERYTHING).map((keys) => ({ ...keys, type: one.type })));
+  return { ...listOf(first, shownMax), count: permissions.length };
+}
+
+/**
+ * Returns the merged ranges in key order. A range that may be written and lies within a larger one that may be read is listed after that
+ * one, as `readwrite`: people read "all keys, and write jobs/" more easily than three ranges that do not overlap.
+ */
+export function effective(permissions: readonly Granted[], shownMax: number): Permissions {
+  const read = new KeyRanges(permissions.filter(({ type }) => type !== 'write'));
+  const write = new KeyRanges(permissions.filter(({ type }) => type !== 'read'));
+  const reads = read
+    .within(EVERYTHING)
+    .map((keys): Access => ({ ...keys, type: write.covers(keyRangeOf(keys)) ? 'readwrite' : 'read' }));
+  const both = new KeyRanges(reads.filter(({ type }) => type === 'readwrite').map(keyRangeOf));
+  const writes = write
+    .within(EVERYTHING)
+    .filter((keys) => !both.covers(keyRangeOf(keys)))
+    .map((keys): Access => ({ ...keys, type: read.covers(keyRangeOf(keys)) ? 'readwrite' : 'write' }));
+  return listOf([...reads, ...writes].toSorted(byStart), shownMax);
+}

@@ -1,0 +1,36 @@
+/** Asks the store's own judge whether a user may do something, and which of the user's roles it needs for a yes. */
+import type { AuthState, Demand, Key, LeaseKeys, User } from '@quorate/store';
+import { Judge } from '@quorate/store/auth/judge';
+import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import type { Action, Verdict } from '@quorate/ui/protocol/users';
+import { jsonKey } from '../common/bytes.js';
+
+/** No question names a lease. */
+const NO_LEASES: LeaseKeys = { keysOf: () => [], span: () => undefined, ids: () => [] };
+/** Most roles from which the needless ones are taken out. That work is quadratic. */
+const THINNED_MAX = 32;
+
+export function demandOf(action: Action, key: Key, isPrefix: boolean): Demand {
+  if (action === 'administer') return { kind: 'root' };
+  const range = isPrefix ? keyRangeOf(prefixInterval(key)) : { key, rangeEnd: undefined };
+  // An empty prefix begins at the first key. A put needs the same permission as a deletion.
+  const keys = { ...range, key: range.key || '\0' };
+  return action === 'read' ? { kind: 'watch', ...keys } : { kind: 'delete', ...keys, returnPrevious: false };
+}
+
+export function verdictOf(auth: AuthState, clusterVersion: number, user: User, demand: Demand): Verdict {
+  const allow = (roles: readonly string[]): boolean => {
+    const state = { ...auth, isEnabled: true, users: new Map([[user.name, { ...user, roles }]]) };
+    const judge = new Judge(state, NO_LEASES, () => clusterVersion);
+    return judge.refusalOf({ user: user.name, revision: auth.revision }, demand) === undefined;
+  };
+  if (!allow(user.roles)) return { isAllowed: false, roles: [], isJoint: false };
+  const enough = user.roles.filter((role) => allow([role]));
+  if (enough.length > 0) return { isAllowed: true, roles: enough.map(jsonKey), isJoint: false };
+  let needed = user.roles;
+  for (const role of needed.length > THINNED_MAX ? [] : needed) {
+    const others = needed.filter((other) => other !== role);
+    if (allow(others)) needed = others;
+  }
+  return { isAllowed: true, roles: needed.map(jsonKey), isJoint: true };
+}

@@ -1,0 +1,28 @@
+/** Walks over all leases, in slices, so that other requests run in between. */
+import { slicedWork } from '@quorate/replica/member/sliced-work';
+import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { CallContext } from '../common/call.js';
+import { CallError } from '../common/errors.js';
+
+/** Runs `walk` until it returns. The view gives every lease and key, so `walk` must judge each one that it reveals. */
+export async function inSlices<Result>(
+  context: CallContext,
+  walk: (view: BrowseView) => Sliced<Result>,
+): Promise<Result> {
+  const view = context.door.store().browse();
+  try {
+    const slices = walk(view);
+    let step = slices.next();
+    if (step.done !== true) {
+      await slicedWork.run(() => {
+        context.signal.throwIfAborted();
+        if (view.isAborted) throw new CallError(503, 'busy', 'the member has ended this read; try again');
+        step = slices.next();
+        return step.done !== true;
+      }, 'web page');
+    }
+    return step.value as Result;
+  } finally {
+    view.release();
+  }
+}

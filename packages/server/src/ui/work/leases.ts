@@ -1,0 +1,104 @@
+/**
+ * Reads and revokes leases. A visitor sees a lease if the visitor may read all of its keys. A lease without keys shows only to root and to
+ * the user who asked for it.
+ */
+import type { Key, LeaseId } from '@quorate/store';
+import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protocol/work';
+import { jsonKey } from '../common/bytes.js';
+import type { CallContext } from '../common/call.js';
+import { conflict, notFound } from '../common/errors.js';
+import { inSlices } from './lease-walk.js';
+import { keyOf, matcherOf, PAGE_ROWS } from './pages.js';
+
+/** Number of keys that are named for one lease. */
+const KEYS_MAX = 100;
+/** Bytes of keys after which no further key of a lease is named. */
+const KEY_BYTES_MAX = 64 * 1024;
+
+export function isRoot({ door }: CallContext): boolean {
+  return door.refusalOf({ kind: 'root' }) === undefined;
+}
+
+/** Any user may ask for a lease's times. Returns undefined if the lease has ended. */
+export function timesOf(id: LeaseId, context: CallContext): LeaseTimes | undefined {
+  const info = context.door.store().lease(id);
+  if (info === undefined) return undefined;
+  const ttlMs = info.ttlMs ?? 1000 * info.ttlSeconds;
+  const leftMs = Math.min(ttlMs, Math.max(0, Math.round(info.deadlineMs - context.door.timeMs())));
+  const user = info.user === undefined ? undefined : Buffer.from(info.user, 'latin1').toString();
+  return { id: id.toString(16), ttlMs, leftMs, user: user === context.user || isRoot(context) ? user : undefined };
+}
+
+function isShown(id: LeaseId, view: BrowseView, context: CallContext): boolean {
+  const { leases } = view.keyspace;
+  const info = leases.get(id);
+  if (info === undefined || context.door.refusalOf({ kind: 'lease-keys', lease: id }) !== undefined) return false;
+  // The permission says nothing about deleted keys, which a lease may still list.
+  if (leases.visitKeys(id, () => {}).next().done !== true) return true;
+  return isRoot(context) || (context.user !== undefined && info.user === keyOf(context.user));
+}
+
+/** Call this in the turn in which isShown() has returned true. */
+function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: CallContext): Lease {
+  const { leases } = view.keyspace;
+  const attached = leases.keysOf(id);
+  const keys: Key[] = [];
+  let bytes = 0;
+  for (const key of attached) {
+    bytes += key.length;
+    if (keys.push(key) >= keysMax || bytes >= KEY_BYTES_MAX) break;
+  }
+  const isOfKey = leases.get(id)?.ttlMs !== undefined;
+  return { ...(timesOf(id, context) as LeaseTimes), isOfKey, keyCount: attached.size, keys: keys.map(jsonKey) };
+}
+
+function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView): Sliced<boolean> {
+  for (const key of view.keyspace.leases.keysNow(id)) {
+    if (matches(key)) return true;
+    if (view.spend(1)) yield;
+  }
+  return false;
+}
+
+/** The cursor is the number of rows on earlier pages, because the order of grants has no key to continue from. */
+export function listLeases({ filter = '', after }: NamesRequest, context: CallContext): Promise<Paged<Lease>> {
+  const from = Math.max(0, Math.trunc(Number(after)) || 0);
+  const matches = matcherOf(keyOf(filter));
+  const seesAll = isRoot(context);
+  return inSlices(context, function* (view) {
+    const all = view.keyspace.leases.freeze();
+    const rows: Lease[] = [];
+    let count = 0;
+    for (const { lease: id } of all) {
+      if (view.spend(seesAll ? 1 : 2)) yield;
+      if (filter !== '' && !matches(id.toString(16)) && !(yield* hasKey(id, matches, view))) continue;
+      if (!isShown(id, view, context)) continue;
+      count += 1;
+      if (count <= from) continue;
+      if (rows.length === PAGE_ROWS) {
+        return { rows, next: String(from + PAGE_ROWS), total: seesAll && filter === '' ? all.size : undefined };
+      }
+      rows.push(leaseOf(id, 1, view, context));
+    }
+    return { rows, total: count };
+  });
+}
+
+/** Returns undefined also for a lease that the visitor does not see. */
+export function showLease(id: LeaseId, context: CallContext): Lease | undefined {
+  const view = context.door.store().browse();
+  try {
+    return isShown(id, view, context) ? leaseOf(id, KEYS_MAX, view, context) : undefined;
+  } finally {
+    view.release();
+  }
+}
+
+/** `keyCount` is the number that the visitor has agreed to. The store cannot compare it, so a key may still be attached in between. */
+export async function revokeLease(id: LeaseId, keyCount: number, context: CallContext): Promise<void> {
+  const lease = showLease(id, context);
+  if (lease === undefined) throw notFound('there is no such lease; it may have ended');
+  if (lease.keyCount !== keyCount) throw conflict('the keys of the lease have changed, so it was not revoked');
+  await context.store.leases.revoke(id, { signal: context.signal });
+}

@@ -1,0 +1,123 @@
+/**
+ * Finds locks, semaphores, barriers and elections, including those of etcd's clients. Nothing lists them, but each place in a line is a key
+ * `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds all places, however many other keys there are.
+ */
+import { participantIn } from '@quorate/api/recipes/participant';
+import type { Key, KeyValue, LeaseId } from '@quorate/store';
+import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { Lock, NamesRequest, Paged, Place } from '@quorate/ui/protocol/work';
+import { jsonBytes, jsonKey } from '../common/bytes.js';
+import type { CallContext } from '../common/call.js';
+import { inSlices } from './lease-walk.js';
+import { timesOf } from './leases.js';
+import { keyOf, matcherOf, mayRead, PAGE_ROWS } from './pages.js';
+
+/** Number of places that are shown of one lock. */
+const PLACES_MAX = 100;
+/** Bytes that are shown of a candidate's name. */
+const NAME_BYTES_MAX = 1024;
+/** Matches the names whose keys look like places, and which the pages of queues and schedules show. */
+const OF_RECIPES = /\/\.queue\/workers$|^quorate\/schedules\//;
+
+/** The first places of a lock, and their number. */
+class Line {
+  length = 0;
+  readonly first: { readonly key: Key; readonly revision: number }[] = [];
+  readonly #placesMax: number;
+
+  constructor(placesMax: number) {
+    this.#placesMax = placesMax;
+  }
+
+  add({ key, createRevision: revision }: KeyValue): void {
+    this.length += 1;
+    const at = this.first.findLastIndex((place) => place.revision <= revision) + 1;
+    this.first.splice(at, 0, { key, revision });
+    if (this.first.length > this.#placesMax) this.first.pop();
+  }
+}
+
+/** Calls `visit` for each place that the visitor may read, if `isWanted` accepts its lock's name. */
+function* walk(
+  view: BrowseView,
+  context: CallContext,
+  isWanted: (name: Key) => boolean,
+  visit: (name: Key, place: KeyValue) => void,
+): Sliced<void> {
+  const { leases } = view.keyspace;
+  const look = (key: Key, name: Key, lease: LeaseId): void => {
+    // A visitor who could read only some of the places would see the wrong holder.
+    if (OF_RECIPES.test(name) || !mayRead(context, { from: `${name}/0`, end: `${name}/g` })) return;
+    const found = context.door.store().get(key);
+    if (found?.lease === lease) visit(name, found);
+    view.work += 8;
+  };
+  for (const { lease, ttlMs } of leases.freeze()) {
+    if (view.spend(1)) yield;
+    if (ttlMs !== undefined || lease < 0n) continue;
+    const ending = `/${lease.toString(16)}`;
+    for (const key of leases.keysNow(lease)) {
+      const name = key.endsWith(ending) ? key.slice(0, -ending.length) : undefined;
+      if (name !== undefined && isWanted(name)) look(key, name, lease);
+      if (view.spend(1)) yield;
+    }
+  }
+}
+
+function lockOf(name: Key, line: Line, context: CallContext): Lock | undefined {
+  const places: Place[] = [];
+  let { length } = line;
+  let nature: Pick<Lock, 'kind' | 'count'> | undefined;
+  for (const { key, revision } of line.first) {
+    const found = context.door.store().get(key);
+    const lease = found?.createRevision === revision ? timesOf(found.lease, context) : undefined;
+    if (found === undefined || lease === undefined) {
+      length -= 1;
+      continue;
+    }
+    const participant = participantIn(found.value);
+    const who = participant === undefined ? found.value : Buffer.from(participant.process);
+    if (participant !== undefined) nature ??= { kind: participant.kind, count: participant.count ?? 1 };
+    else if (who.length > 0) nature ??= { kind: 'election', count: 1 };
+    const process = who.length === 0 ? undefined : jsonBytes(who.subarray(0, NAME_BYTES_MAX));
+    places.push({ process, askedAt: participant?.askedAt, revision, lease });
+  }
+  return length === 0 ? undefined : { name: jsonKey(name), kind: 'lock', count: 1, ...nature, length, places };
+}
+
+/** The cursor is a name with one character per byte. */
+export function listLocks({ filter = '', after }: NamesRequest, context: CallContext): Promise<Paged<Lock>> {
+  const matches = matcherOf(keyOf(filter));
+  return inSlices(context, function* (view) {
+    const lines = new Map<Key, Line>();
+    /** The smallest names so far, in order: those of the page, and one more. */
+    const names: Key[] = [];
+    const isWanted = (name: Key): boolean =>
+      (after === undefined || name > after) && name <= (names[PAGE_ROWS] ?? name) && matches(name);
+    yield* walk(view, context, isWanted, (name, place) => {
+      if (!lines.has(name)) {
+        // The second and third place stand in if the holder leaves during the walk.
+        lines.set(name, new Line(3));
+        names.splice(names.findLastIndex((other) => other < name) + 1, 0, name);
+        for (const dropped of names.splice(PAGE_ROWS + 1)) lines.delete(dropped);
+      }
+      lines.get(name)?.add(place);
+    });
+    const rows = names.slice(0, PAGE_ROWS).flatMap((name) => lockOf(name, lines.get(name) as Line, context) ?? []);
+    const next = names.length > PAGE_ROWS ? names[PAGE_ROWS - 1] : undefined;
+    return { rows, next, total: (next ?? after) === undefined ? rows.length : undefined };
+  });
+}
+
+export function showLock(name: Key, context: CallContext): Promise<Lock | undefined> {
+  return inSlices(context, function* (view) {
+    const line = new Line(PLACES_MAX);
+    yield* walk(
+      view,
+      context,
+      (other) => other === name,
+      (_, place) => line.add(place),
+    );
+    return lockOf(name, line, context);
+  });
+}

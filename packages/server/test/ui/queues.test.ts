@@ -1,0 +1,156 @@
+/** Tests the web page's calls about queues and schedules. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { op, type Store } from '@quorate/api';
+import { waitUntil } from '@quorate/testkit';
+import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
+
+type Row = Readonly<Record<string, unknown>>;
+
+/** Follows the cursors of a list, and returns one field of its rows. */
+async function all(page: PageClient, call: string, request: object, field: string): Promise<unknown[]> {
+  const found: unknown[] = [];
+  let after: string | undefined;
+  do {
+    const { rows, next } = await page.call(call, { ...request, after });
+    found.push(...rows.map((row: Row) => row[field]));
+    after = next;
+  } while (after !== undefined);
+  return found;
+}
+
+function idsTo(count: number): string[] {
+  return Array.from({ length: count }, (_, index) => String(index).padStart(5, '0'));
+}
+
+async function putAll(store: Store, prefix: string, ids: readonly string[], value: unknown): Promise<void> {
+  for (let from = 0; from < ids.length; from += 100) {
+    const puts = ids.slice(from, from + 100).map((id) => op.put(prefix + id, JSON.stringify(value)));
+    await store
+      .txn()
+      .do(...puts)
+      .commit();
+  }
+}
+
+test('a queue has its counts, its oldest waiting job, and its jobs in the order of their turn', async (t) => {
+  const { store, page } = await runPage(t);
+  const queue = store.queue('q');
+  await queue.add(0, { id: 'a delayed', delayMs: 3_600_000 });
+  const ids = idsTo(60).toReversed();
+  for (const id of ids) await queue.add({ id }, { id });
+  await page.call('job/add', { queue: 'q', json: '"first"', id: 'urgent', priority: 5 });
+  const oldest = { addedAt: (await queue.get('00059'))?.addedAt, isExact: true };
+  const row = { name: 'q', running: 0, waiting: 61, delayed: 1, failed: 0, workers: 0, paused: false, oldest };
+  assert.deepEqual(await page.call('queues'), { rows: [row], total: 1 });
+  assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'waiting' }, 'id'), ['urgent', ...ids]);
+
+  await page.call('job/change', { queue: 'q', id: 'a delayed', change: 'promote' });
+  await page.call('job/change', { queue: 'q', id: 'urgent', change: 'remove' });
+  await page.call('queue/change', { name: 'q', change: 'pause' });
+  assert.deepEqual(await queue.counts(), { running: 0, waiting: 61, delayed: 0, failed: 0, workers: 0, paused: true });
+  assert.deepEqual(await page.call('job', { queue: 'q', id: 'urgent' }), {});
+  const refusals = [
+    await page.outcome('job/change', { queue: 'q', id: '00001', change: 'retry' }),
+    await page.outcome('job/add', { queue: 'q', json: '1', id: '00001' }),
+    await page.outcome('job/add', { queue: 'q', json: '{' }),
+    await page.outcome('jobs', { queue: 'q', state: 'done' }),
+  ];
+  assert.deepEqual(refusals, ['404 not-found', '409 conflict', '400 invalid-argument', '400 invalid-argument']);
+});
+
+test('a long queue is listed by id, also where few of its jobs wait', async (t) => {
+  const { store, page } = await runPage(t);
+  const ids = idsTo(2_100);
+  const waiting = [...ids.slice(0, 70), '02050', '02099'];
+  await putAll(store, 'q/jobs/', ids, { value: 0, failures: 0, addedAt: 7 });
+  await putAll(
+    store,
+    'q/delays/',
+    ids.filter((id) => !waiting.includes(id)),
+    9e12,
+  );
+  assert.equal((await page.call('jobs', { queue: 'q', state: 'waiting' })).order, 'id');
+  assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'waiting' }, 'id'), waiting);
+  assert.deepEqual((await page.call('queue', { name: 'q' })).queue.oldest, { addedAt: 7, isExact: false });
+});
+
+test('a list has only the beginning of large values, and ends early', async (t) => {
+  const { store, page } = await runPage(t);
+  const value = 'x'.repeat(2 ** 20);
+  for (const id of idsTo(10)) await store.queue('q').add(value, { id });
+  const { rows, next } = await page.call('jobs', { queue: 'q', state: 'waiting' });
+  assert.deepEqual([rows.length, rows[0].json.length, rows[0].bytes], [8, 160, value.length + 2]);
+  assert.equal((await page.call('jobs', { queue: 'q', state: 'waiting', after: next })).rows[0].id, '00008');
+  assert.equal((await page.call('job', { queue: 'q', id: '00000' })).job.json, `"${value}"`);
+});
+
+test('all failed jobs are retried once, in several calls', async (t) => {
+  const { store, page } = await runPage(t);
+  await putAll(store, 'q/failed/', idsTo(600), { value: 0, failures: 5, error: 'no' });
+  await store.kv.put('q/failed/00000 is no job', 'text');
+  const steps: number[] = [];
+  let after: string | undefined;
+  do {
+    const { changed, next } = await page.call('jobs/change-failed', { queue: 'q', change: 'retry', after });
+    steps.push(changed);
+    after = next;
+  } while (after !== undefined);
+  assert.ok(steps.length > 1);
+  assert.deepEqual([steps.reduce((sum, count) => sum + count), (await store.queue('q').counts()).waiting], [600, 600]);
+});
+
+test('queues come in pages, and a filter finds them', async (t) => {
+  const { store, page } = await runPage(t);
+  const names = idsTo(110).map((id) => `Q${id}`);
+  for (const name of names) await store.queue(name).add(0);
+  assert.deepEqual(await all(page, 'queues', {}, 'name'), names);
+  assert.deepEqual(await all(page, 'queues', { filter: 'q0010' }, 'name'), names.slice(100));
+});
+
+const reads = (name: string): Record<string, object> => ({
+  queue: { name },
+  jobs: { queue: name, state: 'waiting' },
+  job: { queue: name, id: 'j' },
+  schedule: { name },
+});
+
+const writes = (name: string): Record<string, object> => ({
+  'queue/change': { name, change: 'pause' },
+  'job/add': { queue: name, json: '1' },
+  'job/change': { queue: name, id: 'j', change: 'remove' },
+  'schedule/change': { name, change: 'trigger' },
+});
+
+test('a user sees and changes only the queues and schedules that the permissions cover', async (t) => {
+  const users = {
+    anna: { 'a/': 'readwrite', 'é/': 'read', 'b/q/jobs/': 'read' },
+    lister: { 'quorate/': 'read' },
+    nobody: {},
+  } as const;
+  const { store, page } = await runPage(t, { users });
+  const stopping = new AbortController();
+  const names = ['a/q', 'ab', 'b/q', 'é/q'];
+  const running = names.map((name) => store.schedule(name, '0 0 1 1 *', () => {}, { signal: stopping.signal }));
+  for (const name of names) await store.queue(name).add('secret', { id: 'j' });
+  await waitUntil(async () => (await store.schedules()).length === names.length);
+  stopping.abort();
+  await Promise.all(running);
+  const seenBy = async (user: string): Promise<unknown> => {
+    const client = await page.logIn(user);
+    const lists = [await client.call('queues'), await client.call('schedules')];
+    return lists.map(({ rows, total }) => [total, ...rows.map(({ name }: Row) => name)].join(' '));
+  };
+  assert.deepEqual(await seenBy('anna'), ['2 a/q é/q', '2 a/q é/q']);
+  assert.deepEqual(await seenBy('lister'), ['0', '4 a/q ab b/q é/q']);
+  assert.deepEqual(await seenBy('nobody'), ['0', '0']);
+
+  const anna = await page.logIn('anna');
+  const outcomes = async (calls: Record<string, object>): Promise<string> => {
+    const found = await Promise.all(Object.entries(calls).map(([call, request]) => anna.outcome(call, request)));
+    return [...new Set(found)].join();
+  };
+  const denied = '403 permission-denied';
+  const results = [reads('é/q'), writes('é/q'), reads('b/q'), writes('b/q'), reads('none'), writes('a/q')];
+  assert.deepEqual(await Promise.all(results.map(outcomes)), ['200', denied, denied, denied, denied, '200']);
+});

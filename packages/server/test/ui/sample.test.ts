@@ -1,0 +1,30 @@
+/** Tests the sample data. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { startSample } from '@quorate/server/ui/work/sample';
+import { waitUntil } from '@quorate/testkit';
+import { runPage } from '@quorate/testkit/servers/page-calls';
+
+test('the sample has something for every page, and its workers finish a retried job', async (t) => {
+  const { store, page } = await runPage(t);
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  await startSample(() => store, stopping.signal);
+  const totals = await Promise.all(['queues', 'schedules', 'locks'].map(async (list) => (await page.call(list)).total));
+  assert.deepEqual(totals, [4, 4, 3]);
+  const emails = store.queue('shop/emails');
+  assert.deepEqual(await emails.counts(), { running: 0, waiting: 0, delayed: 5, failed: 3, workers: 2, paused: false });
+  assert.equal(await emails.retry('receipt-10482'), true);
+  await waitUntil(async () => (await emails.get('receipt-10482')) === undefined, 'the job is done');
+  stopping.abort();
+});
+
+test('the sample writes nothing if its prefix is in use', async (t) => {
+  const { store } = await runPage(t);
+  const { revision } = await store.kv.put('shop/mine', '');
+  await assert.rejects(
+    startSample(() => store, new AbortController().signal),
+    { kind: 'conflict' },
+  );
+  assert.equal(store.door.header.revision, revision);
+});

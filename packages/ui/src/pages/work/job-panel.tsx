@@ -1,0 +1,138 @@
+/** One job: its value, its last error and its attempts. */
+import type { VNode } from 'preact';
+import { useMemo } from 'preact/hooks';
+import { call } from '../../common/calls.js';
+import { formatNumber, formatSize } from '../../common/format.js';
+import { useCall } from '../../common/resource.js';
+import { setParams } from '../../common/route.js';
+import {
+  AllDone,
+  Button,
+  Code,
+  CopyButton,
+  confirm,
+  Facts,
+  KeyText,
+  Loaded,
+  Panel,
+  Section,
+  Status,
+  Time,
+  toast,
+} from '../../kit/index.js';
+import type { Job, JobChange, Worker } from '../../protocol/work.js';
+import { Countdown, ErrorText, LIVE } from './parts.js';
+import { TONES, WORDS } from './queue-state.js';
+
+/** Most characters of a value that are drawn. More would make the panel slow. */
+const DRAWN_MAX = 20_000;
+const DONE: Readonly<Record<JobChange, string>> = {
+  retry: 'The job is back in the queue.',
+  promote: 'The job can start now.',
+  remove: 'The job is removed.',
+};
+
+function Value({ job: { json, bytes } }: { readonly job: Job }): VNode {
+  const text = useMemo(() => (json.length > DRAWN_MAX ? json : JSON.stringify(JSON.parse(json), undefined, 2)), [json]);
+  const isCut = text.length > DRAWN_MAX;
+  return (
+    <Section
+      title="Value"
+      summary={isCut ? `the beginning of ${formatSize(bytes)}` : formatSize(bytes)}
+      actions={isCut && <CopyButton text={json} label="Copy the whole value" />}
+    >
+      <Code text={isCut ? `${text.slice(0, DRAWN_MAX)}…` : text} />
+    </Section>
+  );
+}
+
+/** A job without a limit of its own has the limit of the worker that takes it. */
+function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker[]): string {
+  if (state === 'failed') return `${formatNumber(failures)} failed`;
+  const limits = new Set(workers.map((worker) => worker.attempts));
+  const limit = attempts ?? (limits.size === 1 ? workers[0]?.attempts : undefined);
+  const attempt = `${formatNumber(failures + 1)}${limit === undefined ? '' : ` of ${formatNumber(limit)}`}`;
+  return state === 'running' ? `Attempt ${attempt}` : `Next is attempt ${attempt}`;
+}
+
+export function JobPanel(props: {
+  readonly queue: string;
+  readonly id: string;
+  readonly workers: readonly Worker[];
+  readonly onChange: () => Promise<unknown>;
+}): VNode {
+  const { queue, id, workers, onChange } = props;
+  const found = useCall('job', { queue, id }, LIVE);
+  const state = found.data?.job?.state;
+  const close = (): void => setParams({ job: undefined });
+  const apply = async (change: JobChange): Promise<void> => {
+    await call('job/change', { queue, id, change });
+    toast(DONE[change]);
+    await Promise.all([found.reload(), onChange()]);
+  };
+  const remove = async (): Promise<void> => {
+    const effect = state === 'running' ? 'Its worker is told to stop.' : 'No worker will run it.';
+    const body = (
+      <p>
+        The job <KeyText value={id} wrap /> is deleted with its value. {effect}
+      </p>
+    );
+    if (!(await confirm({ title: 'Remove this job?', body, action: 'Remove the job', danger: true }))) return;
+    await apply('remove');
+    close();
+  };
+  const footer = state && (
+    <>
+      {state === 'failed' && (
+        <Button writes kind="primary" icon="retry" onClick={() => apply('retry')}>
+          Retry
+        </Button>
+      )}
+      {state === 'delayed' && (
+        <Button writes kind="primary" icon="play" onClick={() => apply('promote')}>
+          Run now
+        </Button>
+      )}
+      <Button writes icon="trash" onClick={remove}>
+        Remove
+      </Button>
+    </>
+  );
+  return (
+    <Panel
+      title={<KeyText value={id} />}
+      actions={<CopyButton text={id} label="Copy the id" />}
+      footer={footer}
+      onClose={close}
+    >
+      <Loaded resource={found}>
+        {({ job, lease }) =>
+          job === undefined ? (
+            <AllDone title="This job is not in the queue">A job leaves the queue when it is done or removed.</AllDone>
+          ) : (
+            <>
+              <Facts
+                facts={{
+                  State: <Status tone={TONES[job.state]}>{WORDS[job.state]}</Status>,
+                  Attempts: attemptsOf(job, workers),
+                  Priority: job.priority !== 0 && formatNumber(job.priority),
+                  Added: job.addedAt !== undefined && <Time at={job.addedAt} />,
+                  'Last failure': job.failedAt !== undefined && <Time at={job.failedAt} />,
+                  Due: job.dueAt !== undefined && <Time at={job.dueAt} />,
+                  Worker: job.process !== undefined && <KeyText value={job.process} />,
+                  Lease: lease && <Countdown lease={lease} loadedAt={found.loadedAt} />,
+                }}
+              />
+              {job.error !== undefined && (
+                <Section title="Last error">
+                  <ErrorText text={job.error} />
+                </Section>
+              )}
+              <Value job={job} />
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,76 @@
+/** The parts that the lists of queues, schedules, locks, leases and users share. */
+import type { ComponentChildren, VNode } from 'preact';
+import { now } from '../../common/clock.js';
+import { formatAge, formatNumber } from '../../common/format.js';
+import { route, setParams } from '../../common/route.js';
+import { endpoint } from '../../common/session.js';
+import { Button, Meter, NothingFound, SearchInput } from '../../kit/index.js';
+import type { LeaseTimes, NamesRequest, Paged } from '../../protocol/work.js';
+
+const CLIENT = 'quorate/client';
+
+export const LIVE = { everyMs: 2000 } as const;
+/** The options of a list, whose rows stay while the user types a filter. */
+export const LIVE_LIST = { everyMs: 2000, keepsPrevious: true } as const;
+
+/** The page of a list that the address asks for. */
+export function namesRequest(): NamesRequest {
+  const { filter, after } = route.value.params;
+  return { filter, after };
+}
+
+export function Filter({ label }: { readonly label: string }): VNode {
+  const change = (filter: string): void =>
+    setParams({ filter: filter || undefined, after: undefined }, { replace: true });
+  return <SearchInput label={label} value={route.value.params.filter ?? ''} onInput={change} />;
+}
+
+/** Returns the footer of a table that has several pages. */
+export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): VNode | undefined {
+  const { after } = route.value.params;
+  if (after === undefined && next === undefined) return undefined;
+  return (
+    <>
+      <span class="grow muted">
+        {formatNumber(rows.length)} {total === undefined ? 'shown' : `of ${formatNumber(total)}`}
+        {note && `, ${note}`}
+      </span>
+      <Button small disabled={after === undefined} onClick={() => setParams({ after: undefined })}>
+        First page
+      </Button>
+      <Button small disabled={next === undefined} onClick={() => setParams({ after: next })}>
+        Next page
+      </Button>
+    </>
+  );
+}
+
+/** Returns what a list without rows shows. `whole` applies if no filter and no paging hides a row. */
+export function emptyOf(things: string, whole: ComponentChildren): ComponentChildren {
+  const { filter, after } = route.value.params;
+  if (filter === undefined && after === undefined) return whole;
+  const clear = (): void => setParams({ filter: undefined, after: undefined });
+  return <NothingFound title={after === undefined ? `No ${things} match` : `No further ${things}`} onClear={clear} />;
+}
+
+/** Returns a program that connects to this cluster, and then runs `lines`. */
+export function program(...lines: readonly string[]): string {
+  return [`import { connect } from '${CLIENT}';`, `const store = await connect('${endpoint()}');`, ...lines].join('\n');
+}
+
+/** Counts down from the moment at which the lease was loaded. A renewal fills the bar again. */
+export function Countdown({ lease, loadedAt }: { readonly lease: LeaseTimes; readonly loadedAt: number }): VNode {
+  const leftMs = Math.max(0, lease.leftMs - Math.max(0, now.value - loadedAt));
+  const label = `${formatAge(leftMs)} of ${formatAge(lease.ttlMs)} left`;
+  return (
+    <span class="work-countdown">
+      <Meter label={label} parts={[{ value: leftMs, tone: 'neutral' }]} max={lease.ttlMs} />
+      <span>{formatAge(leftMs)}</span>
+    </span>
+  );
+}
+
+/** An error's message as a client has stored it. */
+export function ErrorText({ text }: { readonly text: string }): VNode {
+  return <p class="work-error bad">{text}</p>;
+}

@@ -1,0 +1,15 @@
+/** Puts a cron pattern into words. */
+import cronstrue from 'cronstrue';
+
+/** Matches what cronstrue would describe wrongly: a date in place of a pattern, and croner's `+`, which joins both day fields by "and". */
+const BEYOND_CRONSTRUE = /[:+]/;
+
+/** Returns the pattern itself if there are no words for it. */
+export function wordsOf(pattern: string): string {
+  if (BEYOND_CRONSTRUE.test(pattern)) return pattern;
+  try {
+    return cronstrue.toString(pattern, { use24HourTimeFormat: true });
+  } catch {
+    return pattern;
+  }
+}

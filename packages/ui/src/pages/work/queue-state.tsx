@@ -1,0 +1,42 @@
+/** Shows the state of a queue, in the list of queues and on the queue's own page. */
+import type { VNode } from 'preact';
+import { now } from '../../common/clock.js';
+import { formatAge } from '../../common/format.js';
+import { Pill, Status, type Tone } from '../../kit/index.js';
+import type { JobState, QueueRow } from '../../protocol/work.js';
+
+/** The states of jobs, in the order of the tabs. */
+export const STATES: readonly JobState[] = ['failed', 'waiting', 'running', 'delayed'];
+export const WORDS: Readonly<Record<JobState, string>> = {
+  failed: 'Failed',
+  waiting: 'Waiting',
+  running: 'Running',
+  delayed: 'Delayed',
+};
+export const TONES: Readonly<Record<JobState, Tone>> = {
+  failed: 'bad',
+  waiting: 'warn',
+  running: 'accent',
+  delayed: 'neutral',
+};
+
+/** Workers of release 0.3.0 are not listed, so a running job also counts as a sign of a worker. */
+export function isDeserted({ workers, running }: QueueRow): boolean {
+  return workers === 0 && running === 0;
+}
+
+export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
+  if (queue.paused) return <Pill>Paused</Pill>;
+  if (isDeserted(queue)) return <Pill tone={queue.waiting > 0 ? 'warn' : 'neutral'}>No workers</Pill>;
+  return <Status tone={queue.running > 0 ? 'accent' : 'ok'}>{queue.running > 0 ? 'Working' : 'Ready'}</Status>;
+}
+
+export function OldestAge({ queue: { oldest } }: { readonly queue: QueueRow }): VNode {
+  if (oldest === undefined) return <span class="muted">–</span>;
+  const age = formatAge(now.value - oldest.addedAt);
+  return oldest.isExact ? (
+    <span>{age}</span>
+  ) : (
+    <span title="The queue is too large to look at every job.">≥ {age}</span>
+  );
+}

@@ -1,0 +1,225 @@
+/** One queue: its jobs by state, and its workers. */
+import type { VNode } from 'preact';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import { call, type ResponseOf } from '../../common/calls.js';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { useCall } from '../../common/resource.js';
+import { route, setParams } from '../../common/route.js';
+import { endpoint } from '../../common/session.js';
+import { shellWord } from '../../common/text.js';
+import {
+  AllDone,
+  Button,
+  type Column,
+  CopyAsCode,
+  KeyText,
+  Loaded,
+  NothingFound,
+  Notice,
+  Page,
+  SearchInput,
+  Section,
+  Table,
+  Tabs,
+  Time,
+} from '../../kit/index.js';
+import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
+import { AddJob, FailedActions } from './job-changes.js';
+import { JobPanel } from './job-panel.js';
+import { LIVE, pagerOf, program } from './parts.js';
+import { isDeserted, OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
+
+function timeColumn(title: string, field: 'addedAt' | 'failedAt' | 'dueAt'): Column<Job> {
+  return { title, width: 172, needs: 'medium', cell: ({ [field]: at }) => at !== undefined && <Time at={at} /> };
+}
+
+const ID: Column<Job> = { title: 'Job', cell: ({ id }) => <KeyText value={id} /> };
+const VALUE: Column<Job> = { title: 'Value', cell: ({ json }) => <span class="mono muted">{json}</span> };
+const JOB_COLUMNS: Readonly<Record<JobState, readonly Column<Job>[]>> = {
+  failed: [
+    ID,
+    { title: 'Error', cell: ({ error }) => <span title={error}>{error}</span> },
+    { ...VALUE, needs: 'wide' },
+    timeColumn('Failed', 'failedAt'),
+  ],
+  waiting: [
+    ID,
+    VALUE,
+    {
+      title: 'Priority',
+      kind: 'number',
+      width: 84,
+      needs: 'medium',
+      cell: ({ priority }) => priority !== 0 && formatNumber(priority),
+    },
+    timeColumn('Added', 'addedAt'),
+  ],
+  running: [
+    ID,
+    { ...VALUE, needs: 'wide' },
+    { title: 'Worker', cell: ({ process = '' }) => <KeyText value={process} /> },
+    timeColumn('Added', 'addedAt'),
+  ],
+  delayed: [ID, VALUE, timeColumn('Due', 'dueAt')],
+};
+
+const WORKER_COLUMNS: readonly Column<Worker>[] = [
+  { title: 'Process', cell: ({ process }) => <KeyText value={process} /> },
+  { title: 'Jobs at a time', kind: 'number', width: 120, cell: ({ parallel }) => formatNumber(parallel) },
+  { title: 'Attempts', kind: 'number', width: 96, needs: 'medium', cell: ({ attempts }) => formatNumber(attempts) },
+  { title: 'Started', width: 172, needs: 'medium', cell: ({ startedAt }) => <Time at={startedAt} /> },
+];
+
+function Problems({ queue }: { readonly queue: QueueRow }): VNode | null {
+  if (queue.paused)
+    return (
+      <Notice title="This queue is paused.">
+        Workers start no job. Running jobs go on, and jobs can still be added.
+      </Notice>
+    );
+  if (!isDeserted(queue) || queue.waiting === 0) return null;
+  return (
+    <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
+      Start a process that calls <code>work()</code> on this queue.
+    </Notice>
+  );
+}
+
+function FindJob(): VNode {
+  const [id, setId] = useState('');
+  const open = (event: Event): void => {
+    event.preventDefault();
+    if (id !== '') setParams({ job: id });
+  };
+  return (
+    <form onSubmit={open}>
+      <SearchInput label="Open a job by its id" value={id} onInput={setId} />
+    </form>
+  );
+}
+
+function samplesOf(name: string, state: JobState): Record<string, string> {
+  return {
+    TypeScript: program(
+      `for await (const job of store.queue(${JSON.stringify(name)}).jobs({ state: '${state}' })) console.log(job);`,
+    ),
+    quorate: `quorate queue jobs --state ${state} --endpoint ${endpoint()} -- ${shellWord(name)}`,
+  };
+}
+
+export function QueueView({ name }: { readonly name: string }): VNode {
+  const { params } = route.value;
+  const [isAdding, setAdding] = useState(false);
+  const details = useCall('queue', { name }, LIVE);
+  const queue = details.data?.queue;
+  const state =
+    STATES.find((one) => one === params.state) ?? (queue && (STATES.find((one) => queue[one] > 0) ?? 'waiting'));
+  // The address keeps the first tab, which would otherwise change with the counts.
+  useEffect(() => {
+    if (state !== undefined && state !== params.state) setParams({ state }, { replace: true });
+  }, [state, params.state]);
+  const jobs = useCall('jobs', state && { queue: name, state, after: params.after }, LIVE);
+  const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
+  const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload()]);
+  const toggle = async (): Promise<void> => {
+    await call('queue/change', { name, change: queue?.paused ? 'resume' : 'pause' });
+    await details.reload();
+  };
+  const summary = queue && (
+    <span class="row">
+      <QueueState queue={queue} />
+      {queue.oldest && (
+        <span>
+          Oldest waiting job: <OldestAge queue={queue} />
+        </span>
+      )}
+    </span>
+  );
+  const actions = queue && state && (
+    <>
+      <CopyAsCode samples={() => samplesOf(name, state)} />
+      <Button writes icon={queue.paused ? 'play' : 'pause'} onClick={toggle}>
+        {queue.paused ? 'Resume' : 'Pause'}
+      </Button>
+      <Button writes icon="plus" onClick={() => setAdding(true)}>
+        Add job
+      </Button>
+    </>
+  );
+  const panel = params.job && (
+    <JobPanel key={params.job} queue={name} id={params.job} workers={details.data?.workers ?? []} onChange={reload} />
+  );
+  return (
+    <Page title={<KeyText value={name} />} path={path} summary={summary} actions={actions} panel={panel}>
+      <Loaded resource={details}>
+        {({ queue: counts, workers }) =>
+          state && (
+            <>
+              <Problems queue={counts} />
+              <Tabs
+                label="State of the jobs"
+                options={STATES.map((value) => ({
+                  value,
+                  label: WORDS[value],
+                  count: counts[value],
+                  tone: value === 'failed' && counts.failed > 0 ? 'bad' : undefined,
+                }))}
+                value={state}
+                onChange={(value) => setParams({ state: value, after: undefined })}
+              />
+              <div class="work-tools row">
+                <FindJob />
+                {state === 'failed' && <FailedActions queue={name} count={counts.failed} onChange={reload} />}
+              </div>
+              <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
+              {workers.length > 0 && (
+                <Section
+                  title="Workers"
+                  summary={
+                    counts.workers > workers.length && `the first ${workers.length} of ${formatNumber(counts.workers)}`
+                  }
+                >
+                  <Table
+                    label="Workers"
+                    columns={WORKER_COLUMNS}
+                    rows={workers}
+                    rowKey={(worker) => String(workers.indexOf(worker))}
+                  />
+                </Section>
+              )}
+            </>
+          )
+        }
+      </Loaded>
+      {isAdding && <AddJob queue={name} onAdded={reload} onClose={() => setAdding(false)} />}
+    </Page>
+  );
+}
+
+function Jobs({ state, page }: { readonly state: JobState; readonly page: ResponseOf<'jobs'> }): VNode {
+  const { job, after } = route.value.params;
+  const isWhole = after === undefined && page.next === undefined;
+  const further = (
+    <Button onClick={() => setParams({ after: page.next })}>
+      {page.next === undefined ? 'First page' : 'Look further'}
+    </Button>
+  );
+  return (
+    <Table
+      label={`${WORDS[state]} jobs`}
+      columns={JOB_COLUMNS[state]}
+      rows={page.rows}
+      rowKey={({ id }) => id}
+      openKey={job}
+      onOpen={({ id }) => setParams({ job: id })}
+      empty={
+        isWhole ? (
+          <AllDone title={`No ${state} jobs`} />
+        ) : (
+          <NothingFound title={`No ${state} jobs in this part of the queue`} actions={further} />
+        )
+      }
+      footer={pagerOf(page, page.order === 'id' ? 'in the order of their ids' : undefined)}
+    />
+  );
+}
