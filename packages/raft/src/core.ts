@@ -25,6 +25,8 @@ import { ReadQueue } from './tracking/read-queue.js';
 
 export class Core {
   readonly options: RaftConfig;
+  /** Source of the data with which this member begins a term as leader. Without data, that entry is empty. */
+  firstEntry: (() => Uint8Array | undefined) | undefined;
   readonly id: MemberId;
   readonly log: RaftLog;
 

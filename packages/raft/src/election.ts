@@ -105,7 +105,7 @@ function becomeLeader(core: Core): void {
   const inherited = log.configEntryBetween(log.applied, log.lastIndex);
   if (inherited > 0) noteRemoval(core, decodeConfigChange(log.entry(inherited).data));
   // Its own entry commits all earlier ones (Raft paper 5.4.2, 8).
-  appendOwn(core, 'normal', NO_DATA);
+  appendOwn(core, 'normal', core.firstEntry?.() ?? NO_DATA);
 }
 
 /** The change is in the leader's log: does it take the leader's vote away? */

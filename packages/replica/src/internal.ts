@@ -28,7 +28,7 @@ export type { Failure, Result } from './core/common/failure.js';
 export { REPLICA_LIMITS, type ReplicaLimits } from './core/common/limits.js';
 export type { ReplicaOptions } from './core/common/options.js';
 export { Driver, EscapedError, type HaltReason } from './core/driver.js';
-export { directoryMarks, RESTORED_PREFIX } from './core/members/directory-marks.js';
+export { RESTORED_PREFIX } from './core/members/directory-marks.js';
 export type { AddRequest } from './core/members/membership.js';
 export type { PeerView } from './core/members/peer-view.js';
 export { type ClusterReport, secondCluster } from './core/members/second-cluster.js';

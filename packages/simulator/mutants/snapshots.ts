@@ -277,11 +277,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inRaft('raft', "if (progress.state === 'snapshot' && progress.isActive)", 'if (progress.match < 0)'),
-      inReplica(
-        'core/replica',
-        'Math.min(this.#snapshots.floorIndex, this.#raft.slowestMatch)',
-        'this.#raft.slowestMatch',
-      ),
+      inReplica('core/maintenance/log-window', 'Math.min(floorIndex, raft.slowestMatch)', 'raft.slowestMatch'),
     ],
     test: raftTest('transcripts'),
   },

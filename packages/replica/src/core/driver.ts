@@ -151,8 +151,8 @@ export class Driver implements NetworkInput {
     this.#run(() => this.replica.unreachable(peer));
   }
 
-  introduced(peer: PeerAddress, version: number): void {
-    this.#run(() => this.replica.introduced(peer, version));
+  introduced(peer: PeerAddress, version: number, mark?: number): void {
+    this.#run(() => this.replica.introduced(peer, version, mark));
   }
 
   /** Updates peer addresses with those learned from other members. */

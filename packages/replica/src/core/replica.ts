@@ -36,6 +36,7 @@ import { Publishing } from './maintenance/publishing.js';
 import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/stop-conditions.js';
 import { StoreDuties } from './maintenance/store-duties.js';
 import { Departure } from './members/departure.js';
+import { DirectoryMarks } from './members/directory-marks.js';
 import { type PeerView, peerViewOf, provesStart, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
 import { openMemberRaft } from './open-raft.js';
@@ -89,6 +90,7 @@ export class Replica implements NetworkInput {
   /** This member's estimate of cluster time. */
   readonly time: ClusterTime;
   readonly turns: TurnMeter;
+  readonly directories: DirectoryMarks;
   readonly #work: WorkMeter;
   readonly #applier: Applier;
   readonly #isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
@@ -106,6 +108,8 @@ export class Replica implements NetworkInput {
     const limits = { ...REPLICA_LIMITS, ...options.limits };
     this.#window = new LogWindow(limits.logMemoryStepBytes);
     this.#raft = openMemberRaft(options, limits, seams, recovered.initial, () => this.#state);
+    this.directories = new DirectoryMarks(options, this);
+    this.#raft.core.firstEntry = () => this.directories.firstEntry(this.#peers.marks);
     this.#window.appendedAll(recovered.initial.entries);
     this.#persistence = new Persistence({
       raft: this.#raft,
@@ -266,16 +270,16 @@ export class Replica implements NetworkInput {
     else this.#requests.disconnected(peer);
   }
 
-  introduced(peer: PeerAddress, version: number): void {
+  introduced(peer: PeerAddress, version: number, mark?: number): void {
     if (this.#halted) return;
-    const isNew = this.#peers.introduced(peer, version);
+    const isNew = this.#peers.introduced(peer, version, mark);
     this.#requests.reconnected(peer.id);
     if (!this.#hasToStop() && isNew) this.#updatePeers();
   }
 
   /** Answers a membership query. `about` is the member id that the querying process intends to use. */
   peerView(about: MemberId): PeerView {
-    const heardOf = [...this.#peers.met, ...tracesIn(this.#raft)];
+    const heardOf = [...this.#peers.met, ...tracesIn(this.#raft), ...this.directories.marks.map(({ id }) => id)];
     return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);
   }
 
@@ -330,7 +334,7 @@ export class Replica implements NetworkInput {
     this.#storeDuties.tick(this.#nowTick);
     this.#early.tick(this.#nowTick);
     this.turns.keysSwept = this.#storeDuties.maintenance.tick();
-    this.#compactMemory();
+    this.#window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
     if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
     this.#snapshots.tick();
@@ -497,7 +501,8 @@ export class Replica implements NetworkInput {
     switch (message.kind) {
       case 'raft':
         refuseNonsense(message.message);
-        if (this.#storeDuties.overdue.holds(message.message)) break;
+        if (this.#storeDuties.overdue.holds(message.message) || this.#snapshots.excludes(message.message)) break;
+        this.directories.received(message.message);
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
         if (message.message.type === 'append') this.#applier.dates.leaderCommit = message.message.commit;
         if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
@@ -523,13 +528,8 @@ export class Replica implements NetworkInput {
 
   // ---- maintenance -----------------------------------------------------------------------------------------------
 
-  #compactMemory(): void {
-    const neededFrom = Math.min(this.#snapshots.floorIndex, this.#raft.slowestMatch);
-    const index = Math.min(this.#window.compactTo(neededFrom), this.#state.appliedIndex);
-    if (index > 0) this.#raft.compact(index);
-  }
-
   #updatePeers(): void {
+    this.directories.changed();
     this.#peers.update(this.#state.directory, this.#state.config, this.#nowTick);
   }
 
@@ -581,6 +581,7 @@ export class Replica implements NetworkInput {
       raft: this.#raft,
       wal: this.#wal,
       state: () => this.#state,
+      isOtherHistory: (state) => this.directories.contradicts(state),
       sendPeer: (to, message) => this.#outbox.sendPeer(to, message),
       failed: (error) => this.#halt(error),
       requestTurn: () => this.#owner.requestTurn(),

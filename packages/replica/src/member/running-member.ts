@@ -8,7 +8,6 @@ import { TcpNetwork } from '../adapters/tcp/network.js';
 import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
 import type { RecoveredState } from '../core/boot/recovery.js';
 import { Driver, type HaltReason } from '../core/driver.js';
-import { directoryMarks } from '../core/members/directory-marks.js';
 import { encodePeerView } from '../core/members/peer-view.js';
 import type { Network, PeerAddress, Tracer } from '../seams/index.js';
 import { VERSIONS } from '../wire/versions.js';
@@ -234,7 +233,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     view: (about) => encodePeerView(driver().replica.peerView(about)),
     isRemoved: (id) => directory().isRemoved(id),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
-    marks: () => directoryMarks(options, driver().replica),
+    history: () => driver().replica.directories,
     random: systemRandom,
     trace,
     versions: { ...VERSIONS, highest },

@@ -39,9 +39,9 @@ export interface NetworkInput {
   unreachable(peer: number): void;
   /**
    * Called after a peer's handshake, with the peer's listen address and highest supported protocol version (wire/versions.ts). The peer
-   * may not be a known member yet.
+   * may not be a known member yet. `mark` stands for the peer's data directory (core/members/directory-marks.ts).
    */
-  introduced(peer: PeerAddress, version: number): void;
+  introduced(peer: PeerAddress, version: number, mark?: number): void;
   /**
    * Called when a peer has permanently rejected this member. The last argument is a human-readable explanation.
    */

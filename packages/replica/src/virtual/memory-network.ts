@@ -12,7 +12,7 @@
  * receiver must copy any bytes that it keeps.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/tcp/frame-queue.js';
-import { type DirectoryMark, isOtherHistory } from '../core/members/directory-marks.js';
+import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '../core/members/directory-marks.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
 import type { RandomStream } from '../seams/random.js';
 import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type Versions } from '../wire/versions.js';
@@ -32,7 +32,7 @@ export interface MemoryEndpointOptions {
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
   /** Returns the data directories that the member knows. Members of different restores refuse each other. */
-  readonly marks?: () => readonly DirectoryMark[];
+  readonly history?: () => HistoryJudge;
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;
   /** Protocol versions of this member; default VERSIONS. */
@@ -165,7 +165,9 @@ export class MemoryNetwork {
       from.input?.refused(to, refusal);
       return undefined;
     }
-    if (from.introduceTo(target)) target.input.introduced(from.self, from.versions.highest);
+    if (from.introduceTo(target)) {
+      target.input.introduced(from.self, from.versions.highest, from.marks.find(({ id }) => id === from.id)?.mark);
+    }
     return target.input;
   }
 
@@ -276,6 +278,10 @@ export class MemoryEndpoint implements Network {
     return this.#options.versions ?? VERSIONS;
   }
 
+  get marks(): readonly DirectoryMark[] {
+    return this.#options.history?.().marks ?? [];
+  }
+
   get started(): boolean {
     return this.#input !== undefined;
   }
@@ -340,8 +346,9 @@ export class MemoryEndpoint implements Network {
     const next = nextOffer(other.versions, this.versions);
     if (!reads(this.versions, other.versions) && (next === undefined || !reads(this.versions, next))) return 'version';
     if (this.#options.clusterId !== other.#options.clusterId) return 'other-cluster';
-    if (isOtherHistory(this.#options.marks?.() ?? [], other.#options.marks?.() ?? [])) return 'other-cluster';
-    return this.#options.isRemoved?.(other.id) === true ? 'removed' : undefined;
+    if (isOtherHistory(this.marks, other.marks)) return 'other-cluster';
+    if (this.#options.isRemoved?.(other.id) === true) return 'removed';
+    return this.#options.history?.().isForked(other.marks) === true ? 'other-cluster' : undefined;
   }
 
   /** Records that this member has sent its handshake to `other`. Returns true only the first time. */

@@ -29,6 +29,9 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
   date: 38,
 };
 
+/** Code of the frame that updates the data directories of a hello. The network reads it (tcp/handshake.ts), so it is no PeerMessage. */
+export const MARKS_CODE = 39;
+
 export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refused', 'unknown'];
 
 export const ACK_STATUSES: readonly SnapshotAck['status'][] = ['receiving', 'installed', 'rejected'];

@@ -5,8 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { freePorts, waitUntil } from '@quorate/testkit';
-import { Directory, encodeMembers, encodePublication, removalContext } from '../../src/core/members/directory.js';
-import { directoryMarks, isOtherHistory } from '../../src/core/members/directory-marks.js';
+import { Directory, encodeMembers, removalContext } from '../../src/core/members/directory.js';
 import { type Member, type OpenOptions, open, restore } from '../../src/index.js';
 
 const NAMES = ['a', 'b', 'c'] as const;
@@ -105,28 +104,23 @@ it('[M9] a member left from an earlier restore of the same backup takes no part 
   assert.equal((await second.kv.get('k'))?.value.toString(), 'second attempt');
 });
 
-/** The marks of a member whose log holds the publication of `published` by member 1, not yet applied. */
-function marks(memberId: number, instance: string, published = ''): ReturnType<typeof directoryMarks> {
-  const entry = {
-    index: 1,
-    term: 2,
-    type: 'normal',
-    data: encodePublication({ id: 1, instance: published }),
-  } as const;
-  const raft = { core: { vote: 0, log: { applied: 0, lastIndex: 1, entry: () => entry } } };
-  return directoryMarks(
-    { memberId, instance, directoryOfGivenId: instance === 'joined' ? undefined : instance },
-    { state: { directory: new Directory() }, raft },
-  );
-}
+it('[M9] a member restored from another backup under the same ids is refused', async (t) => {
+  const machines = new Machines(t, await freePorts(3));
+  const original = await machines.start('a');
+  await original.kv.put('k', 'earlier');
+  const earlier = backupOf(original);
+  await original.kv.put('k', 'later');
+  const later = backupOf(original);
+  await machines.stop('a');
 
-it('data directories count as soon as they are in the log', () => {
-  const first = marks(1, 'restored-00000001');
-  assert.equal(isOtherHistory(first, marks(2, 'joined', 'restored-00000002')), true);
-  assert.equal(isOtherHistory(first, marks(2, 'restored-00000002', 'restored-00000001')), false);
-  // The log may record another instance id for a member that has joined.
-  assert.equal(isOtherHistory(marks(1, 'joined'), marks(2, 'joined', '00000002')), false);
-  assert.equal(isOtherHistory(marks(1, '00000001'), marks(2, 'joined', '00000002')), true);
+  await machines.restore(later, 'a', 'b');
+  await machines.restore(earlier, 'c');
+  const [first] = await Promise.all([machines.start('a'), machines.start('b')]);
+  await first.ready();
+  const odd = await machines.start('c');
+  await waitUntil(() => machines.events.has('c network.other-cluster'), 'the member is refused');
+  assert.equal(odd.cluster.status().leaderId, 0);
+  assert.equal((await first.kv.get('k'))?.value.toString(), 'later');
 });
 
 it('[M9] forceNewCluster that stays set removes nobody at the next start, and acts again after a start without it', async (t) => {

@@ -29,6 +29,8 @@ class StaticMembers {
   readonly #members: StaticMember[];
   readonly #folder: string;
   readonly #open = new Map<string, Member>();
+  /** The trace events of all members, as `name event`. */
+  readonly events = new Set<string>();
 
   private constructor(members: StaticMember[]) {
     clusters += 1;
@@ -69,6 +71,7 @@ class StaticMembers {
       heartbeatMs: 20,
       electionMs: options.electionMs ?? 100,
       requestTimeoutMs: 5_000,
+      trace: { event: (event) => void this.events.add(`${name} ${event}`) },
     });
     this.#open.set(name, member);
     return member;
@@ -279,6 +282,25 @@ describe('a static cluster', () => {
         added.metrics().peers?.filter((peer) => peer.isConnected).length === 2 &&
         survivor.metrics().peers?.some((peer) => peer.isConnected) === false;
       await waitUntil(isApart, 'node4 is connected to node1 and node2 only');
+    }));
+
+  it('[M9] keeps the old log apart if the members that bootstrap again were removed from it or never started', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const [, old] = await Promise.all([cluster.start('node1'), cluster.start('node3')]);
+      await published(old, 2);
+      for (const name of ['node1', 'node3']) await cluster.stop(name);
+      // Forcing is the shortest way to a log without node1 and node2.
+      const forced = await cluster.start('node3', { force: true });
+      await forced.kv.put('old', 'value');
+      assert.equal(forced.cluster.status().members.length, 1);
+      await cluster.stop('node3');
+
+      cluster.wipe('node1');
+      const again = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
+      for (const member of again) await published(member, 2);
+      await cluster.stop('node1');
+      await cluster.start('node3');
+      await waitUntil(() => cluster.events.has('node3 network.other-cluster'), 'node2 is refused as another history');
     }));
 
   it('[M9] stops a member that has bootstrapped alone again when a member that it once added dials it', () =>

@@ -522,7 +522,7 @@ export class Member implements Resident {
     return {
       frame: (from, channel, frame) => inbox.frame(from, channel, frame),
       unreachable: (peer) => this.enter(life, () => life.driver?.unreachable(peer)),
-      introduced: (peer, version) => this.enter(life, () => life.driver?.introduced(peer, version)),
+      introduced: (...peer) => this.enter(life, () => life.driver?.introduced(...peer)),
       refused: (peer, reason) => this.enter(life, () => life.driver?.refused(peer, reason)),
     };
   }

@@ -10,7 +10,6 @@ import {
   type ClusterReport,
   type Cofounder,
   Driver,
-  directoryMarks,
   type Finding,
   FORMER_IDENTITY_FILE,
   foundersToken,
@@ -250,7 +249,7 @@ export class Pod {
       address: this.address,
       clusterId,
       isRemoved: (id) => driver.replica.state.directory.isRemoved(id),
-      marks: () => directoryMarks(identity, driver.replica),
+      history: () => driver.replica.directories,
     });
     const enter = (run: () => void): void => this.#enter(process, run);
     const loop = new MemberLoop(schedule, { enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);

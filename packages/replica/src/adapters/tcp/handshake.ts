@@ -20,6 +20,7 @@ import type { Platform } from '@quorate/store';
 import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel } from '../../seams/network.js';
 import { CHANNELS } from '../../seams/network.js';
+import { MARKS_CODE } from '../../wire/codes.js';
 import { WireError } from '../../wire/error.js';
 import { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
 import { frameReader, readShortString } from '../../wire/reader.js';
@@ -42,6 +43,10 @@ export interface Hello {
 
 /** First protocol version whose hello lists data directories. */
 const MARKS_VERSION = 4;
+/** First protocol version in which marks have `listedAt`, and a frame can update them. */
+export const MARKS_FRAME_VERSION = 5;
+/** Maximum number of marks in a hello, whose size is limited. */
+export const HELLO_MARKS_MAX = 9;
 
 /**
  * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
@@ -115,7 +120,8 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.varint(hello.to);
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
-  if (hello.speaks.highest >= MARKS_VERSION) writeMarks(writer, hello.marks ?? []);
+  if (hello.speaks.highest >= MARKS_VERSION)
+    writeMarks(writer, hello.marks?.slice(0, HELLO_MARKS_MAX) ?? [], hello.speaks.highest);
   return envelope(platform, 'hello', writer.take());
 }
 
@@ -140,22 +146,45 @@ export function decodeHello(
   const channel = CHANNELS[reader.byte()];
   if (channel === undefined) throw new WireError('no such channel');
   const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
-  const marks = speaks.highest >= MARKS_VERSION ? readMarks(reader) : [];
+  const marks = speaks.highest >= MARKS_VERSION ? readMarks(reader, speaks.highest) : [];
   endOf(reader, speaks);
   return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
 }
 
-function writeMarks(writer: ByteWriter, marks: readonly DirectoryMark[]): void {
+function writeMarks(writer: ByteWriter, marks: readonly DirectoryMark[], version: number): void {
   writer.varint(marks.length);
   for (const { id, mark } of marks) {
     writer.varint(id);
     writer.u32(mark);
   }
+  if (version >= MARKS_FRAME_VERSION) for (const { listedAt = 0 } of marks) writer.varint(listedAt);
 }
 
-function readMarks(reader: ByteReader): readonly DirectoryMark[] {
+function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[] {
   const length = reader.count(5, 'data directories');
-  return Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
+  const marks = Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
+  if (version < MARKS_FRAME_VERSION || reader.remaining === 0) return marks;
+  return marks.map(({ id, mark }) => {
+    const listedAt = reader.varint();
+    return listedAt === 0 ? { id, mark } : { id, mark, listedAt };
+  });
+}
+
+/** Encodes the payload of a frame that replaces the marks of the connection's hello. */
+export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMark[]): Uint8Array {
+  const writer = new ByteWriter(platform);
+  writer.u8(MARKS_CODE);
+  writeMarks(writer, marks, MARKS_FRAME_VERSION);
+  return writer.take();
+}
+
+/** Returns undefined for any other frame. Throws a WireError if the frame is malformed. */
+export function decodeMarksFrame(frame: Uint8Array): readonly DirectoryMark[] | undefined {
+  if (frame[0] !== MARKS_CODE) return undefined;
+  const reader = frameReader(frame.subarray(1));
+  const marks = readMarks(reader, MARKS_FRAME_VERSION);
+  reader.finish();
+  return marks;
 }
 
 export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {

@@ -8,6 +8,7 @@
 
 import type { Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
+import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import { WireError } from '../../wire/error.js';
 import { DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
 import { commonVersion, FIRST_VERSION, type Versions } from '../../wire/versions.js';
@@ -38,7 +39,7 @@ export interface TcpInboundOptions {
   /** Called once a peer is accepted, before any of its frames are delivered. */
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
   /** Receives each frame. If this callback throws a WireError, the connection is closed. */
-  readonly onFrame: (hello: Hello, frame: Uint8Array) => void;
+  readonly onFrame: (inbound: TcpInbound, hello: Hello, frame: Uint8Array) => void;
   /** Called when the connection is closed. The last argument is true if the other side broke the protocol or was refused. */
   readonly onClosed: (inbound: TcpInbound, reason: string, bad: boolean) => void;
 }
@@ -50,6 +51,10 @@ export class TcpInbound {
   readonly #timer: NodeJS.Timeout;
   /** host:port of the other end. */
   readonly remoteAddress: string;
+  /** The data directories that the peer knows, from its hello or a later frame. */
+  marks: readonly DirectoryMark[] = [];
+  /** This member's marks when they were last compared with the peer's. */
+  comparedWith: readonly DirectoryMark[] | undefined;
   #hello: Hello | undefined;
   #counters: PeerCounters | undefined;
   /** True if the peer runs an old release, and has not proved the join token. */
@@ -144,6 +149,7 @@ export class TcpInbound {
       return;
     }
     this.#hello = hello;
+    this.marks = hello.marks ?? [];
     this.#isExcused = complete.isExcused;
     this.#counters = onAccepted(this, hello);
     if (complete.rest.length > 0) this.#frames(hello, complete.rest);
@@ -164,7 +170,7 @@ export class TcpInbound {
     this.#parser.push(chunk, (frame) => {
       counters.receivedFrames += 1;
       counters.receivedBytes += frame.length + FRAME_HEADER_BYTES;
-      onFrame(hello, frame);
+      onFrame(this, hello, frame);
       return !this.#socket.destroyed;
     });
   }

@@ -23,6 +23,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
+import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel, PeerAddress } from '../../seams/network.js';
 import type { RandomStream } from '../../seams/random.js';
 import type { Tracer } from '../../seams/trace.js';
@@ -30,7 +31,14 @@ import { describeMismatch, nextOffer, type Versions } from '../../wire/versions.
 import { forget, later } from '../system/timers.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
-import { type Answer, decodeAnswer, type RefusalReason } from './handshake.js';
+import {
+  type Answer,
+  decodeAnswer,
+  encodeMarksFrame,
+  HELLO_MARKS_MAX,
+  MARKS_FRAME_VERSION,
+  type RefusalReason,
+} from './handshake.js';
 import { type JoinToken, PROOF_VERSION } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
 import { DiallingHandshake } from './proof.js';
@@ -47,7 +55,9 @@ export interface TcpLinkOptions {
   /** The protocol versions that this member supports. */
   readonly versions: Versions;
   /** Encodes a handshake message that offers the given protocol versions. */
-  readonly hello: (speaks: Versions) => Uint8Array;
+  readonly hello: (speaks: Versions, marks: readonly DirectoryMark[]) => Uint8Array;
+  /** Returns the data directories that this member knows, as the same array until they change. */
+  readonly marks: () => readonly DirectoryMark[];
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
   /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
@@ -71,6 +81,9 @@ export class TcpLink {
   #offer: Versions;
   /** True if the peer runs an old release, and has not proved the join token. */
   #isExcused = false;
+  /** The marks that the peer has received in full on this connection. */
+  #marksSent: readonly DirectoryMark[] | undefined;
+  #takesMarks = false;
   #sweepsSilent = 0;
   #sweepsIdle = 0;
 
@@ -110,11 +123,6 @@ export class TcpLink {
     this.#dial(this.#options.versions);
   }
 
-  /** Drops the connection, if there is one. The link then dials again as after any loss. */
-  reconnect(reason: string): void {
-    this.#socket?.destroy(new Error(reason));
-  }
-
   #dial(offer: Versions): void {
     forget(this.#timer);
     this.#state = 'dialling';
@@ -140,7 +148,9 @@ export class TcpLink {
       if (socket === this.#socket) this.#lost(reason);
     });
     const { platform, token, hello } = this.#options;
-    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer), 'answer');
+    const marks = this.#options.marks();
+    this.#marksSent = marks.length > HELLO_MARKS_MAX ? undefined : marks;
+    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer, marks), 'answer');
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
       // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
@@ -154,6 +164,7 @@ export class TcpLink {
   flush(): void {
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
+    this.#sendMarks(socket);
     while (this.#queue.length > 0 && socket.writable) {
       const freeBytes = this.#options.limits.handoverBytes - socket.writableLength;
       // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
@@ -161,6 +172,16 @@ export class TcpLink {
       if (freeBytes <= 0 && socket.writableNeedDrain) return;
       this.#handOver(socket, freeBytes);
     }
+  }
+
+  /** Updates the peer's copy of this member's marks. The frame bypasses the queue, so that no later frame can arrive without it [M9]. */
+  #sendMarks(socket: Socket): void {
+    const marks = this.#options.marks();
+    if (marks === this.#marksSent || !this.#takesMarks || !socket.writable) return;
+    this.#marksSent = marks;
+    const { platform } = this.#options;
+    const payload = encodeMarksFrame(platform, marks);
+    for (const buffer of frameBatch(platform, [{ chunks: [payload], bytes: payload.length }])) socket.write(buffer);
   }
 
   /** Sends keepalives and closes the connection if the peer has gone silent. Called every keepaliveMs. */
@@ -180,6 +201,7 @@ export class TcpLink {
       socket.destroy(new Error(`silent for ${limits.silenceMs} ms`));
       return;
     }
+    this.#sendMarks(socket);
     const idle = this.#queue.length === 0 && socket.writableLength === 0;
     if (!idle) return;
     if (channel === 'snapshot' && this.#sweepsIdle * limits.keepaliveMs > limits.snapshotIdleMs) {
@@ -231,6 +253,7 @@ export class TcpLink {
     forget(this.#timer);
     this.#state = 'open';
     this.#isExcused = isExcused;
+    this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= MARKS_FRAME_VERSION;
     this.#sweepsSilent = 1;
     this.#sweepsIdle = 0;
     const { trace, peer, channel, token } = this.#options;

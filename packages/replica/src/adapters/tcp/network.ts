@@ -13,14 +13,19 @@
  */
 import type { Server, Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
-import { type DirectoryMark, isDisputed, isOtherHistory, knowsMore } from '../../core/members/directory-marks.js';
+import {
+  type DirectoryMark,
+  type HistoryJudge,
+  isDisputed,
+  isOtherHistory,
+} from '../../core/members/directory-marks.js';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../../seams/network.js';
 import type { Random, RandomStream } from '../../seams/random.js';
 import { noTrace, type Tracer } from '../../seams/trace.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { forget, next, repeatedly } from '../system/timers.js';
 import { frameBytes } from './frame-queue.js';
-import { encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
+import { decodeMarksFrame, encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
 import { TcpInbound } from './inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './limits.js';
 import { TcpLink } from './link.js';
@@ -46,8 +51,8 @@ export interface TcpNetworkOptions {
   readonly isRemoved: (id: number) => boolean;
   /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
   readonly clusterVersion?: (() => number) | undefined;
-  /** Returns the data directories that this member knows. Default: none. */
-  readonly marks?: (() => readonly DirectoryMark[]) | undefined;
+  /** Returns the judge that tells another history with the same ids from this member's own. Default: all histories count as one. */
+  readonly history?: (() => HistoryJudge) | undefined;
   readonly platform: Platform;
   /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
   readonly random: Random;
@@ -76,6 +81,8 @@ export interface TcpNetworkStats {
   readonly undeliverableFrames: number;
 }
 
+const NO_MARKS: readonly DirectoryMark[] = [];
+
 interface Peer {
   readonly address: PeerAddress;
   readonly links: Map<Channel, TcpLink>;
@@ -93,8 +100,6 @@ export class TcpNetwork implements Network {
   readonly #peers = new Map<number, Peer>();
   readonly #counters = new Map<number, PeerCounters>();
   readonly #inbound = new Set<TcpInbound>();
-  /** The data directories that each link named in its last hello. */
-  readonly #marksSent = new WeakMap<TcpLink, readonly DirectoryMark[]>();
   /** Outgoing connections that have frames waiting to be flushed. */
   #dirty: TcpLink[] = [];
   #input: NetworkInput | undefined;
@@ -177,8 +182,6 @@ export class TcpNetwork implements Network {
     }
     this.#closeRemoved();
     this.#forgetCounters();
-    // The caller is in the middle of applying entries, which may name more data directories.
-    next(() => this.#compareMarks());
   }
 
   send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
@@ -242,7 +245,7 @@ export class TcpNetwork implements Network {
   #link(peer: Peer, channel: Channel): TcpLink {
     const { id } = peer.address;
     const { platform, clusterId, memberId } = this.#options;
-    const link: TcpLink = new TcpLink({
+    const link = new TcpLink({
       peer: peer.address,
       channel,
       dial: (address) => this.#transport.dial(address),
@@ -252,10 +255,9 @@ export class TcpNetwork implements Network {
       jitter: this.#jitter,
       counters: this.#countersOf(id),
       versions: this.#versions,
-      hello: (speaks) => {
+      marks: () => this.#marks,
+      hello: (speaks, marks) => {
         const address = helloAddress(this.#options.presentAddress?.() ?? this.#address);
-        const marks = this.#options.marks?.() ?? [];
-        this.#marksSent.set(link, marks);
         return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, marks });
       },
       onUnreachable: () => this.#input?.unreachable(id),
@@ -285,7 +287,7 @@ export class TcpNetwork implements Network {
       judge: (hello) => this.#judge(hello),
       view: (about) => this.#options.view?.(about) ?? new Uint8Array(0),
       onAccepted: (accepted, hello) => this.#accepted(accepted, hello),
-      onFrame: (hello, frame) => this.#input?.frame(hello.from, hello.channel, frame),
+      onFrame: (from, hello, frame) => this.#receive(from, hello, frame),
       onClosed: (closed, reason, bad) => {
         this.#inbound.delete(closed);
         if (bad) this.#badConnections += 1;
@@ -305,17 +307,50 @@ export class TcpNetwork implements Network {
    * accept an unknown peer's messages.
    */
   #judge(hello: Hello): RefusalReason | undefined {
-    const [own, theirs] = [this.#options.marks?.() ?? [], hello.marks ?? []];
-    const isSameId = hello.clusterId === this.#options.clusterId;
-    if (!isSameId || isOtherHistory(own, theirs)) {
-      this.#trace.event('network.other-cluster', { clusterId: hello.clusterId, address: hello.address });
-      if (isSameId && isDisputed(this.#options.memberId, own, theirs))
-        this.#input?.refused(hello.from, 'other-directory');
-      return 'other-cluster';
-    }
+    const theirs = hello.marks ?? NO_MARKS;
+    if (this.#isOtherCluster(hello, theirs)) return 'other-cluster';
     // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.
     if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
-    return this.#options.isRemoved(hello.from) ? 'removed' : undefined;
+    if (this.#options.isRemoved(hello.from)) return 'removed';
+    return this.#isForked(theirs) ? 'other-cluster' : undefined;
+  }
+
+  get #marks(): readonly DirectoryMark[] {
+    return this.#options.history?.().marks ?? NO_MARKS;
+  }
+
+  /** Whether the sender has another cluster id or comes from another bootstrap. Reports such a sender. */
+  #isOtherCluster({ clusterId, address, from }: Hello, theirs: readonly DirectoryMark[]): boolean {
+    const own = this.#marks;
+    const isSameId = clusterId === this.#options.clusterId;
+    if (isSameId && !isOtherHistory(own, theirs)) return false;
+    this.#trace.event('network.other-cluster', { clusterId, address });
+    if (isSameId && isDisputed(this.#options.memberId, own, theirs)) this.#input?.refused(from, 'other-directory');
+    return true;
+  }
+
+  /** A fork is not reported as a second cluster, because a leftover member must not stop a member that was forced on purpose. */
+  #isForked(theirs: readonly DirectoryMark[]): boolean {
+    return this.#options.history?.().isForked(theirs) === true;
+  }
+
+  /** Delivers a frame, unless either side has learned since the handshake that the two belong to different histories [M9]. */
+  #receive(inbound: TcpInbound, hello: Hello, frame: Uint8Array): void {
+    const marks = this.#options.history && decodeMarksFrame(frame);
+    if (marks !== undefined) {
+      inbound.marks = marks;
+      this.#compare(inbound, hello);
+    } else if (inbound.comparedWith === this.#marks || this.#compare(inbound, hello)) {
+      this.#input?.frame(hello.from, hello.channel, frame);
+    }
+  }
+
+  /** Closes the connection and returns false if its peer belongs to another history. */
+  #compare(inbound: TcpInbound, hello: Hello): boolean {
+    inbound.comparedWith = this.#marks;
+    if (!this.#isOtherCluster(hello, inbound.marks) && !this.#isForked(inbound.marks)) return true;
+    inbound.close('it belongs to another cluster');
+    return false;
   }
 
   #accepted(inbound: TcpInbound, hello: Hello): PeerCounters {
@@ -326,7 +361,8 @@ export class TcpNetwork implements Network {
       if (same && other !== inbound) other.close('replaced by a newer connection');
     }
     const counters = this.#countersOf(hello.from);
-    this.#input?.introduced({ id: hello.from, address: hello.address }, hello.speaks.highest);
+    const own = hello.marks?.find(({ id }) => id === hello.from);
+    this.#input?.introduced({ id: hello.from, address: hello.address }, hello.speaks.highest, own?.mark);
     // The peer has just connected, which shows that it is up. Dial the peer now instead of waiting out the backoff.
     const peer = this.#peers.get(hello.from);
     if (peer !== undefined) for (const link of peer.links.values()) dialUnlessOnDemand(link);
@@ -336,31 +372,8 @@ export class TcpNetwork implements Network {
   #sweep(): void {
     for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.sweep();
     this.#closeRemoved();
-    this.#compareMarks();
-    for (const inbound of this.#inbound) inbound.sweep();
-  }
-
-  /**
-   * Ends connections to another history that were opened before this member could tell, for example while its log was empty [M9].
-   *
-   * An outgoing connection does not reveal what its peer knows. So unless that peer has an acceptable connection to this member, a link
-   * with an outdated hello dials again, and the peer judges the new hello.
-   */
-  #compareMarks(): void {
-    if (this.#sweeper === undefined || this.#peers.size === 0) return;
-    const own = this.#options.marks?.() ?? [];
-    const agreeing = new Set<number>();
     for (const inbound of this.#inbound) {
-      const { hello } = inbound;
-      if (hello === undefined) continue;
-      if (isOtherHistory(own, hello.marks ?? [])) inbound.close('it belongs to another cluster');
-      else agreeing.add(hello.from);
-    }
-    for (const [id, { links }] of this.#peers) {
-      if (agreeing.has(id)) continue;
-      for (const link of links.values()) {
-        if (knowsMore(own, this.#marksSent.get(link) ?? own)) link.reconnect('its hello is out of date');
-      }
+      if (inbound.hello === undefined || this.#compare(inbound, inbound.hello)) inbound.sweep();
     }
   }
 

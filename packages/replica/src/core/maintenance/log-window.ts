@@ -3,6 +3,7 @@
  * a snapshot replaces it.
  */
 import type { Entry } from '@quorate/raft';
+import type { Raft } from '@quorate/raft/internal';
 import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '../common/limits.js';
 
 export class LogWindow {
@@ -54,5 +55,11 @@ export class LogWindow {
   reset(): void {
     this.#steps.length = 0;
     this.#stepBytes = 0;
+  }
+
+  /** Drops old entries from Raft's memory. A snapshot transfer needs the entries from `floorIndex` on. */
+  compact(raft: Pick<Raft, 'compact' | 'slowestMatch'>, floorIndex: number, appliedIndex: number): void {
+    const index = Math.min(this.compactTo(Math.min(floorIndex, raft.slowestMatch)), appliedIndex);
+    if (index > 0) raft.compact(index);
   }
 }

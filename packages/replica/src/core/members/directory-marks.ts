@@ -5,24 +5,51 @@
  * majority loses its disks and bootstraps again, or if one backup is restored twice. The two logs then have different entries at the same
  * index and term, which Raft cannot notice.
  *
- * Each data directory has a random instance id, which the log records. A hello lists the directories that its sender knows. Two members
- * that know different directories for one member id belong to different histories, and refuse each other. A member that learns of
- * more directories checks its open connections again (tcp/network.ts).
+ * Each data directory has a random instance id, whose short form is its mark. Members that know different marks for one member id belong
+ * to different histories, and refuse each other. Two such logs always have a member id in common:
+ *
+ * 1. The first leader's first entry records the marks of the voters that it has met. These include the majority that elected it.
+ * 2. Only the bootstrap entries precede that entry, and they are equal in both logs. Snapshots keep the record, also after removals.
+ * 3. Two majorities of one list share a member. If that member has kept its data directory, the two elections are part of one history.
+ *
+ * A mark is a fact about a data directory, whether or not its entry is ever committed. So two first leaders of one history never disagree,
+ * which two random ids of the log would.
+ *
+ * A restored cluster also has a mark for its backup (BACKUP_ID), which the first leader records too.
+ *
+ * A history can also fork later, through `--force-new-cluster`, and a log from before release 0.5.0 may lack the record. isForked() compares
+ * the member lists for these cases.
+ *
+ * The network compares marks before it delivers a frame (tcp/network.ts).
  */
-import type { MemberId } from '@quorate/raft';
-import type { Directory } from './directory.js';
+import type { ConfigState, MemberId, Message } from '@quorate/raft';
+import { type Directory, encodePublication, markOf, PUBLICATION_TAG } from './directory.js';
 import { type Traced, unappliedPublications } from './peer-view.js';
 
-/** Start of the instance id of a restored data directory. Random hexadecimal digits follow. */
+/** Start of the instance id of a restored data directory. */
 export const RESTORED_PREFIX = 'restored-';
-/** Maximum number of directories in a hello, whose size is limited. */
-const MARKS_MAX = 9;
-const MARK_DIGITS = 8;
+/** Id under which the backup of a restored cluster has a mark, so that members restored from different backups refuse each other. */
+const BACKUP_ID = 0;
+
+/** Builds a restored data directory's instance id from two hexadecimal numbers: a digest that names the backup, and a random one. */
+export function restoredInstance(backup: string, random: string): string {
+  return `${RESTORED_PREFIX}${backup}-${random}`;
+}
 
 /** A member's id, and a number that stands for its data directory. */
 export interface DirectoryMark {
   readonly id: MemberId;
   readonly mark: number;
+  /** An applied index at which the member list had this member with this data directory. Absent if the mark has another source. */
+  readonly listedAt?: number;
+}
+
+/** The part of a member that its network asks about histories. */
+export interface HistoryJudge {
+  /** The data directories that the member knows. The result is the same array until that knowledge changes. */
+  readonly marks: readonly DirectoryMark[];
+  /** Whether the sender of `theirs` has applied a change of the member list that this member's log cannot contain. */
+  isForked(theirs: readonly DirectoryMark[]): boolean;
 }
 
 interface Self {
@@ -33,38 +60,125 @@ interface Self {
   readonly directoryOfGivenId?: string | undefined;
 }
 
+interface Applied {
+  readonly appliedIndex: number;
+  readonly config: ConfigState;
+  readonly directory: Directory;
+}
+
 interface Knowledge {
-  readonly state: { readonly directory: Directory };
+  readonly state: Applied;
   readonly raft: Traced;
 }
 
-/**
- * The directories that a member knows, beginning with its own. Unapplied entries count, because the commit index may be stale
- * after a restart.
- */
-export function directoryMarks(
-  { memberId, instance = '', directoryOfGivenId = '' }: Self,
-  { state, raft }: Knowledge,
-): readonly DirectoryMark[] {
-  // A member that drew its id at a join needs no mark of its own, and its `join` callback may have registered another instance id.
-  const own = instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId;
-  const known = [{ id: memberId, instance: own }, ...state.directory.list(), ...unappliedPublications(raft)];
-  const marks = new Map<MemberId, DirectoryMark>();
-  for (const { id, instance: given = '' } of known) {
-    if (marks.has(id) || given === '') continue;
-    marks.set(id, { id, mark: Number.parseInt(given.slice(-MARK_DIGITS), 16) || 0 });
+export class DirectoryMarks implements HistoryJudge {
+  readonly #self: MemberId;
+  readonly #own: number | undefined;
+  readonly #backup: number | undefined;
+  readonly #knowledge: Knowledge;
+  #marks: readonly DirectoryMark[] = [];
+  #isStale = true;
+
+  constructor({ memberId, instance = '', directoryOfGivenId }: Self, knowledge: Knowledge) {
+    this.#self = memberId;
+    // A member that drew its id at a join needs no mark of its own, and its `join` callback may have registered another instance id.
+    this.#own = markOf(instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId);
+    this.#backup = markOf(/^restored-(\w+)-/.exec(instance)?.[1]);
+    this.#knowledge = knowledge;
   }
-  return [...marks.values()].slice(0, MARKS_MAX);
+
+  get marks(): readonly DirectoryMark[] {
+    if (!this.#isStale) return this.#marks;
+    this.#isStale = false;
+    const marks = this.#gather(this.#knowledge.state);
+    if (!areAlike(marks, this.#marks)) this.#marks = marks;
+    return this.#marks;
+  }
+
+  /** Call this when the member list may have changed. */
+  changed(): void {
+    this.#isStale = true;
+  }
+
+  /** Call this with each message that Raft receives. */
+  received(message: Message): void {
+    if (message.type !== 'append') return;
+    for (const { data } of message.entries) if (data[0] === PUBLICATION_TAG) this.#isStale = true;
+  }
+
+  /**
+   * Returns the first entry of this member's term as leader, or undefined if the log needs no record of its first voters. `met` has the
+   * marks that the peers have given for themselves.
+   */
+  firstEntry(met: ReadonlyMap<MemberId, number | undefined>): Uint8Array | undefined {
+    const { state, raft } = this.#knowledge;
+    if (this.#own === undefined || state.directory.firstVoters.length > 0) return undefined;
+    if (unappliedPublications(raft).some(({ firstVoters }) => firstVoters !== undefined)) return undefined;
+    const known = new Map([...met, ...this.marks.map(({ id, mark }) => [id, mark] as const)]);
+    this.changed();
+    const ids = [...(known.has(BACKUP_ID) ? [BACKUP_ID] : []), ...state.config.voters];
+    return encodePublication({ id: 0, firstVoters: ids.map((id) => ({ id, mark: known.get(id) })) });
+  }
+
+  /**
+   * Within one history, one member's applied entries are a prefix of the other's. A peer cannot be both ahead of this member (it lists a
+   * data directory that this member has never listed) and behind it.
+   */
+  isForked(theirs: readonly DirectoryMark[]): boolean {
+    const { directory, appliedIndex } = this.#knowledge.state;
+    const listed = theirs.filter(({ listedAt }) => listedAt !== undefined);
+    const isAhead = listed.some(({ id }) => !directory.isRemoved(id) && (directory.get(id)?.instance ?? '') === '');
+    return isAhead && listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || directory.isRemoved(id));
+  }
+
+  /** Whether a received snapshot belongs to another history than the entries that this member has stored in the meantime. */
+  contradicts(snapshot: Applied): boolean {
+    const theirs = [...snapshot.directory.firstVoters, ...listedIn(snapshot)];
+    // A snapshot that names another directory for this member makes the member stop (stop-conditions.ts).
+    const others = this.marks.filter(({ id }) => id !== this.#self);
+    return isOtherHistory(others, withMark(new Map(theirs.map((one) => [one.id, one])).values()));
+  }
+
+  /** Unapplied entries count, because the commit index may be stale after a restart. */
+  #gather(state: Applied): readonly DirectoryMark[] {
+    const unapplied = unappliedPublications(this.#knowledge.raft);
+    // A later source replaces a mark but keeps its position. The first voters come early, because a hello has room for only a few marks.
+    const sources = [
+      { id: this.#self, mark: this.#own },
+      { id: BACKUP_ID, mark: this.#backup },
+      ...state.directory.firstVoters,
+      ...unapplied.flatMap(({ firstVoters = [] }) => firstVoters),
+      ...unapplied.map(({ id, instance }) => ({ id, mark: markOf(instance) })).toReversed(),
+      ...listedIn(state),
+    ];
+    const marks = new Map<MemberId, DirectoryMark>();
+    for (const known of withMark(sources)) {
+      if (known.id !== this.#self || known.mark === (this.#own ?? known.mark)) marks.set(known.id, known);
+    }
+    return [...marks.values()];
+  }
+}
+
+type MaybeMark = Omit<DirectoryMark, 'mark'> & { readonly mark?: number | undefined };
+
+function listedIn({ directory, appliedIndex }: Applied): readonly DirectoryMark[] {
+  return withMark(directory.list().map(({ id, instance }) => ({ id, mark: markOf(instance), listedAt: appliedIndex })));
+}
+
+function withMark(marks: Iterable<MaybeMark>): readonly DirectoryMark[] {
+  return [...marks].filter((one): one is DirectoryMark => one.mark !== undefined);
+}
+
+/** Whether the lists differ at most in the index at which their members were listed. */
+function areAlike(one: readonly DirectoryMark[], other: readonly DirectoryMark[]): boolean {
+  const text = (marks: readonly DirectoryMark[]): string =>
+    marks.map(({ id, mark, listedAt }) => `${id} ${mark} ${listedAt === undefined}`).join(',');
+  return text(one) === text(other);
 }
 
 /** Whether the two lists name different directories for one member. */
 export function isOtherHistory(own: readonly DirectoryMark[], theirs: readonly DirectoryMark[]): boolean {
   return own.some(({ id, mark }) => theirs.some((other) => other.id === id && other.mark !== mark));
-}
-
-/** Whether `now` names a directory that `before` does not. */
-export function knowsMore(now: readonly DirectoryMark[], before: readonly DirectoryMark[]): boolean {
-  return now.some(({ id, mark }) => !before.some((other) => other.id === id && other.mark === mark));
 }
 
 /** Whether the two lists name different directories for the member `id`. */

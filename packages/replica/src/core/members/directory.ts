@@ -51,6 +51,19 @@ export interface DirectoryMember {
 export type RecordedMember = Omit<DirectoryMember, 'peerUrls' | 'clientUrls'> &
   Partial<Pick<DirectoryMember, 'peerUrls' | 'clientUrls'>>;
 
+/** A voter at the time of a log's first leader. `mark` stands for its data directory, and is absent if that leader had not met the voter. */
+export interface FirstVoter {
+  readonly id: MemberId;
+  readonly mark?: number | undefined;
+}
+
+const MARK_DIGITS = 8;
+
+/** Shortens a data directory's instance id to 32 bits. Returns undefined for an empty id. */
+export function markOf(instance: string = ''): number | undefined {
+  return instance === '' ? undefined : Number.parseInt(instance.slice(-MARK_DIGITS), 16) >>> 0;
+}
+
 /** An update to a member's name and addresses, sent by that member or (for peer URLs) by an operator. Absent fields stay unchanged. */
 export interface Publication {
   readonly id: MemberId;
@@ -61,7 +74,11 @@ export interface Publication {
   readonly clientUrls?: readonly string[];
   /** Instance id of the sender's data directory. Set only if the member id was preassigned. */
   readonly instance?: string;
+  /** Set only in a leader's first entry (directory-marks.ts). That entry has the id 0, so releases before 0.5.0 ignore it. */
+  readonly firstVoters?: readonly FirstVoter[];
 }
+
+const FIRST_VOTER: Shape<FirstVoter> = { id: isInteger, mark: [(value) => value === (value as number) >>> 0] };
 
 export const PUBLICATION: Shape<Publication> = {
   id: isInteger,
@@ -71,6 +88,7 @@ export const PUBLICATION: Shape<Publication> = {
   peerUrls: [areTexts],
   clientUrls: [areTexts],
   instance: [isText],
+  firstVoters: [(value) => Array.isArray(value) && value.every((voter) => hasShape(voter, FIRST_VOTER))],
 };
 
 const RECORDED: Shape<RecordedMember> = {
@@ -93,6 +111,8 @@ interface DirectoryRecord {
   readonly severed?: true;
   /** The removed members that may not rejoin by themselves. Omitted when empty. */
   readonly barred?: readonly MemberId[];
+  /** Omitted when empty. */
+  readonly firstVoters?: readonly FirstVoter[];
 }
 
 /** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below BARRING_VERSION. */
@@ -141,6 +161,7 @@ export class Directory {
   readonly #removed = new Set<MemberId>();
   readonly #barred = new Set<MemberId>();
   #isSevered = false;
+  #firstVoters: readonly FirstVoter[] = [];
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
   #listed: readonly DirectoryMember[] | undefined;
@@ -182,6 +203,11 @@ export class Directory {
     return this.#isSevered;
   }
 
+  /** The voters that the first leader has recorded. The list outlives their removal, and so do their marks. */
+  get firstVoters(): readonly FirstVoter[] {
+    return this.#firstVoters;
+  }
+
   /** Applies a configuration change that has just taken effect. `config` is the resulting configuration. */
   applyConfigChange(change: ConfigChange, config: ConfigState): void {
     this.#changed();
@@ -199,8 +225,10 @@ export class Directory {
         this.#members.set(id, { ...member, promoteWhenCaughtUp: false });
       }
     }
-    for (const id of this.#members.keys()) {
+    for (const { id, instance } of this.#members.values()) {
       if (present.has(id)) continue;
+      const mark = markOf(instance);
+      if (mark !== undefined) this.#firstVoters = this.#firstVoters.map((one) => (one.id === id ? { id, mark } : one));
       this.#members.delete(id);
       this.#removed.add(id);
     }
@@ -213,6 +241,11 @@ export class Directory {
    * directory.
    */
   applyPublication(publication: Publication): void {
+    if (publication.firstVoters !== undefined) {
+      if (this.#firstVoters.length === 0) this.#firstVoters = publication.firstVoters;
+      this.#changed();
+      return;
+    }
     const member = this.#members.get(publication.id);
     if (member === undefined) return;
     // Ignore the update if this member id is already bound to a different data directory.
@@ -249,6 +282,7 @@ export class Directory {
       removed,
       ...(this.#isSevered ? { severed: true } : {}),
       ...(barred.length > 0 ? { barred } : {}),
+      ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
     };
     return new TextEncoder().encode(JSON.stringify(record));
   }
@@ -268,6 +302,7 @@ export class Directory {
     for (const id of record.removed) directory.#removed.add(id);
     for (const id of record.barred ?? []) directory.#barred.add(id);
     directory.#isSevered = record.severed === true;
+    directory.#firstVoters = record.firstVoters ?? [];
     return directory;
   }
 }

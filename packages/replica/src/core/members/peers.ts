@@ -22,6 +22,8 @@ export class Peers {
   #nowTick = 0;
   /** The highest protocol version that each member supports, from its latest handshake. */
   readonly #versions = new Map<MemberId, number>();
+  /** The mark of each peer's data directory (directory-marks.ts), from its latest handshake. */
+  readonly marks: Map<MemberId, number | undefined> = new Map();
   /** Peers that report that this member was removed. */
   readonly #removalReporters = new Set<MemberId>();
   /** Each member's previous addresses. An address in a handshake is ignored if it is one of these. */
@@ -44,7 +46,8 @@ export class Peers {
   }
 
   /** Records a peer's handshake. Returns true if the handshake reports a new address. */
-  introduced(peer: PeerAddress, version: number): boolean {
+  introduced(peer: PeerAddress, version: number, mark?: number): boolean {
+    this.marks.set(peer.id, mark);
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
     this.#contact(peer.id);

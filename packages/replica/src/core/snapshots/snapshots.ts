@@ -4,7 +4,7 @@
  */
 
 import { assert } from '@quorate/common/assert';
-import type { InstallSnapshotMessage, MemberId, Raft } from '@quorate/raft';
+import type { InstallSnapshotMessage, MemberId, Message, Raft } from '@quorate/raft';
 import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '../../seams/index.js';
 import type { SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal } from '../../wal/wal.js';
@@ -36,6 +36,8 @@ export interface SnapshotsOwner {
   readonly raft: Raft;
   readonly wal: Wal;
   readonly state: () => StateMachine;
+  /** Whether a received state belongs to another history than this member's log [M9]. */
+  readonly isOtherHistory: (state: StateMachine) => boolean;
   sendPeer(to: MemberId, message: PeerMessage): void;
   /** The disk failed: this member must stop. */
   failed(error: DiskError): void;
@@ -199,6 +201,14 @@ export class Snapshots {
     return arrived;
   }
 
+  /**
+   * True if the message has entries that must be dropped, because another leader's snapshot is about to be installed. Until then, nothing
+   * has compared the two leaders' histories.
+   */
+  excludes({ type, from }: Message): boolean {
+    return this.#arrived !== undefined && type === 'append' && this.#arrived.from !== from;
+  }
+
   /** Call once the log has been durably reset to begin after this snapshot. */
   installed(arrived: ArrivedSnapshot): void {
     this.#supersede(arrived.file);
@@ -236,7 +246,8 @@ export class Snapshots {
   #offer(arrived: ArrivedSnapshot): void {
     if (this.#aborted) return;
     this.#arrived = arrived;
-    this.#stepInstall(arrived.from, arrived);
+    // The next turn rejects a snapshot that Raft has not taken.
+    if (!this.#owner.isOtherHistory(arrived.state)) this.#stepInstall(arrived.from, arrived);
     this.#owner.requestTurn();
   }
 

@@ -1,8 +1,9 @@
 /** Reads backups (saved-state.ts) and restores them into data directories for a new cluster. */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { assert } from '@quorate/common/assert';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { isClaim } from '../../adapters/disk/directory-claim.js';
 import { type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
@@ -11,7 +12,7 @@ import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { RestoredDirectory } from '../../core/boot/restored-directory.js';
 import { Directory } from '../../core/members/directory.js';
-import { RESTORED_PREFIX } from '../../core/members/directory-marks.js';
+import { restoredInstance } from '../../core/members/directory-marks.js';
 import { restoredPosition } from '../../core/state/restore.js';
 import { encodeHead } from '../../core/state/state-stream.js';
 import type { DiskError } from '../../seams/index.js';
@@ -60,6 +61,7 @@ const DIGEST_MISSING =
   "the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
 /** Names of the files and directories that restore() creates. */
 const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
+const DIGEST_DIGITS = 8;
 /** Bytes read or written at a time. */
 const PIECE_BYTES = 1024 * 1024;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
@@ -88,12 +90,12 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   output.add(encodeHead(Directory.of(plan.members).encode()));
   const copy = new RestoredCopy(plan, () => reader.header, output);
   const reader: SavedStateReader = new SavedStateReader(copy);
-  const target = new Target(plan);
+  const target = new Target(plan, () => reader.header);
   try {
     for await (const piece of understoodPieces(plan.source)) {
       if (target.failure !== undefined) throw target.failure;
       await understood(() => reader.push(piece));
-      if (output.full.length > 0) await target.write(output);
+      if (output.full.length > 0 && reader.header !== undefined) await target.write(output);
     }
     const { hasDigest } = await understood(() => reader.finish());
     if (plan.requireDigest && !hasDigest) throw refused(DIGEST_MISSING);
@@ -175,6 +177,7 @@ interface OpenTarget {
 /** The data directory being restored. It is created on the first write, and deleted if the backup turns out to be corrupt. */
 class Target {
   readonly #plan: RestorePlan;
+  readonly #saved: () => SnapshotHeader | undefined;
   #open: OpenTarget | undefined;
   #isNew = false;
   /** Disk writes that may still be in progress, oldest first. */
@@ -182,8 +185,9 @@ class Target {
   /** The error of the first write that failed. */
   failure: unknown;
 
-  constructor(plan: RestorePlan) {
+  constructor(plan: RestorePlan, saved: () => SnapshotHeader | undefined) {
     this.#plan = plan;
+    this.#saved = saved;
   }
 
   async write(output: Output): Promise<void> {
@@ -233,7 +237,8 @@ class Target {
       disk.close(() => lock.release());
       throw error;
     }
-    const identity = { clusterId, memberId, name, instance: RESTORED_PREFIX + randomBytes(16).toString('hex') };
+    const instance = restoredInstance(digestOf(this.#saved(), this.#plan), randomBytes(16).toString('hex'));
+    const identity = { clusterId, memberId, name, instance };
     const seams = { disk, platform: nodePlatform };
     const folder = new RestoredDirectory(seams, identity, restoredPosition(members), segmentBytes);
     this.#open = { lock, disk, folder };
@@ -249,6 +254,13 @@ class Target {
     await last(open).catch(() => {});
     open.lock.release();
   }
+}
+
+/** Names the restored state. Backups that different members took at the same log position hold the same state, and get the same name. */
+function digestOf(saved: SnapshotHeader | undefined, { bumpRevision }: RestorePlan): string {
+  assert(saved !== undefined, 'the header precedes the state');
+  const position = [saved.ids.clusterId, saved.metadata.index, saved.metadata.term, bumpRevision];
+  return createHash('sha256').update(position.join(' ')).digest('hex').slice(0, DIGEST_DIGITS);
 }
 
 async function claim(dir: string): Promise<DirectoryLock> {
