@@ -30,7 +30,7 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
 };
 
 /** Code of the frame that updates the data directories of a hello. The network reads it (tcp/handshake.ts), so it is no PeerMessage. */
-export const MARKS_CODE = 39;
+export const MARKS_CODE = 64;
 
 export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refused', 'unknown'];
 
