@@ -61,7 +61,6 @@ export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNod
       <button
         type="button"
         class="find"
-        aria-label="Find pages, actions and keys"
         onClick={() => {
           overlay.value = 'palette';
         }}
