@@ -16,6 +16,7 @@ import { addStoreCommands } from './keys/store-program.js';
 import { addQueues } from './queue/queue-program.js';
 import { addSchedules } from './schedule/schedule-program.js';
 import type { ServeModules } from './serve/serve.js';
+import { addUi } from './serve/ui-program.js';
 import { addUsers } from './users/users-program.js';
 
 /** Commands whose arguments may contain arbitrary bytes, including invalid UTF-8. */
@@ -86,6 +87,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addServe(program, io, loadServe);
   addKeys(program, io);
   addCluster(program, io);
+  addUi(program, io, parsePort);
   addBackups(program, io);
   addCertificates(program, io);
   addUsers(program, io);

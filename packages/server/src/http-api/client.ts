@@ -1,5 +1,6 @@
 /** Sends one HTTP request to another member, for joining and for the command line. */
 
+import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { asciiHost } from '@quorate/replica/adapters/tcp/ascii-host';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
@@ -15,8 +16,11 @@ export interface ClientRequest {
   readonly headers?: Readonly<Record<string, string>>;
   /** The request body, which is sent as JSON. */
   readonly body?: unknown;
-  readonly timeoutMs: number;
+  /** Default: no limit. */
+  readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** May return true to read the response's body itself. The request then resolves at once, with an empty body. */
+  readonly takeOver?: (incoming: IncomingMessage) => boolean;
   /** TLS settings, or undefined for plaintext. */
   readonly security?: CallSecurity | undefined;
 }
@@ -82,7 +86,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
       headers['content-type'] = 'application/json';
       headers['content-length'] = Buffer.byteLength(body);
     }
-    const timeout = AbortSignal.timeout(Math.ceil(timeoutMs));
+    const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(Math.ceil(timeoutMs));
     const host = at.host === '' ? 'localhost' : at.host;
     const connection =
       security === undefined
@@ -96,9 +100,10 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         method,
         path,
         headers,
-        signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
+        signal: signal && timeout ? AbortSignal.any([signal, timeout]) : (signal ?? timeout),
       },
       (incoming) => {
+        if (request.takeOver?.(incoming) === true) return resolve({ status: incoming.statusCode ?? 0, body: '' });
         const chunks: Buffer[] = [];
         let bytes = 0;
         incoming.on('data', (chunk: Buffer) => {

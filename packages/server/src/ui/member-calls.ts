@@ -130,11 +130,14 @@ export class MemberCalls {
     const { callers, environment } = this.#options;
     const { readOnlyReason } = access;
     const isReadOnly = readOnlyReason !== undefined;
+    // The page shows its login form if the cause of a refusal is the end of the login.
+    const fail = (error: unknown): void =>
+      exchange.fail((callErrorOf(error)?.code === 'permission-denied' && visitor.loss()) || error);
     const rules: DoorRules = {
       mayWrite: call.kind === 'write' && !isReadOnly,
       isOpen: () => member.gate.isOpen,
       trail,
-      fail: (error) => exchange.fail(error),
+      fail,
     };
     const door = new PageDoor(member.door, visitor.caller, rules);
     const { isOwner, user } = visitor;
@@ -149,7 +152,8 @@ export class MemberCalls {
       { visitor, callers, trail, facts },
     );
     const judge = (): void => {
-      if (call.needs !== 'nobody') visitor.judgeAgain();
+      const loss = call.needs === 'nobody' ? undefined : visitor.loss();
+      if (loss !== undefined) throw loss;
       if (call.needs === 'root') door.demand({ kind: 'root' });
     };
     const stop = member.door.onStop(() => exchange.interrupt(503, 'stopped', 'this member has stopped'));
@@ -158,9 +162,7 @@ export class MemberCalls {
       judge();
       await execute(call, body, context, exchange, judge);
     } catch (error) {
-      // The page shows its login form if the cause of a refusal is the end of the login.
-      if (callErrorOf(error)?.code === 'permission-denied') visitor.judgeAgain();
-      throw error;
+      fail(error);
     } finally {
       stop();
     }

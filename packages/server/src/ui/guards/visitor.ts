@@ -13,8 +13,9 @@ import { CallError } from '../common/errors.js';
 
 const USER = { kind: 'user' } as const;
 
-export const LOGIN_NEEDED: CallError = new CallError(401, 'login-needed', 'log in first');
+const LOGIN_NEEDED = new CallError(401, 'login-needed', 'log in first');
 const LOGIN_OVER = new CallError(401, 'login-needed', 'the login has ended: log in again');
+const AUTH_DISABLED = new CallError(503, 'unavailable', 'authentication has just been disabled: try again');
 
 export class Visitor {
   /** The client's host:port. */
@@ -23,6 +24,7 @@ export class Visitor {
   /** Whether the application has let the visitor act as the member's owner. */
   readonly isOwner: boolean;
   readonly #callers: Callers;
+  readonly #wasAuthEnabled: boolean;
   #caller: Caller | typeof SYSTEM | undefined;
   #door: UserDoor | undefined;
 
@@ -33,6 +35,7 @@ export class Visitor {
     this.credentials = { authorization, certificateName };
     this.isOwner = isOwner;
     this.#callers = callers;
+    this.#wasAuthEnabled = callers.isNeeded;
   }
 
   get caller(): Caller | typeof SYSTEM | undefined {
@@ -61,10 +64,13 @@ export class Visitor {
     return this.credentials.authorization === undefined ? LOGIN_NEEDED : LOGIN_OVER;
   }
 
-  /** Throws if the login has ended since identify(). The check does not extend a token's life, so an open tab cannot keep it for ever. */
-  judgeAgain(): void {
-    const { authorization } = this.credentials;
-    const needsToken = typeof this.#caller === 'object' && authorization !== undefined && this.#callers.isNeeded;
-    if (this.#door?.stillMay(USER) !== true || (needsToken && !this.#callers.isLive(authorization))) throw this.refusal;
+  /** The error if the login has ended since identify(). The check does not extend a token's life, so an open tab cannot keep it for ever. */
+  loss(): CallError | undefined {
+    const { isNeeded } = this.#callers;
+    // The host has allowed this request because users protected the store, and may decide otherwise now.
+    if (this.#wasAuthEnabled && !isNeeded) return AUTH_DISABLED;
+    const token = typeof this.#caller === 'object' && isNeeded ? this.credentials.authorization : undefined;
+    const isValid = this.#door?.stillMay(USER) === true && (token === undefined || this.#callers.isLive(token));
+    return isValid ? undefined : this.refusal;
   }
 }

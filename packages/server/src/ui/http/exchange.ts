@@ -27,6 +27,7 @@ const STREAM_HEADERS = {
   'x-accel-buffering': 'no',
 } as const;
 
+export const STOPPING: CallError = new CallError(503, 'stopped', 'this server is stopping');
 const OVER = new CallError(503, 'cancelled', 'the call is over');
 const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
 
@@ -127,11 +128,16 @@ export class Exchange {
   }
 
   /** Sends the whole response: server-sent events. `judge` throws if the visitor may receive no more. */
-  async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, judge: () => void): Promise<void> {
+  async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, judge?: () => void): Promise<void> {
     clearTimeout(this.#deadline);
+    // An application's server.close() waits for every response, and no event announces that call.
+    const { server } = this.incoming.socket as { readonly server?: { readonly listening: boolean } };
+    const isListening = (): boolean => server?.listening === true;
+    const wasListening = isListening();
     const send = (text: string): Promise<void> => {
       try {
-        if (!this.signal.aborted) judge();
+        if (wasListening && !isListening()) throw STOPPING;
+        if (!this.signal.aborted) judge?.();
       } catch (error) {
         this.fail(error);
       }

@@ -4,12 +4,12 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ForeignListener } from '../../listen/early-responses.js';
-import { hostOf, OwnHosts } from '../../listen/own-hosts.js';
+import { OwnHosts } from '../../listen/own-hosts.js';
 import type { AnyTable, BareContext, Call } from '../common/call.js';
 import { CallError } from '../common/errors.js';
-import { Exchange, limitRest } from './exchange.js';
+import { Exchange, limitRest, STOPPING } from './exchange.js';
 import { sendFile, sendText } from './files.js';
-import { foreignReason } from './origin.js';
+import { foreignReason, mayBeRebound } from './origin.js';
 
 const CALLS = '/api/1/';
 const TIMEOUT_MS = 30_000;
@@ -34,7 +34,7 @@ export interface PageHandlerOptions {
   /** The name of the setting that lists further host names, for the error. */
   readonly hostsSetting?: string;
   /** The longest time for a call that is no stream, in milliseconds. Default: 30,000. */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   readonly onForeign?: ForeignListener | undefined;
   readonly onFault: (error: unknown) => void;
 }
@@ -52,16 +52,10 @@ export class PageHandler {
 
   /** `base` is the path under which the page is served, without a final slash. `url` must begin with it. */
   handle(incoming: IncomingMessage, outgoing: ServerResponse, base: string, url: string = incoming.url ?? ''): void {
-    const { frameAncestors = [], hostsSetting, onForeign, onFault } = this.#options;
+    const { frameAncestors = [], onFault } = this.#options;
     const [path = ''] = url.slice(base.length).split('?', 1);
-    const { host = '' } = incoming.headers;
     limitRest(incoming, outgoing);
-    // DNS rebinding makes another site's page same-origin, and shows only in the Host header. With TLS, the certificate prevents it.
-    if (!('encrypted' in incoming.socket) && !this.#hosts.has(hostOf(host.toLowerCase()))) {
-      onForeign?.(incoming, 'Host', host);
-      const advice = hostsSetting === undefined ? '' : `: ${hostsSetting} does not list it`;
-      sendText(outgoing, 421, `this server is not known as ${JSON.stringify(host.slice(0, 253))}${advice}`);
-    } else if (path === '') {
+    if (path === '') {
       // The page's addresses are relative. So is this one, because a proxy may have removed a part of the path.
       sendText(outgoing, 302, 'Found', { location: `./${base.slice(base.lastIndexOf('/') + 1)}/` });
     } else if (path.startsWith(CALLS)) void this.#call(path.slice(CALLS.length), incoming, outgoing);
@@ -80,11 +74,18 @@ export class PageHandler {
   }
 
   async #call(name: string, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
-    const { responder, timeoutMs = TIMEOUT_MS, onForeign, onFault } = this.#options;
+    const { responder, timeoutMs = TIMEOUT_MS, hostsSetting, onForeign, onFault } = this.#options;
     const exchange = new Exchange(incoming, outgoing, timeoutMs, onFault);
     this.#exchanges.add(exchange);
     void exchange.closed.then(() => this.#exchanges.delete(exchange));
     try {
+      if (mayBeRebound(incoming, this.#hosts)) {
+        const { host = '' } = incoming.headers;
+        onForeign?.(incoming, 'Host', host);
+        const advice = hostsSetting === undefined ? '' : `: ${hostsSetting} does not list it`;
+        const shown = JSON.stringify(host.slice(0, 253));
+        throw new CallError(421, 'foreign-host', `this server is not known as ${shown}${advice}`);
+      }
       const reason = foreignReason(incoming.headers);
       if (reason !== undefined) {
         onForeign?.(incoming, 'Origin', incoming.headers.origin ?? '');
@@ -104,8 +105,6 @@ export class PageHandler {
     }
   }
 }
-
-const STOPPING = new CallError(503, 'stopped', 'this server is stopping');
 
 /** Runs a call with its arguments, and responds. `judge` throws if the visitor may no longer get a response. */
 export async function execute<Context>(

@@ -6,7 +6,18 @@
  *
  * QUORATE_HTTP_ORIGINS opens the key API and etcd's API to other origins, but not these calls.
  */
-import type { IncomingHttpHeaders } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { isBrowser, type OwnHosts } from '../../listen/own-hosts.js';
+
+/**
+ * DNS rebinding makes another site's page same-origin, and shows only in the Host header. A page that was loaded over HTTPS cannot do
+ * that, because this server, or the proxy in front of it, lacks a certificate for the other site.
+ */
+export function mayBeRebound({ socket, headers }: IncomingMessage, hosts: OwnHosts): boolean {
+  const { origin, host = '' } = headers;
+  if ('encrypted' in socket || origin?.startsWith('https://') === true) return false;
+  return !hosts.isServed(host, () => origin !== undefined || isBrowser(headers));
+}
 
 /** Returns the reason why the request does not count as the page's own, or undefined. */
 export function foreignReason(headers: IncomingHttpHeaders): string | undefined {

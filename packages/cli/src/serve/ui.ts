@@ -1,0 +1,33 @@
+/** `quorate ui`: serves the web page on loopback for a cluster elsewhere. */
+import { printable } from '@quorate/server/common/printable';
+import { CallError } from '@quorate/server/ui/common/errors';
+import { type PageServerOptions, startPageServer } from '@quorate/server/ui/page-server';
+import { withAdvice } from '../common/advice.js';
+import { CliFailure, EXIT } from '../common/io.js';
+import { onStopSignals } from '../common/signals.js';
+import type { Context } from '../connection/client-command.js';
+import { callSecurity } from '../connection/tls-options.js';
+
+export async function serveUi(
+  { io, addresses, tls, credentials, timeoutMs }: Context,
+  options: Pick<PageServerOptions, 'port' | 'isReadOnly'>,
+): Promise<void> {
+  const onFault = (error: unknown): void => io.err(`quorate: internal error: ${(error as Error).stack}\n`);
+  const relay = { endpoints: () => addresses, security: await callSecurity(tls), credentials };
+  const server = await startPageServer({ ...options, ...relay, timeoutMs, onFault }).catch((cause: Error) => {
+    throw new CliFailure(EXIT.failed, `--port ${options.port} cannot be used: ${cause.message}`, { cause });
+  });
+  try {
+    const { user, endpoint } = await server.relay.session(AbortSignal.timeout(timeoutMs)).catch((cause: unknown) => {
+      if (!(cause instanceof CallError)) throw cause;
+      const exitCode = cause.status === 503 ? EXIT.unavailable : EXIT.failed;
+      throw new CliFailure(exitCode, withAdvice(printable(cause.message)), { cause });
+    });
+    const stopped = new Promise((resolve) => onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], resolve));
+    const who = user === undefined ? '' : ` Anybody on this machine who has this address acts as ${printable(user)}.`;
+    io.out(`The web page of ${endpoint} is at\n\n  ${server.url}\n\nCtrl-C stops it.${who}\n`);
+    await stopped;
+  } finally {
+    await server.close();
+  }
+}

@@ -1,0 +1,115 @@
+/** The entry point `quorate/ui`: the web page of an embedded member, in an application's own HTTP server. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { Checks, isObject, type Table } from '@quorate/api/arguments/index';
+import { invalid } from '@quorate/api/common/errors';
+import type { Member } from '@quorate/replica';
+import { hostList } from '../config/kinds.js';
+import { FRAME_ANCESTOR, NAME_COLORS } from '../config/ui-settings.js';
+import type { PageOptions } from './mount-options.js';
+import type { MountedPage } from './mounted-page.js';
+
+export type { PageAccess, PageOptions } from './mount-options.js';
+
+/** A store from `open()` without `shared`. */
+type Embedded = Pick<Member, 'door' | 'cluster'>;
+
+const checks = new Checks(invalid);
+const matching = (allowed: string, isOf: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
+  checks.listOf(
+    checks.kind<string>(allowed, (value) => typeof value === 'string' && isOf(value)),
+    'a list of strings',
+  );
+
+const OPTIONS: Table<PageOptions<never>> = {
+  authorize: checks.callback(),
+  readOnly: checks.flag,
+  name: checks.name,
+  color: checks.oneOf(...NAME_COLORS),
+  frameAncestors: matching('an origin, such as https://portal.example.org', (text) => FRAME_ANCESTOR.test(text)),
+  hosts: matching('a host name without a port, or *', (text) => hostList.parse(text)?.length === 1),
+  onError: checks.callback(),
+};
+
+const NO_MEMBER =
+  'needs a store from open() without `shared`, because the page reads the memory of a member in this process. ' +
+  'For a store from connect(), open /ui/ of a member, or run `quorate ui`';
+
+interface Mount<Request> {
+  /** `path` follows the path of the mount, and begins with a slash. */
+  handle(request: Request, incoming: IncomingMessage, outgoing: ServerResponse, path: string): void;
+  close(): void;
+}
+
+/** Checks the arguments at once, and loads the page's code at the first request. */
+function mount<Request>(owner: string, store: Embedded, given: PageOptions<Request> | undefined): Mount<Request> {
+  if (store instanceof Promise) throw invalid(`${owner} got a promise: await open() first`);
+  if (!isObject(store) || !isObject(store.door) || !isObject(store.cluster)) throw invalid(`${owner} ${NO_MEMBER}`);
+  const { onError = warn, ...options } = checks.optionsOf(owner, given, OPTIONS) as PageOptions<Request>;
+  let page: Promise<MountedPage<Request>> | undefined;
+  return {
+    handle: (request, incoming, outgoing, path) => {
+      page ??= import('./mounted-page.js').then(({ MountedPage }) => new MountedPage(store, options, onError));
+      page
+        .then((loaded) => loaded.handle(request, incoming, outgoing, path))
+        .catch((error: unknown) => {
+          outgoing.destroy();
+          onError(error);
+        });
+    },
+    close: () => void page?.then((loaded) => loaded.close(), onError),
+  };
+}
+
+function warn(error: unknown): void {
+  process.emitWarning(error instanceof Error ? error : String(error));
+}
+
+/** Serves the web page as middleware: `app.use('/admin/store', expressPage(store, { authorize }))`. */
+export function expressPage<Request extends IncomingMessage = IncomingMessage>(
+  store: Embedded,
+  options?: PageOptions<Request>,
+): (request: Request, response: ServerResponse) => void {
+  const page = mount('expressPage()', store, options);
+  return (request, response) => page.handle(request, request, response, request.url ?? '/');
+}
+
+/** The part of Fastify's request that the plugin needs. */
+interface FastifyRequest {
+  readonly raw: IncomingMessage;
+  readonly params: unknown;
+}
+
+/** The part of a Fastify instance that the plugin needs. */
+interface Fastify<Request> {
+  removeAllContentTypeParsers(): unknown;
+  addContentTypeParser(
+    type: '*',
+    parser: (request: unknown, body: unknown, done: (error: null) => void) => void,
+  ): unknown;
+  addHook(name: 'preClose', hook: () => Promise<void>): unknown;
+  all(
+    path: string,
+    handler: (request: Request, reply: { readonly raw: ServerResponse; hijack(): unknown }) => void,
+  ): unknown;
+}
+
+/** Serves the web page as a plugin: `app.register(fastifyPage(store, { authorize }), { prefix: '/admin/store' })`. */
+export function fastifyPage<Request extends FastifyRequest = FastifyRequest>(
+  store: Embedded,
+  options?: PageOptions<Request>,
+): (instance: unknown) => Promise<void> {
+  const page = mount('fastifyPage()', store, options);
+  return async (instance) => {
+    const app = instance as Fastify<Request>;
+    // The page reads its bodies itself, after it has judged the visitor. Fastify confines these parsers to the plugin.
+    app.removeAllContentTypeParsers();
+    app.addContentTypeParser('*', (_request, _body, done) => done(null));
+    app.addHook('preClose', async () => page.close());
+    for (const path of ['/', '/*']) {
+      app.all(path, (request, reply) => {
+        reply.hijack();
+        page.handle(request, request.raw, reply.raw, `/${(request.params as { readonly '*'?: string })['*'] ?? ''}`);
+      });
+    }
+  };
+}

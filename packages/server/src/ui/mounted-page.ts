@@ -1,0 +1,85 @@
+/** The web page in an application. The application is the member's owner, so it must say who else may act as the owner. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Member } from '@quorate/replica';
+import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
+import { formatAddress, isLoopback } from '../config/address.js';
+import { hostOf, OwnHosts } from '../listen/own-hosts.js';
+import { CallError } from './common/errors.js';
+import { PageHandler } from './http/handler.js';
+import { type Access, MemberCalls } from './member-calls.js';
+import type { PageOptions } from './mount-options.js';
+
+const BY_APPLICATION = 'this page is read-only: the application allows no changes here';
+const BY_DEFAULT = 'this page is read-only until the application passes the option `authorize`, or the store has users';
+const REFUSED = new CallError(403, 'permission-denied', 'the application does not let you use this page');
+const UNDECIDED = new CallError(
+  403,
+  'permission-denied',
+  'the application has not said who may use this page: pass the option `authorize`, or open the store with users',
+);
+const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.*|x-real-ip)$/;
+
+export class MountedPage<Request> {
+  readonly #handler: PageHandler;
+  readonly #requests = new WeakMap<IncomingMessage, Request>();
+
+  constructor(
+    member: Pick<Member, 'door' | 'cluster'>,
+    options: PageOptions<Request>,
+    onFault: (error: unknown) => void,
+  ) {
+    const { authorize, readOnly, name, color = 'blue', frameAncestors, hosts } = options;
+    const { door } = member;
+    const callers = new Callers(
+      () => door.rights(),
+      CALLER_DEFAULTS,
+      () => door.header.clusterId,
+    );
+    const readOnlyReason = readOnly === true ? BY_APPLICATION : undefined;
+    const access = async (incoming: IncomingMessage): Promise<Access> => {
+      if (authorize !== undefined) {
+        const result = await authorize(this.#requests.get(incoming) as Request);
+        if (result !== true && result !== 'read-only') throw REFUSED;
+        return { isOwner: true, readOnlyReason: result === true ? readOnlyReason : BY_APPLICATION };
+      }
+      if (callers.isNeeded) return { readOnlyReason };
+      if (!isFromDeveloper(incoming)) throw UNDECIDED;
+      return { readOnlyReason: BY_DEFAULT };
+    };
+    const environment = name === undefined ? undefined : { name, color };
+    this.#handler = new PageHandler({
+      responder: new MemberCalls({ member: () => member, callers, access, environment }).respond,
+      frameAncestors,
+      hosts: new OwnHosts(
+        hosts?.map((host) => host.toLowerCase()),
+        () => [],
+      ),
+      hostsSetting: 'the option `hosts`',
+      onFault,
+    });
+  }
+
+  /** `path` follows the path of the mount. Routers make it `/` whether or not the address ends with a slash. */
+  handle(request: Request, incoming: IncomingMessage, outgoing: ServerResponse, path: string): void {
+    const { originalUrl = incoming.url ?? '' } = incoming as IncomingMessage & { readonly originalUrl?: string };
+    const [whole = ''] = originalUrl.split('?', 1);
+    this.#requests.set(incoming, request);
+    if (/^\/(?:\?|$)/.test(path) && !whole.endsWith('/')) this.#handler.handle(incoming, outgoing, whole, whole);
+    else this.#handler.handle(incoming, outgoing, '', path);
+  }
+
+  close(): void {
+    this.#handler.close();
+  }
+}
+
+/** A proxy on this machine makes every request look local. Most proxies add a header, and nginx by default speaks HTTP/1.0. */
+function isFromDeveloper({ socket, headers, httpVersion }: IncomingMessage): boolean {
+  const isDirect = httpVersion !== '1.0' && !Object.keys(headers).some((name) => PROXY_HEADER.test(name));
+  const hosts = [(socket.remoteAddress ?? '').replace(/^::ffff:/, ''), hostOf(headers.host ?? '')];
+  return (
+    process.env['NODE_ENV'] !== 'production' &&
+    isDirect &&
+    hosts.every((host) => isLoopback(formatAddress({ host, port: 0 })))
+  );
+}

@@ -1,0 +1,210 @@
+/**
+ * Passes the page's calls on to the members of a cluster elsewhere. The members judge every call, so the relay adds only credentials.
+ *
+ * A call goes to the next member if that is safe: always for a read, and for a write only if no member has executed it.
+ */
+import type { IncomingMessage } from 'node:http';
+import { linked } from '@quorate/api';
+import type { ErrorBody } from '@quorate/ui/protocol/common';
+import type { Session } from '@quorate/ui/protocol/session';
+import { RequestFailure, send } from '../http-api/client.js';
+import type { CallSecurity } from '../tls/call-security.js';
+import { CallError } from './common/errors.js';
+import type { Exchange } from './http/exchange.js';
+import { BODY_BYTES_MAX } from './http/handler.js';
+import { CALLS } from './tables.js';
+
+/** A member that has sent nothing for this long is probed. A paused process accepts connections, so only a probe reveals it. */
+const SILENCE_MS = 1_500;
+const PROBE_TIMEOUT_MS = 3_000;
+/** A member that has failed is asked last for this long. */
+const AVOIDED_MS = 30_000;
+const LOGIN_TIMEOUT_MS = 30_000;
+const READ_ONLY = 'this page is read-only: quorate ui was started with --read-only';
+
+export interface RelayOptions {
+  /** Returns the members' client addresses as host:port, the best first. It is called for each request. */
+  readonly endpoints: () => readonly string[];
+  readonly security?: CallSecurity | undefined;
+  /** The user as whom every visitor acts. Without it, visitors log in themselves. */
+  readonly credentials?: { readonly user: string; readonly password: string } | undefined;
+  readonly isReadOnly?: boolean | undefined;
+}
+
+interface Request {
+  readonly name: string;
+  readonly body: unknown;
+  readonly signal: AbortSignal;
+  readonly authorization?: string | undefined;
+}
+
+interface Reply {
+  readonly address: string;
+  readonly value: unknown;
+  /** The events, if the response is a stream. */
+  readonly events: IncomingMessage | undefined;
+}
+
+export class Relay {
+  readonly #options: RelayOptions;
+  readonly #failedAtMs = new Map<string, number>();
+  #credentials: RelayOptions['credentials'];
+  #authorization: string | undefined;
+  #login: Promise<void> | undefined;
+
+  constructor(options: RelayOptions) {
+    this.#options = options;
+    this.#credentials = options.credentials;
+  }
+
+  readonly respond = async (name: string, exchange: Exchange): Promise<void> => {
+    if (!/^[a-z][a-z\d/-]{0,99}$/i.test(name)) throw new CallError(404, 'unknown-call', 'there is no such call');
+    const kind = kindOf(name);
+    if (kind === 'write' && this.#options.isReadOnly === true) throw new CallError(403, 'read-only', READ_ONLY);
+    const { signal, incoming } = exchange;
+    const { authorization } = incoming.headers;
+    if (name === 'session') return exchange.respond(await this.session(signal, authorization));
+    const body = await exchange.body(BODY_BYTES_MAX[kind]);
+    exchange.isWriting = kind === 'write';
+    const { value, events } = await this.#call({ name, body, signal, authorization });
+    if (events === undefined) exchange.respond(value);
+    else await exchange.stream((write) => passOn(events, write));
+  };
+
+  /** Asks a member for the session, and logs in first if that is needed. Rejects with a CallError. */
+  async session(signal: AbortSignal, authorization?: string): Promise<Session> {
+    const { security, isReadOnly } = this.#options;
+    const { address, value } = await this.#call({ name: 'session', body: {}, signal, authorization });
+    const session = value as Session;
+    const isOwn = this.#credentials !== undefined && session.user !== undefined;
+    return {
+      ...session,
+      endpoint: `${security === undefined ? 'http' : 'https'}://${address}`,
+      ...(isOwn && { loginBy: 'host' }),
+      ...(isReadOnly === true && { isReadOnly, readOnlyReason: READ_ONLY }),
+    };
+  }
+
+  async #call(request: Request): Promise<Reply> {
+    if (this.#credentials === undefined) return await this.#failOver(request);
+    const attempt = (): Promise<Reply> => this.#failOver({ ...request, authorization: this.#authorization });
+    const reply = await attempt().catch((error: unknown) => {
+      if (error instanceof CallError && error.code === 'login-needed') return undefined;
+      throw error;
+    });
+    // A user's name has priority over a client certificate, as for the other commands.
+    const session = request.name === 'session' ? (reply?.value as Session | undefined) : undefined;
+    if (reply !== undefined && (session?.isAuthEnabled !== true || session.loginBy === 'password')) return reply;
+    this.#login ??= this.#logIn().finally(() => (this.#login = undefined));
+    await this.#login;
+    return await attempt();
+  }
+
+  async #logIn(): Promise<void> {
+    const body = { name: this.#credentials?.user, password: this.#credentials?.password };
+    try {
+      const { value } = await this.#failOver({ name: 'login', body, signal: AbortSignal.timeout(LOGIN_TIMEOUT_MS) });
+      this.#authorization = `Bearer ${(value as { readonly token: string }).token}`;
+    } catch (error) {
+      // Repeating a wrong password would get the user throttled. Visitors log in themselves from now on.
+      if (error instanceof CallError && error.code === 'login-failed') this.#credentials = undefined;
+      throw error;
+    }
+  }
+
+  async #failOver(request: Request): Promise<Reply> {
+    const reasons: string[] = [];
+    for (const [address, atMs] of this.#failedAtMs) {
+      if (performance.now() - atMs > AVOIDED_MS) this.#failedAtMs.delete(address);
+    }
+    const failedAt = (address: string): number => this.#failedAtMs.get(address) ?? 0;
+    for (const address of this.#options.endpoints().toSorted((one, other) => failedAt(one) - failedAt(other))) {
+      try {
+        return await this.#ask(address, request);
+      } catch (error) {
+        const isFinal = error instanceof CallError ? error.status !== 503 : !(error instanceof RequestFailure);
+        if (isFinal) throw error;
+        if (!request.signal.aborted) this.#failedAtMs.set(address, performance.now());
+        const reason = error instanceof CallError ? `${address}: ${error.message}` : (error as Error).message;
+        const isLost = error instanceof CallError ? error.extras.outcome : (error as RequestFailure).kind === 'lost';
+        if (isLost && kindOf(request.name) === 'write') throw new CallError(504, 'outcome-unknown', reason, UNKNOWN);
+        reasons.push(reason);
+        if (request.signal.aborted) break;
+      }
+    }
+    throw new CallError(503, 'unavailable', reasons.join('; ') || 'no member is running');
+  }
+
+  async #ask(address: string, { name, body, signal, authorization }: Request): Promise<Reply> {
+    const attempt = linked(signal);
+    const giveUp = (): void => {
+      this.#failedAtMs.set(address, performance.now());
+      attempt.abort();
+    };
+    // Giving up on a write would only make its outcome unknown.
+    const watchdog = kindOf(name) === 'write' ? undefined : this.#watchdog(address, giveUp);
+    let events: IncomingMessage | undefined;
+    const takeOver = (incoming: IncomingMessage): boolean => {
+      if (incoming.headers['content-type'] !== 'text/event-stream') return false;
+      events = incoming.once('close', () => clearInterval(watchdog)).on('error', () => {});
+      incoming.socket.on('data', () => watchdog?.refresh());
+      return true;
+    };
+    const headers = { 'quorate-ui': '1', ...(authorization !== undefined && { authorization }) };
+    const { security } = this.#options;
+    const request = { address, method: 'POST', path: `/ui/api/1/${name}`, headers, body, security, takeOver };
+    const response = await send({ ...request, signal: attempt.signal }).finally(() => {
+      if (events === undefined) clearInterval(watchdog);
+    });
+    return { address, events, value: events === undefined ? valueOf(response.status, response.body) : undefined };
+  }
+
+  #watchdog(address: string, onSilent: () => void): NodeJS.Timeout {
+    const probe = { address, method: 'GET', path: '/version', security: this.#options.security };
+    return setInterval(() => void send({ ...probe, timeoutMs: PROBE_TIMEOUT_MS }).catch(onSilent), SILENCE_MS).unref();
+  }
+}
+
+const UNKNOWN = { outcome: 'unknown' } as const;
+
+/** A call that this release does not know may be a write. */
+function kindOf(name: string): keyof typeof BODY_BYTES_MAX {
+  return CALLS.get(name)?.kind ?? 'write';
+}
+
+/** Returns a member's response, or throws its error. */
+function valueOf(status: number, body: string): unknown {
+  let value: Partial<ErrorBody> | undefined;
+  try {
+    value = JSON.parse(body) as Partial<ErrorBody>;
+  } catch {
+    // The response is not the page's.
+  }
+  if (status === 200 && value !== undefined) return value;
+  if (typeof value?.error?.code === 'string') {
+    const { code, message, ...extras } = value.error;
+    throw new CallError(status, code, message, extras);
+  }
+  if (status !== 404) throw new CallError(503, 'unavailable', `HTTP ${status}: ${body.trim().slice(0, 200)}`, UNKNOWN);
+  throw new CallError(
+    503,
+    'unavailable',
+    'it serves no web page: QUORATE_UI is off, or it is not Quorate 0.5 or later',
+  );
+}
+
+/** Writes only whole events, because the exchange sends its heartbeats in between. */
+async function passOn(events: IncomingMessage, write: (text: string) => Promise<void>): Promise<void> {
+  let rest = '';
+  try {
+    for await (const chunk of events.setEncoding('utf8')) {
+      rest += chunk as string;
+      const end = rest.lastIndexOf('\n\n') + 2;
+      if (end < 2) continue;
+      await write(rest.slice(0, end));
+      rest = rest.slice(end);
+    }
+  } catch {
+    throw new CallError(503, 'unavailable', 'the connection to the member was lost');
+  }
+}
