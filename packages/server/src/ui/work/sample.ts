@@ -120,7 +120,8 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
   }
   run(workers[1].queue(`${ROOT}thumbnails`).work((_, job) => ended(job.signal), { parallel: 2, ttlMs, signal }));
 
-  for (const month of ['07', '08', '09']) await web.queue(`${ROOT}exports`).add({ report: 'vat', month });
+  for (const month of ['07', '08', '09'])
+    await web.queue(`${ROOT}exports`).add({ report: 'vat', month }, { id: `vat-${month}` });
   const webhooks = web.queue(`${ROOT}webhooks`);
   await webhooks.pause();
   for (const order of [10_480, 10_481, 10_482, 10_483]) await webhooks.add({ event: 'order.paid', order });

@@ -32,7 +32,7 @@ const USER_COLUMNS: readonly Column<User>[] = [
 ];
 
 const ROLE_COLUMNS: readonly Column<Role>[] = [
-  { title: 'Role', cell: ({ name }) => <KeyText value={name} /> },
+  { title: 'Role', width: 164, cell: ({ name }) => <KeyText value={name} /> },
   { title: 'Permissions', cell: (role) => <PermissionSummary of={role} /> },
 ];
 
@@ -157,8 +157,10 @@ export function UsersPage(): VNode {
     >
       {!isEnabled && (
         <Notice tone="warn" title={`Users are off. ${OFF}`}>
-          These permissions apply once the user root exists and you enable authentication:
-          <Code text={enabling()} />
+          <div class="stack">
+            <p>These permissions apply once the user root exists and you enable authentication:</p>
+            <Code text={enabling()} />
+          </div>
         </Notice>
       )}
       <Tabs

@@ -47,12 +47,12 @@ function Value({ job: { json, bytes } }: { readonly job: Job }): VNode {
 }
 
 /** A job without a limit of its own has the limit of the worker that takes it. */
-function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker[]): string {
-  if (state === 'failed') return `${formatNumber(failures)} failed`;
+function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker[]): Record<string, string> {
+  if (state === 'failed') return { 'Failed attempts': formatNumber(failures) };
   const limits = new Set(workers.map((worker) => worker.attempts));
   const limit = attempts ?? (limits.size === 1 ? workers[0]?.attempts : undefined);
   const attempt = `${formatNumber(failures + 1)}${limit === undefined ? '' : ` of ${formatNumber(limit)}`}`;
-  return state === 'running' ? `Attempt ${attempt}` : `Next is attempt ${attempt}`;
+  return { [state === 'running' ? 'Attempt' : 'Next attempt']: attempt };
 }
 
 export function JobPanel(props: {
@@ -114,7 +114,7 @@ export function JobPanel(props: {
               <Facts
                 facts={{
                   State: <Status tone={TONES[job.state]}>{WORDS[job.state]}</Status>,
-                  Attempts: attemptsOf(job, workers),
+                  ...attemptsOf(job, workers),
                   Priority: job.priority !== 0 && formatNumber(job.priority),
                   Added: job.addedAt !== undefined && <Time at={job.addedAt} />,
                   'Last failure': job.failedAt !== undefined && <Time at={job.failedAt} />,

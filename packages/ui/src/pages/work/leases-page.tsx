@@ -43,8 +43,8 @@ function columnsOf(leases: readonly Lease[], loadedAt: number): readonly Column<
     cell: (lease) => lease.user !== undefined && <KeyText value={lease.user} />,
   };
   return [
-    { title: 'Lease', width: 160, needs: 'medium', cell: ({ id }) => <span class="mono muted">{id}</span> },
     { title: 'Keys', cell: (lease) => <FirstKey lease={lease} /> },
+    { title: 'Lease', width: 160, needs: 'medium', cell: ({ id }) => <span class="mono muted">{id}</span> },
     ...(leases.some((lease) => lease.user !== undefined) ? [user] : []),
     { title: 'Time to live', kind: 'number', width: 108, needs: 'wide', cell: ({ ttlMs }) => formatAge(ttlMs) },
     { title: 'Ends in', width: 140, cell: (lease) => <Countdown lease={lease} loadedAt={loadedAt} /> },

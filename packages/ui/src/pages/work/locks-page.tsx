@@ -1,6 +1,6 @@
 /** The locks, semaphores, barriers and elections that somebody holds, and a panel with the line of one. */
 import type { VNode } from 'preact';
-import { formatCount, formatNumber } from '../../common/format.js';
+import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { href, route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -64,8 +64,8 @@ function columnsOf(loadedAt: number): readonly Column<Lock>[] {
   return [
     { title: 'Name', cell: ({ name }) => <KeyText value={name} /> },
     { title: 'Kind', width: 140, needs: 'medium', cell: kindOf },
-    { title: 'Held by', needs: 'medium', cell: holder },
-    { title: 'Waiting', kind: 'number', width: 84, cell: waiting },
+    { title: 'Held by', cell: holder },
+    { title: 'Waiting', kind: 'number', width: 84, needs: 'medium', cell: waiting },
     {
       title: 'Holder’s lease',
       width: 180,
@@ -94,6 +94,7 @@ function Line(props: {
               <span class="grow work-line">
                 <Who place={place} />
               </span>
+              <a href={href('leases', { id: place.lease.id })}>Lease</a>
               <Countdown lease={place.lease} loadedAt={loadedAt} />
             </div>
             <p class="label">
@@ -107,7 +108,7 @@ function Line(props: {
                   User <KeyText value={place.lease.user} /> ·{' '}
                 </>
               )}
-              Revision {place.revision} · <a href={href('leases', { id: place.lease.id })}>Show the lease</a>
+              Revision {place.revision}
             </p>
           </li>
         ))}
@@ -166,7 +167,7 @@ export function LocksPage(): VNode {
   return (
     <Page
       title="Locks and elections"
-      summary={total ? `${formatCount(total, 'name')} in use` : undefined}
+      summary={total ? `${formatNumber(total)} in use` : undefined}
       actions={<Filter label="Filter locks" />}
       panel={lock && <LockPanel key={lock} name={lock} />}
     >

@@ -2,12 +2,13 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { now } from '../../common/clock.js';
 import { formatAge, formatNumber } from '../../common/format.js';
+import { timeStyle } from '../../common/preferences.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
 import { Button, Meter, NothingFound, SearchInput } from '../../kit/index.js';
 import type { LeaseTimes, NamesRequest, Paged } from '../../protocol/work.js';
 
-const CLIENT = 'quorate/client';
+const IMPORT = "import { connect } from 'quorate/client';";
 
 export const LIVE = { everyMs: 2000 } as const;
 /** The options of a list, whose rows stay while the user types a filter. */
@@ -55,7 +56,12 @@ export function emptyOf(things: string, whole: ComponentChildren): ComponentChil
 
 /** Returns a program that connects to this cluster, and then runs `lines`. */
 export function program(...lines: readonly string[]): string {
-  return [`import { connect } from '${CLIENT}';`, `const store = await connect('${endpoint()}');`, ...lines].join('\n');
+  return [IMPORT, `const store = await connect('${endpoint()}');`, ...lines].join('\n');
+}
+
+/** Width in pixels of a column of times, in the style that the user has chosen. */
+export function timeWidth(): number {
+  return timeStyle.value === 'relative' ? 112 : 188;
 }
 
 /** Counts down from the moment at which the lease was loaded. A renewal fills the bar again. */

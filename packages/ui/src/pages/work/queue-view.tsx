@@ -26,49 +26,47 @@ import {
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
 import { AddJob, FailedActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
-import { LIVE, pagerOf, program } from './parts.js';
+import { LIVE, pagerOf, program, timeWidth } from './parts.js';
 import { isDeserted, OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
 
-function timeColumn(title: string, field: 'addedAt' | 'failedAt' | 'dueAt'): Column<Job> {
-  return { title, width: 172, needs: 'medium', cell: ({ [field]: at }) => at !== undefined && <Time at={at} /> };
+function timeColumn<Row>(title: string, timeOf: (row: Row) => number | undefined): Column<Row> {
+  const cell = (row: Row): VNode | undefined => {
+    const at = timeOf(row);
+    return at === undefined ? undefined : <Time at={at} />;
+  };
+  return { title, kind: 'number', width: timeWidth(), needs: 'medium', cell };
 }
 
-const ID: Column<Job> = { title: 'Job', cell: ({ id }) => <KeyText value={id} /> };
 const VALUE: Column<Job> = { title: 'Value', cell: ({ json }) => <span class="mono muted">{json}</span> };
-const JOB_COLUMNS: Readonly<Record<JobState, readonly Column<Job>[]>> = {
-  failed: [
-    ID,
-    { title: 'Error', cell: ({ error }) => <span title={error}>{error}</span> },
-    { ...VALUE, needs: 'wide' },
-    timeColumn('Failed', 'failedAt'),
-  ],
-  waiting: [
-    ID,
-    VALUE,
-    {
-      title: 'Priority',
-      kind: 'number',
-      width: 84,
-      needs: 'medium',
-      cell: ({ priority }) => priority !== 0 && formatNumber(priority),
-    },
-    timeColumn('Added', 'addedAt'),
-  ],
-  running: [
-    ID,
-    { ...VALUE, needs: 'wide' },
-    { title: 'Worker', cell: ({ process = '' }) => <KeyText value={process} /> },
-    timeColumn('Added', 'addedAt'),
-  ],
-  delayed: [ID, VALUE, timeColumn('Due', 'dueAt')],
+const ERROR: Column<Job> = { title: 'Error', cell: ({ error }) => <span title={error}>{error}</span> };
+const WORKER: Column<Job> = { title: 'Worker', cell: ({ process = '' }) => <KeyText value={process} /> };
+const PRIORITY: Column<Job> = {
+  title: 'Priority',
+  kind: 'number',
+  width: 84,
+  needs: 'medium',
+  cell: ({ priority }) => formatNumber(priority),
 };
 
-const WORKER_COLUMNS: readonly Column<Worker>[] = [
-  { title: 'Process', cell: ({ process }) => <KeyText value={process} /> },
-  { title: 'Jobs at a time', kind: 'number', width: 120, cell: ({ parallel }) => formatNumber(parallel) },
-  { title: 'Attempts', kind: 'number', width: 96, needs: 'medium', cell: ({ attempts }) => formatNumber(attempts) },
-  { title: 'Started', width: 172, needs: 'medium', cell: ({ startedAt }) => <Time at={startedAt} /> },
-];
+function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>[] {
+  // Short ids leave the room to the errors and values.
+  const isShort = jobs.every(({ id }) => id.length <= 18);
+  const id: Column<Job> = { title: 'Job', ...(isShort && { width: 164 }), cell: (job) => <KeyText value={job.id} /> };
+  const added = timeColumn<Job>('Added', (job) => job.addedAt);
+  if (state === 'failed') return [id, ERROR, { ...VALUE, needs: 'wide' }, timeColumn('Failed', (job) => job.failedAt)];
+  if (state === 'running') return [id, { ...VALUE, needs: 'wide' }, WORKER, added];
+  if (state === 'delayed') return [id, VALUE, timeColumn('Due', (job) => job.dueAt)];
+  return [id, VALUE, ...(jobs.some((job) => job.priority !== 0) ? [PRIORITY] : []), added];
+}
+
+function workerColumns(): readonly Column<Worker>[] {
+  return [
+    { title: 'Process', cell: ({ process }) => <KeyText value={process} /> },
+    { title: 'Jobs at a time', kind: 'number', width: 120, cell: ({ parallel }) => formatNumber(parallel) },
+    { title: 'Attempts', kind: 'number', width: 96, needs: 'medium', cell: ({ attempts }) => formatNumber(attempts) },
+    timeColumn('Started', (worker) => worker.startedAt),
+  ];
+}
 
 function Problems({ queue }: { readonly queue: QueueRow }): VNode | null {
   if (queue.paused)
@@ -130,7 +128,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
       <QueueState queue={queue} />
       {queue.oldest && (
         <span>
-          Oldest waiting job: <OldestAge queue={queue} />
+          · The oldest job has waited <OldestAge queue={queue} />
         </span>
       )}
     </span>
@@ -181,7 +179,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
                 >
                   <Table
                     label="Workers"
-                    columns={WORKER_COLUMNS}
+                    columns={workerColumns()}
                     rows={workers}
                     rowKey={(worker) => String(workers.indexOf(worker))}
                   />
@@ -207,7 +205,7 @@ function Jobs({ state, page }: { readonly state: JobState; readonly page: Respon
   return (
     <Table
       label={`${WORDS[state]} jobs`}
-      columns={JOB_COLUMNS[state]}
+      columns={jobColumns(state, page.rows)}
       rows={page.rows}
       rowKey={({ id }) => id}
       openKey={job}

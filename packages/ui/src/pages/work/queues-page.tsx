@@ -17,9 +17,13 @@ function Count({ value, isBad }: { readonly value: number; readonly isBad?: bool
   );
 }
 
-function Bar({ queue }: { readonly queue: QueueRow }): VNode {
+function lengthOf(queue: QueueRow): number {
+  return STATES.reduce((sum, state) => sum + queue[state], 0);
+}
+
+function Bar({ queue, max }: { readonly queue: QueueRow; readonly max: number }): VNode {
   const label = STATES.map((state) => `${formatNumber(queue[state])} ${state}`).join(', ');
-  return <Meter label={label} parts={STATES.map((state) => ({ value: queue[state], tone: TONES[state] }))} />;
+  return <Meter label={label} max={max} parts={STATES.map((state) => ({ value: queue[state], tone: TONES[state] }))} />;
 }
 
 function countColumn(state: JobState): Column<QueueRow> {
@@ -31,23 +35,27 @@ function countColumn(state: JobState): Column<QueueRow> {
   };
 }
 
-const COLUMNS: readonly Column<QueueRow>[] = [
-  { title: 'Queue', cell: ({ name }) => <KeyText value={name} /> },
-  { title: 'State', width: 108, cell: (queue) => <QueueState queue={queue} /> },
-  { title: 'Jobs', width: 160, needs: 'wide', cell: (queue) => <Bar queue={queue} /> },
-  { ...countColumn('failed'), width: 64 },
-  { ...countColumn('waiting'), needs: 'medium' },
-  { ...countColumn('running'), needs: 'medium' },
-  { ...countColumn('delayed'), needs: 'wide' },
-  {
-    title: 'Oldest waiting',
-    kind: 'number',
-    width: 120,
-    needs: 'medium',
-    cell: (queue) => <OldestAge queue={queue} />,
-  },
-  { title: 'Workers', kind: 'number', width: 84, needs: 'wide', cell: ({ workers }) => <Count value={workers} /> },
-];
+/** The longest queue fills its bar. */
+function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
+  const max = Math.max(0, ...queues.map(lengthOf));
+  return [
+    { title: 'Queue', cell: ({ name }) => <KeyText value={name} /> },
+    { title: 'State', width: 108, cell: (queue) => <QueueState queue={queue} /> },
+    { title: 'Jobs', width: 160, needs: 'wide', cell: (queue) => <Bar queue={queue} max={max} /> },
+    { ...countColumn('failed'), width: 76 },
+    { ...countColumn('waiting'), needs: 'medium' },
+    { ...countColumn('running'), needs: 'medium' },
+    { ...countColumn('delayed'), needs: 'wide' },
+    {
+      title: 'Oldest waiting',
+      kind: 'number',
+      width: 120,
+      needs: 'medium',
+      cell: (queue) => <OldestAge queue={queue} />,
+    },
+    { title: 'Workers', kind: 'number', width: 84, needs: 'wide', cell: ({ workers }) => <Count value={workers} /> },
+  ];
+}
 
 function QueueList(): VNode {
   const queues = useCall('queues', namesRequest(), LIVE_LIST);
@@ -71,7 +79,7 @@ function QueueList(): VNode {
         {(page) => (
           <Table
             label="Queues"
-            columns={COLUMNS}
+            columns={columnsOf(page.rows)}
             rows={page.rows}
             rowKey={({ name }) => name}
             onOpen={({ name }) => go('queues', { name })}

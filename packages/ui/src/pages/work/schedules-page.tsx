@@ -68,6 +68,17 @@ function Marks({ runs }: { readonly runs: readonly Run[] }): VNode {
 
 const NONE = <span class="muted">–</span>;
 
+/** Without a process, the next time of the pattern will pass too. */
+function NextRun({ schedule: { nextAt, missedAt } }: { readonly schedule: Schedule }): VNode {
+  if (missedAt !== undefined)
+    return (
+      <span class="toned bad">
+        due <Time at={missedAt} />
+      </span>
+    );
+  return nextAt === undefined ? NONE : <Time at={nextAt} />;
+}
+
 const COLUMNS: readonly Column<Schedule>[] = [
   { title: 'Schedule', cell: ({ name }) => <KeyText value={name} /> },
   { title: 'State', width: 120, cell: (schedule) => <State schedule={schedule} /> },
@@ -81,7 +92,7 @@ const COLUMNS: readonly Column<Schedule>[] = [
     title: 'Next run',
     width: 172,
     needs: 'wide',
-    cell: ({ nextAt }) => (nextAt === undefined ? NONE : <Time at={nextAt} />),
+    cell: (schedule) => <NextRun schedule={schedule} />,
   },
   { title: 'Last ten runs', width: 112, needs: 'medium', cell: ({ runs }) => <Marks runs={runs} /> },
 ];
@@ -121,7 +132,7 @@ function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: b
   ];
   return (
     <li>
-      <div class="row">
+      <div class="row schedule-run">
         <Status tone={isRunning ? 'accent' : error === undefined ? 'ok' : 'bad'}>
           {isRunning ? 'Running' : error === undefined ? 'Done' : 'Failed'}
         </Status>
@@ -145,7 +156,7 @@ function Details({ schedule }: { readonly schedule: Schedule }): VNode {
           When: pattern && wordsOf(pattern),
           Pattern: pattern && <KeyText value={pattern} wrap />,
           'Time zone': timeZone,
-          'Next run': nextAt !== undefined && <Time at={nextAt} />,
+          'Next run': nextAt !== undefined && <NextRun schedule={schedule} />,
           'Run requested': triggeredAt !== undefined && <Time at={triggeredAt} />,
           Processes: processes.length > 0 && (
             <ul class="work-names">
