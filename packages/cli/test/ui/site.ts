@@ -57,10 +57,10 @@ export class Site {
   }
 
   /** Connects another client, which is closed with the site at the latest. */
-  async connect(user: string = 'root', options: { readonly name?: string } = {}): Promise<ClientStore> {
+  async connect(user: string = 'root'): Promise<ClientStore> {
     const endpoints = this.cluster.members.map((member) => this.origin(member));
     const secure = this.#ca !== undefined && { tls: { ca: this.#ca }, auth: { user, password: PASSWORD } };
-    const store = await connect({ endpoints, ...secure, ...options });
+    const store = await connect({ endpoints, ...secure });
     this.#cleanUps.push(() => store.close({ timeoutMs: 0 }));
     return store;
   }

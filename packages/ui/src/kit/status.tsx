@@ -71,7 +71,7 @@ export function Notice(props: {
 /** A bar that is split into parts. Without `max`, the parts fill the bar. `label` says the same in words. */
 export function Meter(props: {
   readonly label: string;
-  readonly parts: readonly { readonly value: number; readonly tone?: Tone | undefined }[];
+  readonly parts: readonly { readonly value: number; readonly tone?: Tone | 'faint' | undefined }[];
   readonly max?: number | undefined;
 }): VNode {
   const { label, parts, max = 0 } = props;

@@ -7,7 +7,7 @@ import { timeStyle } from '../common/preferences.js';
 import { type Piece, piecesOf, type Shown } from '../common/text.js';
 
 /** Number of characters at the end of a long key that stay visible. */
-const TAIL = 14;
+const TAIL = 10;
 /** The most characters of one key that are drawn. A key may have a megabyte, and a table has hundreds of rows. */
 const DRAWN_MAX = 400;
 const WRAPPED_MAX = 4000;
