@@ -2,12 +2,20 @@
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
+import {
+  alarmProblems,
+  bestSurvivor,
+  givingWayProblems,
+  lagOf,
+  NO_LEADER,
+  type Problem,
+  quorumOf,
+  survivorRemark,
+} from '@quorate/server/common/problems';
 import { RequestFailure } from '@quorate/server/http-api/client';
-import { withAdvice } from '../common/advice.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
 import type { Context, Reach } from '../connection/client-command.js';
 import * as http from '../connection/http.js';
-import { bestSurvivor, survivorRemark } from './survivor.js';
 
 /** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
@@ -75,11 +83,11 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
   const rows = await Promise.all(newest.members.map((member) => row(ask, member, views)));
   const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);
-  const answering = rows.flatMap(({ status: view }) => view ?? []);
+  const answering = viewsOf(rows);
   const remarks = [
     ...(answers === asked ? [] : asked.problems),
     ...strangers.map(({ name }) => `${name} belongs to another cluster than ${first.name}`),
-    ...givingWay([...answering, ...strangers]),
+    ...givingWayProblems([...answering, ...strangers]).map(remarkOf),
     ...problemsOf(rows),
   ];
   const voters = newest.members.filter(({ voter }) => voter);
@@ -88,7 +96,8 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
   const isLed = answering.some(
     ({ id, role, leaderId }) => role === 'leader' || (leaderId !== 0 && voters.some((voter) => voter.id === id)),
   );
-  const hasMajority = 2 * voters.filter(({ id }) => answering.some((view) => view.id === id)).length > voters.length;
+  const hasMajority =
+    voters.filter(({ id }) => answering.some((view) => view.id === id)).length >= quorumOf(voters.length);
   const isAlive = isLed || hasMajority;
   if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
   const refusing = rows.find(({ isRefusing }) => isRefusing === true);
@@ -113,27 +122,22 @@ async function askAll(
   };
 }
 
-function givingWay(views: readonly ServedStatus[]): readonly string[] {
-  return views.flatMap(({ name, givesWay }) =>
-    givesWay === undefined
-      ? []
-      : `${name} gives way to a second cluster, and serves no client: ${givesWay} (docs/operating/bootstrap.md)`,
-  );
+function remarkOf({ title, remedy }: Problem): string {
+  return `${title}: ${remedy}`;
 }
 
 /** One line per problem, with advice. */
 function problemsOf(rows: readonly MemberRow[]): readonly string[] {
-  const views = rows.flatMap(({ status: view }) => (view === undefined ? [] : [view]));
+  const views = viewsOf(rows);
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
-  const alarms = new Map(views.flatMap((view) => view.alarms).map((one) => [`${one.alarm} ${one.member}`, one]));
-  const remarks = [...alarms.values()].map(({ alarm, member }) =>
-    alarm === 'corrupt'
-      ? `alarm CORRUPT: ${nameOf(member)} has other data than the other members; requests for data are refused until the alarm is cleared`
-      : `alarm NOSPACE at ${nameOf(member)}: ${withAdvice('mvcc: database space exceeded')}`,
-  );
+  const remarks = alarmProblems(views, nameOf).map(remarkOf);
   for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
-  if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(withAdvice('no leader'));
+  if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(remarkOf(NO_LEADER));
   return remarks;
+}
+
+function viewsOf(rows: readonly MemberRow[]): readonly ServedStatus[] {
+  return rows.flatMap(({ status: view }) => view ?? []);
 }
 
 async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[]): Promise<MemberRow> {
@@ -167,12 +171,6 @@ export async function askStatus(
   }
 }
 
-/** Number of entries between this member's applied index and the highest commit index of any member. */
-function lag(rows: readonly MemberRow[], status: MemberStatus): number {
-  const committed = Math.max(...rows.map((one) => one.status?.commitIndex ?? 0));
-  return Math.max(0, committed - status.appliedIndex);
-}
-
 function statusTable(rows: readonly MemberRow[]): string {
   const nameOf = (id: number): string =>
     id === 0 ? 'none' : (rows.find((one) => one.id === id)?.name ?? memberIdText(id));
@@ -180,7 +178,9 @@ function statusTable(rows: readonly MemberRow[]): string {
     const { status: view } = one;
     const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
     if (view === undefined) return [...head, 'unreachable', '-', '-', '-', '-', '-'];
-    const numbers = [view.term, view.commitIndex, view.appliedIndex, lag(rows, view)].map(String);
+    const numbers = [view.term, view.commitIndex, view.appliedIndex, lagOf(view.appliedIndex, viewsOf(rows))].map(
+      String,
+    );
     return [...head, view.role, ...numbers, nameOf(view.leaderId)];
   });
   const header = ['ID', 'NAME', 'ADDRESS', 'ROLE', 'TERM', 'COMMIT', 'APPLIED', 'LAG', 'LEADER'];
@@ -198,7 +198,7 @@ function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): un
     appliedIndex,
     lastTerm: view.lastTerm,
     lastIndex: view.lastIndex,
-    lag: lag(rows, view),
+    lag: lagOf(view.appliedIndex, viewsOf(rows)),
     leaderId,
     storeBytes,
     quotaBytes,

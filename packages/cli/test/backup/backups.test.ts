@@ -9,11 +9,12 @@ import { pipeline } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
+import { bestSurvivor } from '@quorate/server/common/problems';
 import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
 import { passOn } from '../../src/backup/snapshot-file.js';
-import { backupWarning, bestSurvivor } from '../../src/cluster/survivor.js';
+import { backupWarning } from '../../src/cluster/survivor.js';
 
 const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
 

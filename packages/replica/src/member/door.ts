@@ -16,6 +16,7 @@ import { type Result, stopping, success } from '../core/common/failure.js';
 import { SNAPSHOT_SLICE_BYTES } from '../core/common/limits.js';
 import type { Replica } from '../core/replica.js';
 import { type Behind, behindOf } from '../core/requests/client-gate.js';
+import type { ReadDone } from '../core/requests/reads.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
 import { FrozenState, type StateChunks, type StateMachine } from '../core/state/state-machine.js';
 import type { DirectoryIds } from '../wal/format/snapshot-header.js';
@@ -27,6 +28,7 @@ import {
   type StateSnapshot,
   type StoreRights,
 } from './interface/api.js';
+import type { Reports } from './reports/reports.js';
 import type { LongWaiter, ServedDoor } from './user-door.js';
 
 export interface DoorOptions extends DirectoryIds {
@@ -60,15 +62,41 @@ class PutAnswer implements CommandWaiter {
   }
 }
 
+/** Calls `ended` before it passes the command's result on. */
+function timed(waiter: CommandWaiter, ended: () => void): CommandWaiter {
+  const { long } = waiter;
+  return {
+    done: (result) => {
+      ended();
+      waiter.done(result);
+    },
+    long:
+      long &&
+      ((answer, resultsMax) => {
+        ended();
+        long(answer, resultsMax);
+      }),
+  };
+}
+
+function timedRead(done: ReadDone, ended: () => void): ReadDone {
+  return (result) => {
+    ended();
+    done(result);
+  };
+}
+
 export class ReplicaDoor implements ServedDoor {
   readonly header: DoorHeader;
+  readonly reports: Reports | undefined;
   readonly #replica: Replica;
   readonly #options: DoorOptions;
   readonly #leaderListeners = new Set<(leaderId: number) => void>();
   readonly #stopListeners = new Set<() => void>();
   #hasStopped = false;
 
-  constructor(replica: Replica, options: DoorOptions) {
+  constructor(replica: Replica, options: DoorOptions, reports?: Reports) {
+    this.reports = reports;
     this.#replica = replica;
     this.#options = options;
     const { clusterId, memberId } = options;
@@ -85,16 +113,23 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
-    this.#replica.submit(encodeCommand(nodePlatform, command), { done, long });
+    this.#submit(encodeCommand(nodePlatform, command), { done, long });
   }
 
   put(command: Uint8Array, waiter: LongWaiter): void {
-    this.#replica.submit(command, new PutAnswer(waiter));
+    this.#submit(command, new PutAnswer(waiter));
+  }
+
+  #submit(command: Uint8Array, waiter: CommandWaiter): void {
+    const ended = this.reports?.writeTimes.begin();
+    this.#replica.submit(command, ended === undefined ? waiter : timed(waiter, ended));
   }
 
   read(consistency: Consistency, done: (result: Result<undefined>) => void): void {
+    if (this.reports !== undefined) this.reports.reads += 1;
     if (consistency === 'linearizable') {
-      this.#replica.read(done);
+      const ended = this.reports?.readTimes.begin();
+      this.#replica.read(ended === undefined ? done : timedRead(done, ended));
       return;
     }
     this.#replica.reads.serializableTotal += 1;

@@ -10,7 +10,6 @@ import { within } from '../adapters/system/timeouts.js';
 import { withPort } from '../adapters/tcp/listen.js';
 import type { Transport } from '../adapters/tcp/sockets.js';
 import { type Beginning, boot } from '../core/boot/boot.js';
-import type { Tracer } from '../seams/index.js';
 import { CheckedMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { faultsTo } from './door.js';
@@ -20,6 +19,7 @@ import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
 import { peerTransport } from './peer-transport.js';
+import { Journal } from './reports/journal.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
@@ -46,7 +46,7 @@ export async function open(
 
 /** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
 async function openSecured(folder: OpenDirectory, settings: MemberSettings): Promise<BareMember> {
-  const trace = guardedTrace(settings.trace, settings.onFault);
+  const trace = new Journal(systemClock, guardedTrace(settings.trace, settings.onFault));
   const { transport, close } = await peerTransport(settings, trace);
   try {
     const member = await openIn(folder, settings, transport, trace);
@@ -62,7 +62,7 @@ async function openIn(
   folder: OpenDirectory,
   settings: MemberSettings,
   transport: Transport,
-  trace: Tracer,
+  trace: Journal,
 ): Promise<BareMember> {
   const { name, peer, clientAddress = '', cluster, forceNewCluster = false, onFault, segmentBytes } = settings;
   const listen = peer && (await withPort(peer.listen));

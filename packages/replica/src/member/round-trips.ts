@@ -26,6 +26,8 @@ export class RoundTrips {
   readonly #peers: () => readonly PeerAddress[];
   readonly #transport: Transport;
   readonly #seconds = new Map<number, Histogram>();
+  /** The result of the latest probe of each member, in milliseconds. */
+  readonly #latestMs = new Map<number, number>();
   readonly #stop = new AbortController();
   #timer: NodeJS.Timeout | undefined;
 
@@ -50,17 +52,25 @@ export class RoundTrips {
     return this.#histogram(id).snapshot();
   }
 
+  /** The latest round-trip times by member id, without the members whose latest probe failed. */
+  latestMs(): Readonly<Record<number, number>> {
+    return Object.fromEntries(this.#latestMs);
+  }
+
   async #ask({ id, address }: PeerAddress): Promise<void> {
     const begunMs = systemClock.nowMs();
     try {
       await askPeer(nodePlatform, address, 0, TIMEOUT_MS, this.#stop.signal, this.#transport);
     } catch {
       // Record nothing for a failed probe. Other metrics already show unreachable members.
+      this.#latestMs.delete(id);
       return;
     }
     // TCP's handshake and the query take one round trip each. So does the TLS 1.3 handshake, or else the proof of the join token.
     const roundTrips = this.#transport.isSecure || this.#transport.token !== undefined ? 3 : 2;
-    this.#histogram(id).observe((systemClock.nowMs() - begunMs) / 1000 / roundTrips);
+    const milliseconds = (systemClock.nowMs() - begunMs) / roundTrips;
+    this.#latestMs.set(id, milliseconds);
+    this.#histogram(id).observe(milliseconds / 1000);
   }
 
   #histogram(id: number): Histogram {

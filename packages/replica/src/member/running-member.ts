@@ -9,7 +9,8 @@ import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
 import type { RecoveredState } from '../core/boot/recovery.js';
 import { Driver, type HaltReason } from '../core/driver.js';
 import { encodePeerView } from '../core/members/peer-view.js';
-import type { Network, PeerAddress, Tracer } from '../seams/index.js';
+import type { Network, NetworkInput, PeerAddress } from '../seams/index.js';
+import { reportFrameKind } from '../wire/reports.js';
 import { VERSIONS } from '../wire/versions.js';
 import type { MemberSettings } from './arguments/options.js';
 import { ReplicaDoor } from './door.js';
@@ -19,6 +20,8 @@ import { MemberCluster } from './member-cluster.js';
 import { memberMetrics } from './member-metrics.js';
 import type { MemberTimes } from './member-times.js';
 import { PeerFinder } from './peer-finder.js';
+import type { Journal } from './reports/journal.js';
+import { Reports } from './reports/reports.js';
 import { RoundTrips } from './round-trips.js';
 import type { OpenDirectory } from './start/open-directory.js';
 
@@ -48,7 +51,7 @@ export interface RunningOptions extends MemberSettings {
   /** See ReplicaOptions. */
   readonly directoryOfGivenId: string | undefined;
   readonly instance: string;
-  readonly trace: Tracer;
+  readonly trace: Journal;
   readonly faulted: (error: unknown) => void;
 }
 
@@ -65,6 +68,7 @@ export class RunningMember implements BareMember {
   readonly #driver: Driver;
   readonly #times: MemberTimes;
   readonly #roundTrips: RoundTrips;
+  readonly #reports: Reports;
   readonly #peerFinder: PeerFinder;
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
@@ -100,7 +104,16 @@ export class RunningMember implements BareMember {
     });
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
-    this.door = new ReplicaDoor(replica, options);
+    this.#reports = new Reports({
+      clock: systemClock,
+      journal: options.trace,
+      watches: replica.watches,
+      network: this.#network,
+      status: () => this.cluster.status(),
+      metrics: () => this.metrics(),
+      roundTripMs: () => this.#roundTrips.latestMs(),
+    });
+    this.door = new ReplicaDoor(replica, options, this.#reports);
     this.cluster = new MemberCluster(replica, options);
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
@@ -116,7 +129,7 @@ export class RunningMember implements BareMember {
   ): Promise<RunningMember> {
     const member = new RunningMember(options, folder, recovered, times);
     try {
-      await member.#network?.start(member.#driver);
+      await member.#network?.start(networkInput(member.#driver, member.#reports));
     } catch (error) {
       await within(DISK_GRACE_MS, member.#stopDriver());
       throw member.#haltError ?? error;
@@ -238,6 +251,20 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     trace,
     versions: { ...VERSIONS, highest },
   });
+}
+
+/** Passes the frames of reports to `reports`, and all other input to the driver. */
+function networkInput(driver: Driver, reports: Reports): NetworkInput {
+  return {
+    frame: (from, channel, frame) => {
+      const kind = reportFrameKind(frame);
+      if (kind === undefined) driver.frame(from, channel, frame);
+      else reports.receive(from, kind, frame);
+    },
+    unreachable: (peer) => driver.unreachable(peer),
+    introduced: (peer, version) => driver.introduced(peer, version),
+    refused: (peer, reason, why) => driver.refused(peer, reason, why),
+  };
 }
 
 /** Returns 'again' for errors that ready() should retry: no leader, or a timeout. */

@@ -10,6 +10,7 @@ import { COMMAND_BYTES_MAX, EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/com
 import { Directory } from '../core/members/directory.js';
 import type { LongListener } from '../core/requests/requests.js';
 import { count, type ReplicaCounters, zeroCounters } from '../core/state/counters.js';
+import { noTrace } from '../seams/index.js';
 import { VERSIONS } from '../wire/versions.js';
 import { checks } from './arguments/kinds.js';
 import { CheckedMember } from './arguments/member.js';
@@ -24,6 +25,8 @@ import {
   QuorateError,
 } from './interface/api.js';
 import { ownerDoor } from './owner-door.js';
+import { Journal } from './reports/journal.js';
+import { Reports } from './reports/reports.js';
 import type { ServedDoor } from './user-door.js';
 
 export interface StandaloneOptions {
@@ -197,7 +200,16 @@ export class Standalone implements BareMember {
     const watches = this.#watches;
     const answer = <T>(done: (result: Result<T>) => void, value: () => T): void =>
       done(this.#hasStopped ? stopping : success(value()));
+    const reports = new Reports({
+      clock: systemClock,
+      journal: new Journal(systemClock, noTrace),
+      watches,
+      status: () => this.cluster.status(),
+      metrics: () => this.metrics(),
+      roundTripMs: () => ({}),
+    });
     return {
+      reports,
       header: {
         ...IDS,
         get revision(): number {
@@ -210,7 +222,10 @@ export class Standalone implements BareMember {
         if (command.length > this.#commandBytesMax) waiter.done(commandTooLarge(command.length, this.#commandBytesMax));
         else this.#execute(decodeCommand(nodePlatform, command), (result) => waiter.done(result), waiter.long);
       },
-      read: (_: Consistency, done: (result: Result<undefined>) => void) => answer(done, () => undefined),
+      read: (_: Consistency, done: (result: Result<undefined>) => void) => {
+        reports.reads += 1;
+        answer(done, () => undefined);
+      },
       store: () => store,
       rights: () => store,
       hash: (revision, done) => answer(done, () => store.hash(revision)),

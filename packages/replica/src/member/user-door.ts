@@ -26,6 +26,7 @@ import { permissionDenied } from '../core/requests/admin.js';
 import type { Behind } from '../core/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
+import type { Reports } from './reports/reports.js';
 
 export interface Caller {
   /** The user name in the store's encoding: one char per byte. */
@@ -51,6 +52,10 @@ export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 export interface ServedDoor extends MemberDoor {
   /** Set until the member has caught up once since its start. */
   readonly behind?: Behind | undefined;
+  /** The members' reports on themselves. They include the keys that clients watch, so the calling service must check permissions. */
+  readonly reports?: Reports | undefined;
+  /** The name of the door's user, in the store's encoding. */
+  readonly user?: string | undefined;
   store(): ServedStore;
   /** A large response may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;
@@ -215,6 +220,14 @@ export class UserDoor implements ServedDoor {
   /** Does not check permissions: the calling service must do so. See EtcdOwner.refusalOf(). */
   watch(...given: Parameters<MemberDoor['watch']>): ReturnType<MemberDoor['watch']> {
     return this.#door.watch(...given);
+  }
+
+  get reports(): Reports | undefined {
+    return this.#door.reports;
+  }
+
+  get user(): string | undefined {
+    return this.#caller?.user;
   }
 
   get canWatch(): boolean {

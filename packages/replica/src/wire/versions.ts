@@ -9,7 +9,8 @@
  *     2   release 0.2.0: hellos offer a range of versions, the cluster has a version, and revisions can be raised
  *     3   release 0.3.0: commands have an author, and there are users and roles
  *     4   release 0.4.0: changes of membership name their caller, hellos prove the join token, and leases have an owner
- *     5   release 0.5.0: the TTL of a key runs while no member does, the store checks rate limits, and a frame updates a hello's marks
+ *     5   release 0.5.0: the TTL of a key runs while no member does, the store checks rate limits, a frame updates a hello's marks,
+ *         and members exchange reports
  *
  * To add a message, command or snapshot format that the previous release cannot read:
  * 1. Raise `highest` and the release's minor version together, and keep supporting the previous version.

@@ -114,6 +114,12 @@ export class CatchUp {
     return this.#cohorts.reduce((sum, { set }) => sum + set.size, this.#lost.size);
   }
 
+  /** The watchers that wait to catch up. */
+  *watchers(): IterableIterator<HubWatcher> {
+    for (const { set } of this.#cohorts) yield* set.all();
+    yield* this.#lost;
+  }
+
   /** Number of revisions still to deliver, summed over all watchers. */
   get pendingRevisions(): number {
     const end = this.#owner.frontier() + 1;

@@ -21,6 +21,7 @@ import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
 import type { KeyRange, StoreEvent } from '../model/types.js';
 import type { Store } from '../store.js';
 import { CatchUp } from './catch-up.js';
+import { furthestBehind, type ListedWatcher } from './listing.js';
 import {
   WATCH_LIMITS,
   type WatchEvent,
@@ -169,6 +170,22 @@ export class WatchHub {
     let lowest: number | undefined;
     for (const { next } of this.#paused) lowest = Math.min(next, lowest ?? next);
     return lowest;
+  }
+
+  /** Lists up to `count` watchers, beginning with those that are furthest behind. The waiters of one lock count as one watcher. */
+  worst(count: number): readonly ListedWatcher[] {
+    const found = furthestBehind([this.#paused, this.#catchUp.watchers()], count);
+    for (const watcher of this.#synced.all()) {
+      if (found.length >= count) break;
+      found.push(watcher);
+    }
+    return found.map((watcher) => ({
+      key: watcher.key,
+      rangeEnd: watcher.rangeEnd,
+      behind: this.#frontier - watcher.revision,
+      isPaused: this.#paused.has(watcher),
+      client: watcher.sink.client,
+    }));
   }
 
   /**

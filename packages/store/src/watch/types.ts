@@ -72,6 +72,14 @@ export interface WatchSink {
    * The client must then read its keys again. A new watch can start at `compactRevision` or later.
    */
   compacted(compactRevision: number): void;
+  /** The client that receives the events, for lists of watchers. @internal */
+  readonly client?: WatchClient | undefined;
+}
+
+/** @internal */
+export interface WatchClient {
+  readonly address: string | undefined;
+  readonly user: string | undefined;
 }
 
 export interface Watcher {

@@ -2,6 +2,7 @@
 import type { ComponentType, VNode } from 'preact';
 import { useEffect, useErrorBoundary } from 'preact/hooks';
 import { needsLogin } from '../common/calls.js';
+import { useOverviewStream } from '../common/overview.js';
 import { useResource } from '../common/resource.js';
 import { href, route } from '../common/route.js';
 import { loadSession, session } from '../common/session.js';
@@ -44,6 +45,7 @@ function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
 function Frame(): VNode {
   const entry = pages().find(({ name }) => name === route.value.page);
   const environment = session.value?.environment?.name;
+  useOverviewStream();
   useEffect(() => {
     addEventListener('keydown', pressShortcut);
     return () => {

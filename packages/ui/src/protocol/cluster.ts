@@ -1,2 +1,164 @@
-/** The calls of the area "cluster". */
-export type ClusterCalls = Record<never, never>;
+/**
+ * The calls of the pages Overview, Members and Watchers. A member's id is hexadecimal, as on the command line. Times are ages in
+ * milliseconds, because the browser's clock may differ from the members' clocks.
+ */
+import type { JsonBytes, Nothing } from './common.js';
+
+/** Durations in seconds, counted from a member's start. */
+export interface Histogram {
+  readonly bounds: readonly number[];
+  /** The number of durations up to each bound, and then their total number. */
+  readonly cumulative: readonly number[];
+}
+
+/**
+ * What the member that serves the page knows of a member:
+ * - `answering`: its report is current;
+ * - `asked`: it is connected, and its first report is on the way;
+ * - `older`: it is connected, and its release gives no reports;
+ * - `silent`: it is connected, but does not answer;
+ * - `unreachable`: there is no connection to it.
+ */
+export type Contact = 'answering' | 'asked' | 'older' | 'silent' | 'unreachable';
+
+/** What a member reports about itself. */
+export interface MemberFigures {
+  /** A number that changes with each start. Counters and histograms can be compared only within one run. */
+  readonly run: number;
+  readonly uptimeMs: number;
+  /** Undefined for an embedded member. */
+  readonly release: string | undefined;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly appliedIndex: number;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly snapshotIndex: number;
+  /** Size of the log after the snapshot. */
+  readonly logBytes: number;
+  readonly isReceivingSnapshot: boolean;
+  readonly revision: number;
+  readonly compactRevision: number;
+  readonly storeBytes: number;
+  readonly historyBytes: number;
+  /** Undefined without a quota. */
+  readonly quotaBytes: number | undefined;
+  readonly processBytes: number;
+  readonly watchers: number;
+  readonly slowWatchers: number;
+  readonly reads: number;
+  readonly readSeconds: Histogram;
+  readonly writeSeconds: Histogram;
+  readonly syncSeconds: Histogram;
+  /** The latest round-trip time to each other member, by id. */
+  readonly roundTripMs: Readonly<Record<string, number>>;
+}
+
+export interface MemberView {
+  readonly id: string;
+  /** The name, or the id of a member that has yet to start. */
+  readonly name: string;
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+  readonly isVoter: boolean;
+  /** Whether a learner becomes a voter as soon as it has caught up. */
+  readonly promoteWhenCaughtUp: boolean;
+  readonly role: 'leader' | 'follower' | 'candidate' | 'learner';
+  readonly contact: Contact;
+  /** Age of the last contact with a member that is silent or unreachable, if known. */
+  readonly lastSeenAgoMs: number | undefined;
+  /** The protocol version of the connection to the member. */
+  readonly protocolVersion: number | undefined;
+  /** Number of committed entries that the member has not applied, or has not stored if only the leader can tell. */
+  readonly lag: number | undefined;
+  /** Set while the member is answering. */
+  readonly figures: MemberFigures | undefined;
+}
+
+export interface Leadership {
+  readonly term: number;
+  readonly leaderId: string;
+  readonly fromAgoMs: number;
+  /** Undefined while the leadership lasts. */
+  readonly toAgoMs: number | undefined;
+}
+
+export interface Problem {
+  readonly level: 'warn' | 'bad';
+  readonly title: string;
+  readonly remedy: string;
+}
+
+export interface Health {
+  readonly level: 'ok' | 'warn' | 'bad';
+  /** `refusing` means that there is a leader, but an alarm or a second cluster keeps requests out. */
+  readonly state: 'healthy' | 'degraded' | 'refusing' | 'electing' | 'no-quorum';
+  readonly voters: number;
+  readonly quorum: number;
+  /** Number of voters that are connected and not silent. */
+  readonly reachable: number;
+}
+
+export interface Overview {
+  /** Monotonic time of the member that serves the page. */
+  readonly clockMs: number;
+  /** The member that serves the page, and the revision of its store. */
+  readonly selfId: string;
+  readonly revision: number;
+  readonly clusterId: string;
+  readonly clusterVersion: number | undefined;
+  /** Undefined for a caller who may not read every key. */
+  readonly keys: number | undefined;
+  readonly leases: number;
+  readonly health: Health;
+  readonly problems: readonly Problem[];
+  readonly leaderId: string | undefined;
+  readonly members: readonly MemberView[];
+  /** The leaders that the answering members remember, the oldest first. */
+  readonly leaderships: readonly Leadership[];
+}
+
+export interface ClusterEvent {
+  /** A text that no other event has. */
+  readonly key: string;
+  readonly agoMs: number;
+  readonly text: string;
+  readonly level: 'info' | 'warn';
+}
+
+export interface WatcherView {
+  readonly memberId: string;
+  readonly key: JsonBytes;
+  /** What the watcher covers: one key, a prefix, all keys, every key from `key` on, or the keys before `rangeEnd`. */
+  readonly range: 'key' | 'prefix' | 'all' | 'from' | 'between';
+  readonly rangeEnd: JsonBytes | undefined;
+  /** Whether long keys were cut. */
+  readonly isCut: boolean;
+  /** Number of the store's revisions that the watcher has yet to pass. */
+  readonly behind: number;
+  /** Whether the member waits for the client to read. */
+  readonly isPaused: boolean;
+  /** Undefined for a watcher inside a member's process. */
+  readonly address: string | undefined;
+  readonly user: JsonBytes | undefined;
+}
+
+export interface StreamMessage {
+  readonly overview: Overview;
+  /** The events that this stream has not carried yet. */
+  readonly events: readonly ClusterEvent[];
+  /** The watchers that are furthest behind, the worst first, if they were asked for. Only an administrator may see them. */
+  readonly watchers?: readonly WatcherView[] | 'denied' | undefined;
+}
+
+interface OneMember {
+  readonly request: { readonly id: string };
+  readonly response: Nothing;
+}
+
+export type ClusterCalls = {
+  stream: { request: { readonly watchers?: boolean | undefined }; message: StreamMessage };
+  'members/transfer-leadership': OneMember;
+  'members/promote': OneMember;
+  'members/remove': OneMember;
+};

@@ -27,7 +27,7 @@ import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel, PeerAddress } from '../../seams/network.js';
 import type { RandomStream } from '../../seams/random.js';
 import type { Tracer } from '../../seams/trace.js';
-import { describeMismatch, nextOffer, type Versions } from '../../wire/versions.js';
+import { commonVersion, describeMismatch, nextOffer, type Versions } from '../../wire/versions.js';
 import { forget, later } from '../system/timers.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
@@ -79,6 +79,7 @@ export class TcpLink {
   #failures = 0;
   /** The protocol versions that this link offered in its last handshake. */
   #offer: Versions;
+  #version: number | undefined;
   /** True if the peer runs an old release, and has not proved the join token. */
   #isExcused = false;
   /** The marks that the peer has received in full on this connection. */
@@ -95,6 +96,11 @@ export class TcpLink {
 
   get open(): boolean {
     return this.#state === 'open';
+  }
+
+  /** The protocol version that both sides speak, or undefined unless the link is open. */
+  get version(): number | undefined {
+    return this.open ? this.#version : undefined;
   }
 
   /** True for a link that connects only when it has frames to send. */
@@ -252,6 +258,7 @@ export class TcpLink {
   #opened({ speaks }: Answer, isExcused: boolean): void {
     forget(this.#timer);
     this.#state = 'open';
+    this.#version = commonVersion(this.#offer, speaks);
     this.#isExcused = isExcused;
     this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= MARKS_FRAME_VERSION;
     this.#sweepsSilent = 1;

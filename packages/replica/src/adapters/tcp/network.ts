@@ -208,6 +208,11 @@ export class TcpNetwork implements Network {
 
   readonly #flushLater = (): void => this.flush();
 
+  /** The protocol version of the `control` connection to a peer, or undefined if that connection is not open. */
+  versionWith(id: number): number | undefined {
+    return this.#peers.get(id)?.links.get('control')?.version;
+  }
+
   stats(): TcpNetworkStats {
     const peers = [...this.#counters].map(([id, counters]) => {
       const links = this.#peers.get(id)?.links;

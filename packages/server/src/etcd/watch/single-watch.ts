@@ -39,6 +39,7 @@ const writer = new Writer();
 export interface WatchOwner {
   readonly etcd: EtcdOwner;
   readonly stream: Duplex<WatchRequest, WatchResponse>;
+  readonly client?: WatchSink['client'];
   /** Ends the stream. */
   readonly fail: (failure: RpcFailure) => void;
   /** Called when the stream's send buffer is full. The stream then calls the watch's resume() as soon as there is room. */
@@ -99,6 +100,10 @@ export class SingleWatch implements WatchSink {
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
     this.#judgedBy = owner.etcd.door.rights().auth;
     this.watcher = owner.etcd.door.watch(options, this);
+  }
+
+  get client(): WatchSink['client'] {
+    return this.#owner.client;
   }
 
   /** Whether the watch has caught up and has no unsent events. */

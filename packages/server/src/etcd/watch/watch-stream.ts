@@ -69,6 +69,10 @@ export class WatchStream implements WatchOwner {
     });
   }
 
+  get client(): WatchOwner['client'] {
+    return { address: this.#call?.address, user: this.etcd.door.user };
+  }
+
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#progressTimer);

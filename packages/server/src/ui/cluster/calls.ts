@@ -1,5 +1,29 @@
-/** The calls of the area "cluster". */
+/** The calls of the pages Overview, Members and Watchers. Changes take the same path as those of `quorate member`, and meet its refusals. */
+import type { Cluster } from '@quorate/replica';
 import type { ClusterCalls } from '@quorate/ui/protocol/cluster';
-import type { Table } from '../common/call.js';
+import type { Nothing } from '@quorate/ui/protocol/common';
+import { memberIdText } from '../../common/member-id.js';
+import { checks } from '../common/arguments.js';
+import { type Call, stream, type Table, write } from '../common/call.js';
+import { notFound } from '../common/errors.js';
+import { follow } from './stream.js';
 
-export const CLUSTER_CALLS: Table<ClusterCalls> = {};
+function change(act: (cluster: Cluster, id: number) => Promise<void>): Call<Nothing, never> {
+  return write<{ readonly id: string }, Nothing>(
+    { id: checks.name },
+    async ({ id }, { cluster }) => {
+      const member = cluster.status().members.find((one) => memberIdText(one.id) === id);
+      if (member === undefined) throw notFound('there is no member with this id; it may have been removed');
+      await act(cluster, member.id);
+      return {};
+    },
+    { needs: 'root' },
+  );
+}
+
+export const CLUSTER_CALLS: Table<ClusterCalls> = {
+  stream: stream({ watchers: checks.optional(checks.flag) }, follow, { purpose: 'status' }),
+  'members/transfer-leadership': change((cluster, id) => cluster.transferLeadership(id)),
+  'members/promote': change((cluster, id) => cluster.promote(id)),
+  'members/remove': change((cluster, id) => cluster.remove(id)),
+};

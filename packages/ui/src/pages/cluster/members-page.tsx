@@ -1,7 +1,219 @@
-/** The page Members. */
-import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+/** Members: their addresses, releases and logs, the round trips between them, and changes of leader and membership. */
+import type { ComponentChildren, VNode } from 'preact';
+import { formatAge, formatCount, formatDuration, formatNumber, formatSize } from '../../common/format.js';
+import { overview as latest } from '../../common/overview.js';
+import { route, setParams } from '../../common/route.js';
+import { shellWord } from '../../common/text.js';
+import {
+  Button,
+  Code,
+  type Column,
+  Dialog,
+  Facts,
+  KeyText,
+  Notice,
+  Page,
+  Panel,
+  Section,
+  Table,
+} from '../../kit/index.js';
+import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
+import { MemberActions } from './member-actions.js';
+import { Lag, MemberName, MemberState, Memory, releaseOf, Unknown, WithOverview } from './parts.js';
+
+function address(text: string): VNode {
+  return text === '' ? <Unknown /> : <KeyText value={text} />;
+}
+
+function roundTrip({ figures }: MemberView, to: string): ComponentChildren {
+  const ms = figures?.roundTripMs[to];
+  return ms === undefined ? <Unknown /> : formatDuration(ms);
+}
+
+function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
+  return [
+    { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
+    { title: 'Role', cell: (member) => <MemberState member={member} /> },
+    { title: 'Client address', needs: 'medium', cell: ({ clientAddress }) => address(clientAddress) },
+    { title: 'Peer address', needs: 'wide', cell: ({ peerAddress }) => address(peerAddress) },
+    { title: 'Release', width: 96, needs: 'wide', cell: (member) => releaseOf(member) ?? <Unknown /> },
+    {
+      title: 'Log',
+      kind: 'number',
+      width: 88,
+      needs: 'wide',
+      cell: ({ figures }) => (figures ? formatSize(figures.logBytes) : <Unknown />),
+    },
+    { title: 'Lag', kind: 'number', width: 112, cell: (member) => <Lag member={member} /> },
+  ];
+}
+
+function RoundTrips({ overview: { members } }: { readonly overview: Overview }): VNode {
+  return (
+    <Section
+      title="Round trips"
+      summary="From the row's member to the column's, measured every 4 s, or every 30 s with TLS"
+    >
+      <div class="cluster-trips" role="group" aria-label="Round trips" tabIndex={0}>
+        <table>
+          <thead>
+            <tr>
+              <td />
+              {members.map(({ id, name }) => (
+                <th key={id} scope="col">
+                  <KeyText value={name} />
+                </th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {members.map((from) => (
+              <tr key={from.id}>
+                <th scope="row">
+                  <KeyText value={from.name} />
+                </th>
+                {members.map(({ id }) =>
+                  id === from.id ? <td key={id} class="own" /> : <td key={id}>{roundTrip(from, id)}</td>,
+                )}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+    </Section>
+  );
+}
+
+function Details({ figures }: { readonly figures: MemberFigures }): VNode {
+  const { term, firstIndex, lastIndex, commitIndex, appliedIndex, snapshotIndex, logBytes } = figures;
+  return (
+    <>
+      <Section title="Log">
+        <Facts
+          facts={{
+            Term: formatNumber(term),
+            'Last entry': formatNumber(lastIndex),
+            Committed: formatNumber(commitIndex),
+            Applied: formatNumber(appliedIndex),
+            'In memory': formatCount(Math.max(0, lastIndex - firstIndex + 1), 'entry', 'entries'),
+            Snapshot: figures.isReceivingSnapshot
+              ? 'arriving from the leader'
+              : snapshotIndex === 0
+                ? 'none yet'
+                : `up to entry ${formatNumber(snapshotIndex)}`,
+            'On disk': `${formatSize(logBytes)}${snapshotIndex === 0 ? '' : ' after the snapshot'}`,
+          }}
+        />
+      </Section>
+      <Section title="Store">
+        <Facts
+          facts={{
+            Revision: formatNumber(figures.revision),
+            History: `${formatSize(figures.historyBytes)}, from revision ${formatNumber(Math.max(1, figures.compactRevision))}`,
+            Memory: <Memory figures={figures} />,
+            Process: formatSize(figures.processBytes),
+            Watchers: formatNumber(figures.watchers),
+          }}
+        />
+      </Section>
+    </>
+  );
+}
+
+const NO_DETAILS = {
+  answering: '',
+  asked: 'Its first report is on the way.',
+  older: 'It speaks the protocol of a release before 0.5.0, which has no reports.',
+  silent: 'It is connected, but does not answer.',
+  unreachable: 'The member that serves this page has no connection to it.',
+} as const;
+
+function MemberPanel({ overview, member }: { readonly overview: Overview; readonly member: MemberView }): VNode {
+  const { id, name, figures, contact, isVoter, promoteWhenCaughtUp } = member;
+  return (
+    <Panel
+      title={<KeyText value={name} />}
+      onClose={() => setParams({ member: undefined })}
+      footer={<MemberActions key={id} overview={overview} member={member} />}
+    >
+      <Facts
+        facts={{
+          Role: <MemberState member={member} />,
+          Vote: isVoter ? undefined : promoteWhenCaughtUp ? 'as soon as it has caught up' : 'none until it is promoted',
+          Id: <code>{id}</code>,
+          'Client address': address(member.clientAddress),
+          'Peer address': address(member.peerAddress),
+          Release: releaseOf(member),
+          'Running for': figures && formatAge(figures.uptimeMs),
+          Lag: <Lag member={member} />,
+        }}
+      />
+      {figures ? (
+        <Details figures={figures} />
+      ) : (
+        <Notice title="This member reports no details">{NO_DETAILS[contact]}</Notice>
+      )}
+    </Panel>
+  );
+}
+
+/** A member joins by itself, so the page only shows how to start one. */
+function Adding(): VNode {
+  const addresses = latest.value?.members.map(({ clientAddress }) => clientAddress).filter(Boolean) ?? [];
+  const command = [
+    'SERVICE_RAFT_NODE_ID=NAME SERVICE_RAFT_STORE_DIR=DIRECTORY',
+    'SERVER_ADDRESS=HOST:8888 SERVICE_RAFT_ADDR=HOST:21001',
+    `SERVICE_RAFT_JOIN_ADDR=${shellWord(addresses.join(','))}`,
+    'quorate serve',
+  ];
+  return (
+    <Dialog title="Add a member" wide onClose={() => setParams({ add: undefined }, { replace: true })}>
+      <p>
+        Start the new member on its own machine, with an empty data directory. It joins as a learner, and becomes a
+        voter once it has caught up.
+      </p>
+      <Code text={command.join(' \\\n')} />
+      <p class="muted">If the cluster has a join token or certificates, the new member needs them too.</p>
+    </Dialog>
+  );
+}
 
 export function MembersPage(): VNode {
-  return <Page title="Members" />;
+  const overview = latest.value;
+  const { params } = route.value;
+  const open = overview?.members.find(({ id }) => id === params['member']);
+  const summary = overview && [
+    `${formatCount(overview.health.voters, 'voter')} with a quorum of ${overview.health.quorum}`,
+    overview.clusterVersion !== undefined && `cluster version ${overview.clusterVersion}`,
+    `id ${overview.clusterId}`,
+  ];
+  return (
+    <Page
+      title="Members"
+      summary={summary?.filter(Boolean).join(' · ')}
+      actions={
+        <Button icon="plus" onClick={() => setParams({ add: 1 }, { replace: true })}>
+          Add a member
+        </Button>
+      }
+      panel={overview && open && <MemberPanel overview={overview} member={open} />}
+    >
+      <WithOverview>
+        {(shown) => (
+          <>
+            <Table
+              label="Members"
+              columns={columnsOf(shown)}
+              rows={shown.members}
+              rowKey={({ id }) => id}
+              openKey={open?.id}
+              onOpen={({ id }) => setParams({ member: id })}
+            />
+            {shown.members.length > 1 && <RoundTrips overview={shown} />}
+          </>
+        )}
+      </WithOverview>
+      {params['add'] !== undefined && <Adding />}
+    </Page>
+  );
 }

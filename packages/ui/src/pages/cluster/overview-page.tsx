@@ -1,7 +1,179 @@
-/** The page Overview. */
-import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+/** The Overview: the cluster's health in one sentence, its problems, its members, its load, and what has happened. */
+import type { ComponentChildren, VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { connection } from '../../common/connection.js';
+import { formatAge, formatCount, formatDuration, formatNumber } from '../../common/format.js';
+import { events, HEALTH_WORDS, samples } from '../../common/overview.js';
+import { go } from '../../common/route.js';
+import { session } from '../../common/session.js';
+import { Button, type Column, Notice, Page, Section, Table, Time } from '../../kit/index.js';
+import type { MemberView, Overview, Problem } from '../../protocol/cluster.js';
+import { Charts } from './charts.js';
+import { Leaders } from './leaders.js';
+import { Lag, MemberName, MemberState, Memory, Unknown, WithOverview } from './parts.js';
+import { durationsIn, percentile, windowOf } from './rates.js';
+import { Ring } from './ring.js';
+import { healthSentence, nameOf } from './sentence.js';
+
+const EVENTS_SHOWN = 5;
+/** Seconds over which the table's percentile of disk syncs is computed. An idle member syncs rarely. */
+const SYNC_SECONDS = 60;
+
+function Headline({ overview }: { readonly overview: Overview }): VNode {
+  const { health, leaderships, revision, keys, leases, selfId } = overview;
+  const { isUp } = connection.value;
+  const facts = [
+    leaderships.length > 0 && `Term ${leaderships.at(-1)?.term}`,
+    `Revision ${formatNumber(revision)}`,
+    keys !== undefined && formatCount(keys, 'key'),
+    formatCount(leases, 'lease'),
+  ];
+  const word = HEALTH_WORDS[health.state];
+  return (
+    <div class="cluster-headline">
+      <Ring overview={overview} />
+      <div>
+        <p class="sentence">
+          <strong role="status" class={`toned ${isUp ? health.level : 'neutral'}`}>
+            {isUp ? word : 'Unknown'}.
+          </strong>{' '}
+          {isUp
+            ? healthSentence(overview)
+            : `${nameOf(overview, selfId)} serves this page, and does not answer. The other members may be well.`}
+        </p>
+        <p class="facts-line muted">{facts.map((fact) => fact && <span key={fact}>{fact}</span>)}</p>
+      </div>
+    </div>
+  );
+}
+
+/** The remedies are those of `quorate status`, which begin in lower case, and have code between backticks. */
+function prose(text: string, { members }: Overview): ComponentChildren {
+  const isName = members.some(({ name }) => text.startsWith(`${name} `));
+  const parts = (isName ? text : text.charAt(0).toUpperCase() + text.slice(1)).split('`');
+  return parts.map((part, index) => (index % 2 === 1 ? <code>{part}</code> : part));
+}
+
+function ProblemNotice({ problem, overview }: { readonly problem: Problem; readonly overview: Overview }): VNode {
+  return (
+    <Notice tone={problem.level} title={prose(problem.title, overview)}>
+      {problem.remedy.split('\n').map((line) => (
+        <p key={line}>{prose(`${line}.`, overview)}</p>
+      ))}
+    </Notice>
+  );
+}
+
+function duration(ms: number | null | undefined): ComponentChildren {
+  return typeof ms === 'number' ? formatDuration(ms) : <Unknown />;
+}
+
+function columnsOf({ selfId, members, leaderId }: Overview): readonly Column<MemberView>[] {
+  const window = windowOf(samples.value, samples.value.length - 1, SYNC_SECONDS);
+  const leader = members.find(({ id }) => id === leaderId);
+  return [
+    { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
+    { title: 'Role', cell: (member) => <MemberState member={member} /> },
+    { title: 'Lag', kind: 'number', width: 112, cell: (member) => <Lag member={member} /> },
+    {
+      title: 'To the leader',
+      kind: 'number',
+      width: 112,
+      needs: 'wide',
+      cell: ({ figures }) => duration(leader && figures?.roundTripMs[leader.id]),
+    },
+    {
+      title: 'Disk sync, p99',
+      kind: 'number',
+      width: 120,
+      needs: 'wide',
+      cell: ({ id }) => duration(percentile(durationsIn(window, 'syncSeconds', id), 0.99)),
+    },
+    {
+      title: 'Running for',
+      kind: 'number',
+      width: 104,
+      needs: 'wide',
+      cell: ({ figures }) => (figures ? formatAge(figures.uptimeMs) : <Unknown />),
+    },
+    {
+      title: 'Memory',
+      kind: 'number',
+      width: 248,
+      needs: 'medium',
+      cell: ({ figures }) => (figures ? <Memory figures={figures} /> : <Unknown />),
+    },
+  ];
+}
+
+function Events(): VNode {
+  const [isAll, setAll] = useState(false);
+  const all = events.value;
+  const more = (
+    <Button kind="quiet" small onClick={() => setAll(!isAll)}>
+      {isAll ? 'Show fewer' : `Show all ${all.length}`}
+    </Button>
+  );
+  return (
+    <Section title="Events" actions={all.length > EVENTS_SHOWN && more}>
+      <ol class="cluster-events card">
+        {all.slice(0, isAll ? undefined : EVENTS_SHOWN).map(({ key, level, text, atMs }) => (
+          <li key={key}>
+            <span class={`status ${level === 'warn' ? 'warn' : 'neutral'}`}>
+              {level === 'warn' && <span class="unseen">Warning</span>}
+            </span>
+            <span class="grow">{text}</span>
+            <span class="label">
+              <Time at={atMs} />
+            </span>
+          </li>
+        ))}
+        {all.length === 0 && <li class="muted">Nothing has happened yet.</li>}
+      </ol>
+    </Section>
+  );
+}
+
+function Content({ overview }: { readonly overview: Overview }): VNode {
+  const elections = overview.leaderships.length;
+  return (
+    <div class={connection.value.isUp ? 'cluster-overview' : 'cluster-overview stale'}>
+      <Headline overview={overview} />
+      {overview.problems.length > 0 && (
+        <div class="stack">
+          {overview.problems.map((problem) => (
+            <ProblemNotice key={problem.title} problem={problem} overview={overview} />
+          ))}
+          {overview.health.state === 'no-quorum' && session.value?.isAuthEnabled && (
+            <Notice title="Only a user with the role root can log in now">
+              This member checks the login against the users that it last knew. Open logins stay valid until they
+              expire.
+            </Notice>
+          )}
+        </div>
+      )}
+      <Table
+        label="Members"
+        columns={columnsOf(overview)}
+        rows={overview.members}
+        rowKey={({ id }) => id}
+        onOpen={({ id }) => go('members', { member: id })}
+      />
+      <Charts />
+      <div class="cluster-past">
+        <Section title="Leaders" summary={elections > 0 && formatCount(elections, 'election')}>
+          <Leaders overview={overview} />
+        </Section>
+        <Events />
+      </div>
+    </div>
+  );
+}
 
 export function OverviewPage(): VNode {
-  return <Page title="Overview" />;
+  return (
+    <Page title="Overview">
+      <WithOverview>{(overview) => <Content overview={overview} />}</WithOverview>
+    </Page>
+  );
 }

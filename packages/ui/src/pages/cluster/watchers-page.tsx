@@ -1,7 +1,134 @@
-/** The page Watchers. */
+/** Watchers: who watches which keys, and how far behind, the worst first. */
 import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { watchers } from '../../common/overview.js';
+import { endpoint } from '../../common/session.js';
+import { type Column, Figures, KeyText, Loading, NothingYet, Notice, Page, Status, Table } from '../../kit/index.js';
+import type { Overview, WatcherView } from '../../protocol/cluster.js';
+import { Unknown, WithOverview } from './parts.js';
+import { nameOf } from './sentence.js';
+
+function Keys({ watcher: { range, key, rangeEnd, isCut } }: { readonly watcher: WatcherView }): VNode {
+  if (range === 'all') return <span>All keys</span>;
+  return (
+    <span class="row">
+      {(range === 'from' || range === 'between') && <span class="label">from</span>}
+      <KeyText value={key} />
+      {range === 'prefix' && <span class="label">prefix</span>}
+      {rangeEnd && <span class="label">to</span>}
+      {rangeEnd && <KeyText value={rangeEnd} />}
+      {isCut && <span class="label">shortened</span>}
+    </span>
+  );
+}
+
+function State({ watcher: { isPaused, behind } }: { readonly watcher: WatcherView }): VNode {
+  if (isPaused) return <Status tone="warn">Not reading</Status>;
+  return behind > 0 ? <Status tone="accent">Catching up</Status> : <Status tone="ok">Live</Status>;
+}
+
+function columnsOf(overview: Overview, rows: readonly WatcherView[]): readonly Column<WatcherView>[] {
+  const user: Column<WatcherView> = {
+    title: 'User',
+    width: 128,
+    needs: 'wide',
+    cell: (row) => (row.user ? <KeyText value={row.user} /> : <Unknown />),
+  };
+  return [
+    { title: 'Keys', cell: (watcher) => <Keys watcher={watcher} /> },
+    {
+      title: 'Client',
+      width: 192,
+      needs: 'medium',
+      cell: ({ address }) =>
+        address === undefined ? <span class="muted">inside the member</span> : <KeyText value={address} />,
+    },
+    ...(rows.some((row) => row.user !== undefined) ? [user] : []),
+    {
+      title: 'Member',
+      width: 128,
+      needs: 'wide',
+      cell: ({ memberId }) => <KeyText value={nameOf(overview, memberId)} />,
+    },
+    { title: 'State', width: 120, cell: (watcher) => <State watcher={watcher} /> },
+    {
+      title: 'Revisions behind',
+      kind: 'number',
+      width: 124,
+      cell: ({ behind }) => (behind === 0 ? <span class="muted">0</span> : formatNumber(behind)),
+    },
+  ];
+}
+
+function List({ overview, total }: { readonly overview: Overview; readonly total: number }): VNode {
+  const rows = watchers.value;
+  if (rows === undefined) return <Loading />;
+  if (rows === 'denied') {
+    return (
+      <NothingYet icon="lock" title="Only a user with the role root sees the list">
+        The list names other users' keys and addresses.
+      </NothingYet>
+    );
+  }
+  const samples = {
+    TypeScript: `import { connect } from 'quorate/client';\n\nconst store = await connect('${endpoint()}');\nfor await (const event of store.watch({ prefix: 'config/' })) console.log(event);`,
+    etcdctl: `etcdctl --endpoints ${endpoint()} watch --prefix config/`,
+  };
+  return (
+    <>
+      <Table
+        label="Watchers"
+        columns={columnsOf(overview, rows)}
+        rows={rows}
+        rowKey={(row) => String(rows.indexOf(row))}
+        empty={
+          <NothingYet icon="eye" title="Nobody is watching" samples={samples}>
+            A watch reports each change of a key or a prefix as it happens.
+          </NothingYet>
+        }
+        footer={
+          total > rows.length &&
+          `The first ${rows.length} of ${formatCount(total, 'watcher')}. The waiters of one lock share a row.`
+        }
+      />
+      {rows.some(({ isPaused }) => isPaused) && (
+        <Notice title="A client that does not read delays nobody">
+          Its watch goes on from the history when it reads again. Compaction waits for it within limits; after that the
+          watch ends, and the client must read its keys anew.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+function Content({ overview }: { readonly overview: Overview }): VNode {
+  const { members } = overview;
+  const sum = (name: 'watchers' | 'slowWatchers'): number =>
+    members.reduce((count, { figures }) => count + (figures?.[name] ?? 0), 0);
+  const missing = members
+    .filter(({ figures, contact }) => figures === undefined && contact !== 'asked')
+    .map(({ name }) => name);
+  const [total, slow] = [sum('watchers'), sum('slowWatchers')];
+  return (
+    <>
+      <Figures
+        figures={[
+          { label: 'Watchers', value: formatNumber(total) },
+          { label: 'Behind', value: formatNumber(slow), tone: slow > 0 ? 'warn' : undefined },
+        ]}
+      />
+      {missing.length > 0 && (
+        <Notice tone="warn">There is no report from {missing.join(', ')}, so the watchers there are missing.</Notice>
+      )}
+      <List overview={overview} total={total} />
+    </>
+  );
+}
 
 export function WatchersPage(): VNode {
-  return <Page title="Watchers" />;
+  return (
+    <Page title="Watchers" summary="Of all members, the furthest behind first">
+      <WithOverview>{(overview) => <Content overview={overview} />}</WithOverview>
+    </Page>
+  );
 }

@@ -1,0 +1,147 @@
+/** Tests the pages Overview, Members and Watchers. */
+import assert from 'node:assert/strict';
+import { waitUntil } from '@quorate/testkit';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { browserTest, checkAccessibility, type Page } from './harness.js';
+
+function rowOf(page: Page, name: string): ReturnType<Page['getByRole']> {
+  return page.getByRole('table', { name: 'Members' }).getByRole('row').filter({ hasText: name });
+}
+
+/** Opens a member's panel, presses one of its buttons, and returns the dialog. */
+async function begin(page: Page, name: string, button: string): Promise<ReturnType<Page['getByRole']>> {
+  await rowOf(page, name).click();
+  await page.getByRole('button', { name: button, exact: true }).click();
+  return page.getByRole('dialog');
+}
+
+browserTest('the overview shows the next leader after the leader is killed', async ({ site, store, open, mode }) => {
+  const leader = await site.leader();
+  const member = site.cluster.members.find((one) => one !== leader) ?? leader;
+  const page = await open('overview', { member });
+  await page.getByText(/^Healthy\. node\d has led for .*, and one member may fail\.$/).waitFor();
+  await page.locator('.cluster-chart canvas').first().waitFor();
+  await waitUntil(async () => {
+    await store.kv.put('overview/load', '');
+    return /\d\sm?s/.test(
+      await page.getByRole('figure').filter({ hasText: 'Write latency' }).locator('.values').innerText(),
+    );
+  }, 'a latency is shown');
+
+  await leader.kill();
+  await page
+    .getByText(
+      new RegExp(`^Needs attention\\. (?!${leader.name})node\\d has led for .*, but no further member may fail`),
+    )
+    .waitFor();
+  await page.getByText(`${leader.name} cannot be reached from ${member.name}`).waitFor();
+  await rowOf(page, leader.name).getByText('Unreachable').waitFor();
+  await page
+    .getByRole('img', { name: new RegExp(`${leader.name} led for .*, until`) })
+    .first()
+    .waitFor();
+  if (mode === 'plain') await checkAccessibility(page);
+
+  await site.mend();
+  await page.getByText(/^Healthy\. node/).waitFor();
+});
+
+browserTest('leadership is transferred after its cost is named', async ({ site, open, mode }) => {
+  const target = (await site.leader()).name === 'node2' ? 'node3' : 'node2';
+  const page = await open('members');
+  const dialog = await begin(page, target, 'Make leader');
+  await dialog.getByText(/holds new writes back/).waitFor();
+  if (mode === 'plain') await checkAccessibility(page);
+  // On a busy machine the target may miss its election timeout. The dialog then stays open with the error.
+  await waitUntil(async () => {
+    if (await dialog.isVisible())
+      await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
+    return await rowOf(page, target).getByText('Leader').isVisible();
+  }, `${target} leads`);
+});
+
+browserTest(
+  'a learner is refused its promotion, and removed; its name stays text',
+  async ({ site, store, open, mode, t }) => {
+    const { cluster } = store.client;
+    const peerAddress = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const html = '<img src=x onerror=alert(1)><b>bold</b>';
+    t.after(async () => {
+      for (const { id, isLearner } of (await cluster.members()).members) if (isLearner) await cluster.remove(id);
+    });
+    await waitUntil(async () => {
+      if (mode === 'secure') await cluster.add([`https://${peerAddress}`], { isLearner: true }).catch(() => undefined);
+      else
+        await site.cluster
+          .member('node1')
+          .call({ method: 'POST', path: '/cluster/members', body: { name: html, peerAddress } });
+      return (await cluster.members()).members.length === 4;
+    }, 'the learner is added');
+    const page = await open('overview');
+    await page.getByText(`${mode === 'plain' ? html : ''} cannot be reached from node1`).waitFor();
+    await rowOf(page, 'Unreachable').click();
+    await page.getByRole('button', { name: 'Promote', exact: true }).click();
+    await page
+      .getByRole('dialog')
+      .getByRole('button', { name: /^Promote / })
+      .click();
+    await page
+      .getByRole('dialog')
+      .getByRole('alert')
+      .getByText(/caught up|in sync|behind/)
+      .waitFor();
+    await page.getByRole('button', { name: 'Cancel' }).click();
+    await page.getByRole('button', { name: 'Remove', exact: true }).click();
+    await page.getByRole('dialog').getByText('It is a learner, so the quorum stays as it is.').waitFor();
+    assert.equal(await page.locator('main img, main b').count(), 0);
+    await page
+      .getByRole('dialog')
+      .getByRole('button', { name: /^Remove / })
+      .click();
+    await rowOf(page, 'Unreachable').waitFor({ state: 'detached' });
+    assert.equal((await cluster.members()).members.length, 3);
+  },
+);
+
+browserTest('a watcher that does not read is listed first', async ({ site, store, open, mode, t }) => {
+  const client = await site.connect();
+  t.after(async () => {
+    await client.close({ timeoutMs: 0 });
+    await store.kv.delete('stuck/<b>a</b>');
+  });
+  const { revision } = await store.kv.put('stuck/<b>a</b>', '');
+  await client.watch({ prefix: 'stuck/<b>', startRevision: revision })[Symbol.asyncIterator]().next();
+  const page = await open('watchers');
+  const first = page.getByRole('table', { name: 'Watchers' }).getByRole('row').nth(1);
+  await page.getByRole('cell', { name: 'stuck/<b>' }).waitFor();
+  let written = 0;
+  await waitUntil(async () => {
+    // Large values fill the buffers on the way to the client. Small ones then raise the revision.
+    written += 1;
+    await store.kv.put('stuck/<b>a</b>', written <= 40 ? 'v'.repeat(512 * 1024) : '');
+    return /stuck\/<b>.*Not reading\s+[1-9]/s.test(await first.innerText());
+  }, 'the watcher is behind');
+  if (mode === 'secure') await first.getByText('root').waitFor();
+  else await checkAccessibility(page);
+});
+
+browserTest('a read-only page shows the members, and refuses every change of them', async ({ site, open }) => {
+  const page = await open('members', { readOnly: true });
+  await rowOf(page, 'node2').click();
+  await page.getByRole('button', { name: 'Remove', exact: true, disabled: true }).waitFor();
+  const id = new URLSearchParams(page.url().split('?')[1]).get('member');
+  for (const name of ['members/transfer-leadership', 'members/promote', 'members/remove']) {
+    const { status, body } = await site.call(name, { id }, { member: site.cluster.member('node3') });
+    assert.deepEqual([status, (body as { error: { code: string } }).error.code], [403, 'read-only']);
+  }
+});
+
+browserTest('a page that is opened without a quorum says what to do', async ({ site, open, mode }) => {
+  if (mode === 'secure') await site.token('root');
+  await Promise.all(['node2', 'node3'].map((name) => site.cluster.member(name).kill()));
+  const page = await open('overview');
+  await page.getByText(/^No quorum\. node1 reaches 1 of 3 voters/).waitFor();
+  await page.getByText(/lost for good, keep node1/).waitFor();
+  if (mode === 'secure') await page.getByText('Only a user with the role root can log in now').waitFor();
+  await site.mend();
+});

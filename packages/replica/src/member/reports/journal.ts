@@ -1,0 +1,120 @@
+/** Remembers a member's latest notable events and leaders, in memory of a fixed size. */
+import type { Clock, Tracer } from '../../seams/index.js';
+import type { TraceEventName, TraceEvents } from '../../seams/trace.js';
+import type { JournalEvent, Leadership } from './report.js';
+
+export const EVENTS_MAX = 100;
+export const LEADERSHIPS_MAX = 32;
+/** Minimum milliseconds between two recorded slow turns. An overloaded member would otherwise push all other events out. */
+const SLOW_TURN_PAUSE_MS = 60_000;
+
+/** The events that are kept, and their fields. Every user may see these, so none holds a path, a key or a client's address. */
+const KEPT = {
+  recovered: [],
+  'forced-new-cluster': [],
+  'cluster-version': ['to'],
+  'member-added': ['name', 'id'],
+  'member-replaced': ['name', 'id'],
+  'member-promoted': ['id'],
+  'member-removed': ['id'],
+  'snapshot-end': [],
+  'snapshot-installed': ['from'],
+  'no-space': ['action'],
+  'slow-turn': ['milliseconds', 'diskMs'],
+  'certificates-changed': [],
+  'certificates-refused': [],
+  'network.disconnected': ['peer'],
+  role: ['term'],
+} as const;
+
+type JournalName = keyof typeof KEPT;
+/** An event's name with the fields that are kept. */
+export type Kept = {
+  [Name in JournalName]: {
+    readonly name: Name;
+    readonly data: Pick<TraceEvents[Name], (typeof KEPT)[Name][number] & keyof TraceEvents[Name]>;
+  };
+}[JournalName];
+
+type Fields = Readonly<Record<string, unknown>>;
+
+interface Recorded extends Omit<JournalEvent, 'agoMs'> {
+  readonly atMs: number;
+}
+
+interface Span {
+  readonly term: number;
+  readonly leaderId: number;
+  readonly fromMs: number;
+  toMs: number | undefined;
+}
+
+export class Journal implements Tracer {
+  readonly #clock: Clock;
+  readonly #next: Tracer;
+  readonly #events: Recorded[] = [];
+  readonly #spans: Span[] = [];
+  #count = 0;
+  #slowTurnMs = Number.NEGATIVE_INFINITY;
+
+  /** Every event is passed on to `next`. */
+  constructor(clock: Clock, next: Tracer) {
+    this.#clock = clock;
+    this.#next = next;
+  }
+
+  event<Name extends TraceEventName>(name: Name, data: Readonly<TraceEvents[Name]>): void {
+    if (name === 'role') this.#follow(data as Fields as TraceEvents['role']);
+    if (Object.hasOwn(KEPT, name) && this.#isNotable(name, data)) this.#record(name as JournalName, data);
+    this.#next.event(name, data);
+  }
+
+  /** The events whose number is above `number`, the oldest first. */
+  eventsAfter(number: number): readonly JournalEvent[] {
+    const nowMs = this.#clock.nowMs();
+    const events = this.#events.filter((event) => event.number > number);
+    return events.map(({ atMs, ...event }) => ({ ...event, agoMs: Math.round(nowMs - atMs) }));
+  }
+
+  leaderships(): readonly Leadership[] {
+    const nowMs = this.#clock.nowMs();
+    return this.#spans.map(({ term, leaderId, fromMs, toMs }) => ({
+      term,
+      leaderId,
+      fromAgoMs: Math.round(nowMs - fromMs),
+      toAgoMs: toMs === undefined ? undefined : Math.round(nowMs - toMs),
+    }));
+  }
+
+  #isNotable(name: TraceEventName, data: Fields): boolean {
+    if (name === 'role') return data['role'] === 'leader';
+    // A peer has up to three connections, which end together.
+    if (name === 'network.disconnected') return data['channel'] === 'control';
+    if (name !== 'slow-turn') return true;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.#slowTurnMs < SLOW_TURN_PAUSE_MS) return false;
+    this.#slowTurnMs = nowMs;
+    return true;
+  }
+
+  #record(name: JournalName, fields: Fields): void {
+    const data = Object.fromEntries(KEPT[name].map((field) => [field, fields[field]]));
+    this.#count += 1;
+    this.#events.push({ number: this.#count, name, data, atMs: this.#clock.nowMs() });
+    if (this.#events.length > EVENTS_MAX) this.#events.shift();
+  }
+
+  #follow({ term, leader: leaderId }: TraceEvents['role']): void {
+    const nowMs = this.#clock.nowMs();
+    const last = this.#spans.at(-1);
+    if (last?.term === term && last.leaderId === leaderId) {
+      // This member had only lost touch with the leader.
+      last.toMs = undefined;
+      return;
+    }
+    if (last !== undefined) last.toMs ??= nowMs;
+    if (leaderId === 0) return;
+    this.#spans.push({ term, leaderId, fromMs: nowMs, toMs: undefined });
+    if (this.#spans.length > LEADERSHIPS_MAX) this.#spans.shift();
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * A member's report on itself, for the web page. Times are ages in milliseconds, because the members' clocks may differ. Counters and
+ * histograms count from the member's start.
+ */
+import { type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
+
+export interface ReportRequest {
+  /** The `run` of the latest report that the asker has. */
+  readonly run: number;
+  /** Number of the latest event that the asker has of that run. */
+  readonly eventNumber: number;
+  readonly withWatchers: boolean;
+}
+
+export interface JournalEvent {
+  /** Position among the events since the member's start, from 1. */
+  readonly number: number;
+  readonly agoMs: number;
+  readonly name: string;
+  readonly data: Readonly<Record<string, unknown>>;
+}
+
+/** The time in which a member knew the leader of one term. */
+export interface Leadership {
+  readonly term: number;
+  readonly leaderId: number;
+  readonly fromAgoMs: number;
+  /** Undefined while the leadership lasts. */
+  readonly toAgoMs?: number | undefined;
+}
+
+export interface ReportedWatcher {
+  /** The range, with one char for each byte. Long keys are cut, and `isCut` is then set. */
+  readonly key: string;
+  readonly rangeEnd?: string | undefined;
+  readonly isCut: boolean;
+  /** Number of the store's revisions that the watcher has yet to pass. */
+  readonly behind: number;
+  readonly isPaused: boolean;
+  /** The client's host:port. Undefined for a watcher inside the member's process. */
+  readonly address?: string | undefined;
+  readonly user?: string | undefined;
+}
+
+/** The part of a report that only the server around a member knows. */
+export interface ServerReport {
+  readonly release: string;
+  /** The reason why the member gives way to a second cluster, if it does. */
+  readonly givesWay?: string | undefined;
+}
+
+export type ReportedStatus = Omit<MemberStatus, 'members' | 'reachedAt'>;
+
+export interface MemberReport {
+  /** A number that changes with each start of the member. */
+  readonly run: number;
+  readonly uptimeMs: number;
+  readonly status: ReportedStatus;
+  /** Resident memory of the member's process. */
+  readonly processBytes: number;
+  readonly reads: number;
+  /** Durations of the linearizable reads and of the writes that this member received while reports were asked for. */
+  readonly readSeconds: HistogramSnapshot;
+  readonly writeSeconds: HistogramSnapshot;
+  readonly syncSeconds: HistogramSnapshot;
+  readonly isReceivingSnapshot: boolean;
+  /** The latest round-trip time to each other member, by member id. */
+  readonly roundTripMs: Readonly<Record<number, number>>;
+  readonly watchers: number;
+  readonly slowWatchers: number;
+  /** The watchers that are furthest behind, if they were asked for. */
+  readonly worstWatchers?: readonly ReportedWatcher[] | undefined;
+  readonly leaderships: readonly Leadership[];
+  readonly events: readonly JournalEvent[];
+  readonly server?: ServerReport | undefined;
+}
+
+const isNumber: Check = (value) => typeof value === 'number';
+const isObject: Check = (value) => typeof value === 'object' && value !== null;
+const areNumbers: Check = (value) => isObject(value) && Object.values(value as object).every(isNumber);
+
+function listOf<Item>(shape: Shape<Item>): Check {
+  return (value) => Array.isArray(value) && value.every((item) => hasShape(item, shape));
+}
+
+const isNumberList: Check = (value) => Array.isArray(value) && value.every(isNumber);
+const HISTOGRAM: Shape<HistogramSnapshot> = { bounds: isNumberList, cumulative: isNumberList, sum: isNumber };
+
+const STATUS: Shape<ReportedStatus> = {
+  clusterId: isNumber,
+  id: isNumber,
+  name: isText,
+  role: isText,
+  term: isInteger,
+  leaderId: isNumber,
+  commitIndex: isInteger,
+  appliedIndex: isInteger,
+  lastIndex: isInteger,
+  lastTerm: [isInteger],
+  firstIndex: isInteger,
+  persistedIndex: isInteger,
+  revision: isInteger,
+  compactRevision: isNumber,
+  keys: isInteger,
+  storeBytes: isNumber,
+  historyBytes: isNumber,
+  quotaBytes: isNumber,
+  alarms: listOf<MemberStatus['alarms'][number]>({ alarm: isText, member: isNumber }),
+  leases: isInteger,
+  logBytes: isNumber,
+  snapshotIndex: isInteger,
+  clusterVersion: [isInteger],
+  matchIndex: areNumbers,
+};
+
+const REPORT: Shape<MemberReport> = {
+  run: isNumber,
+  uptimeMs: isNumber,
+  status: STATUS,
+  processBytes: isNumber,
+  reads: isInteger,
+  readSeconds: HISTOGRAM,
+  writeSeconds: HISTOGRAM,
+  syncSeconds: HISTOGRAM,
+  isReceivingSnapshot: isFlag,
+  roundTripMs: areNumbers,
+  watchers: isInteger,
+  slowWatchers: isInteger,
+  worstWatchers: [
+    listOf<ReportedWatcher>({
+      key: isText,
+      rangeEnd: [isText],
+      isCut: isFlag,
+      behind: isInteger,
+      isPaused: isFlag,
+      address: [isText],
+      user: [isText],
+    }),
+  ],
+  leaderships: listOf<Leadership>({ term: isInteger, leaderId: isNumber, fromAgoMs: isNumber, toAgoMs: [isNumber] }),
+  events: listOf<JournalEvent>({ number: isInteger, agoMs: isNumber, name: isText, data: isObject }),
+  server: [(value) => hasShape<ServerReport>(value, { release: isText, givesWay: [isText] })],
+};
+
+/** Returns undefined if the JSON is malformed. */
+export function decodeReport(json: Uint8Array): MemberReport | undefined {
+  return shaped(json, REPORT);
+}
+
+/** Returns undefined if the JSON is malformed. */
+export function decodeReportRequest(json: Uint8Array): ReportRequest | undefined {
+  return shaped<ReportRequest>(json, { run: isNumber, eventNumber: isInteger, withWatchers: isFlag });
+}

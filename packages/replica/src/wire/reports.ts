@@ -1,0 +1,21 @@
+/**
+ * The frames with which one member asks another for a report on itself (member/reports). They bypass the replica's main loop, so that
+ * looking at a cluster cannot change how it behaves. A frame is a code followed by JSON, which later releases can extend.
+ */
+import { REPORT_CODES } from './codes.js';
+
+/** First protocol version that has these frames. */
+export const REPORT_VERSION = 5;
+
+export type ReportFrameKind = keyof typeof REPORT_CODES;
+
+export function encodeReportFrame(kind: ReportFrameKind, content: object): readonly Uint8Array[] {
+  return [Uint8Array.of(REPORT_CODES[kind]), new TextEncoder().encode(JSON.stringify(content))];
+}
+
+/** Returns undefined for every other frame. */
+export function reportFrameKind(frame: Uint8Array): ReportFrameKind | undefined {
+  const code = frame[0];
+  if (code === REPORT_CODES['report-request']) return 'report-request';
+  return code === REPORT_CODES.report ? 'report' : undefined;
+}

@@ -1,0 +1,83 @@
+/** The problems that members' statuses reveal, with their remedies. `quorate status` and the web page both report these. */
+import type { MemberStatus } from '@quorate/replica';
+
+export interface Problem {
+  readonly title: string;
+  readonly remedy: string;
+}
+
+export const NO_LEADER: Problem = {
+  title: 'no leader',
+  remedy:
+    'less than a majority of the members is running, or an election is under way (`quorate status` shows the members). ' +
+    'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/lost-majority.md)',
+};
+
+export const QUOTA_REMEDY =
+  'delete keys or compact, or raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
+
+/** Returns one problem for each alarm that any of the members knows. */
+export function alarmProblems(
+  views: readonly Pick<MemberStatus, 'alarms'>[],
+  nameOf: (id: number) => string,
+): readonly Problem[] {
+  const alarms = new Map(views.flatMap((view) => view.alarms).map((one) => [`${one.alarm} ${one.member}`, one]));
+  return [...alarms.values()].map(({ alarm, member }) =>
+    alarm === 'corrupt'
+      ? {
+          title: 'alarm CORRUPT',
+          remedy: `${nameOf(member)} has other data than the other members; requests for data are refused until the alarm is cleared`,
+        }
+      : { title: `alarm NOSPACE at ${nameOf(member)}`, remedy: `the store has reached its quota: ${QUOTA_REMEDY}` },
+  );
+}
+
+/** `givesWay` is the reason that `/readyz` gives. */
+export function givingWayProblems(
+  views: readonly { readonly name: string; readonly givesWay?: string | undefined }[],
+): readonly Problem[] {
+  return views.flatMap(({ name, givesWay }) =>
+    givesWay === undefined
+      ? []
+      : {
+          title: `${name} gives way to a second cluster, and serves no client`,
+          remedy: `${givesWay} (docs/operating/bootstrap.md)`,
+        },
+  );
+}
+
+export function quorumOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
+
+/** Number of entries between a member's applied index and the highest commit index of any member. */
+export function lagOf(appliedIndex: number, views: readonly Pick<MemberStatus, 'commitIndex'>[]): number {
+  return Math.max(0, ...views.map(({ commitIndex }) => commitIndex - appliedIndex));
+}
+
+export type LogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
+
+/**
+ * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be told. Terms come first, as
+ * in an election: a deposed leader may have the longest log, full of entries that were never committed.
+ */
+export function bestSurvivor<View extends LogEnd>(views: readonly View[]): View | undefined {
+  if (views.length > 1 && views.some(({ lastTerm }) => lastTerm === undefined)) return undefined;
+  return views.toSorted(
+    (left, right) =>
+      (right.lastTerm ?? 0) - (left.lastTerm ?? 0) ||
+      right.lastIndex - left.lastIndex ||
+      right.appliedIndex - left.appliedIndex,
+  )[0];
+}
+
+/** `refusing` names a member that responded with an error. */
+export function survivorRemark(best: LogEnd | undefined, refusing: string | undefined): string {
+  if (refusing !== undefined) {
+    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/lost-majority.md)`;
+  }
+  if (best === undefined) {
+    return 'the member to keep cannot be named, because a release before 0.4.0 does not report the last term of its log';
+  }
+  return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that answer`;
+}

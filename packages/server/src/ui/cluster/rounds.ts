@@ -1,0 +1,210 @@
+/**
+ * Asks every member for its report once a second, for as long as any page listens. All pages share these rounds.
+ *
+ * A round ends when the reports have arrived, or after WAIT_MS. It waits only for members that answered the round before, so a member
+ * that hangs delays a single round.
+ */
+import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import type { JournalEvent, MemberReport, ReportRequest } from '@quorate/replica/member/reports/report';
+import type { Reports } from '@quorate/replica/member/reports/reports';
+import { REPORT_VERSION } from '@quorate/replica/wire/reports';
+import type { Contact } from '@quorate/ui/protocol/cluster';
+
+export const ROUND_MS = 1000;
+const WAIT_MS = 200;
+/** Number of rounds without a response after which a member counts as silent. Rounds, unlike seconds, stand still while this member does. */
+export const SILENT_ROUNDS = 3;
+/** Number of rounds after which an open question is repeated, because a connection that breaks loses its frames. */
+const REPEAT_ROUNDS = 2;
+const EVENTS_MAX = 200;
+
+export interface Asked {
+  readonly info: MemberInfo;
+  readonly contact: Contact;
+  readonly version: number | undefined;
+  /** Set while the member is answering. */
+  readonly report: MemberReport | undefined;
+  /** Milliseconds since the latest report arrived, if one has. */
+  readonly reportAgoMs: number | undefined;
+  /** Whether the report answers this round, so that its indexes can be compared with those of the others. */
+  readonly isCurrent: boolean;
+}
+
+export interface MemberEvent extends Omit<JournalEvent, 'agoMs'> {
+  /** Position among all events that the rounds have collected, from 1. */
+  readonly position: number;
+  readonly memberId: number;
+  readonly run: number;
+  readonly atMs: number;
+}
+
+export interface Round {
+  readonly nowMs: number;
+  /** This member's status. */
+  readonly status: MemberStatus;
+  readonly members: readonly Asked[];
+  readonly events: readonly MemberEvent[];
+}
+
+export interface Listener {
+  readonly wantsWatchers: boolean;
+  round(round: Round): void;
+}
+
+export type ReportSource = Pick<Reports, 'status' | 'own' | 'ask' | 'onReport' | 'versionWith'>;
+
+interface Peer {
+  report: MemberReport | undefined;
+  reportMs: number | undefined;
+  /** The latest of the member's events that has been collected. */
+  run: number;
+  eventNumber: number;
+  /** Number of rounds begun since the member's latest report or connection. */
+  unanswered: number;
+}
+
+const ALL_ROUNDS = new WeakMap<ReportSource, Rounds>();
+
+export class Rounds {
+  readonly #reports: ReportSource;
+  readonly #listeners = new Set<Listener>();
+  readonly #peers = new Map<number, Peer>();
+  /** The members for which the current round waits. */
+  readonly #awaited = new Set<number>();
+  #events: readonly MemberEvent[] = [];
+  #eventCount = 0;
+  #latest: Round | undefined;
+  #begunMs = Number.NEGATIVE_INFINITY;
+  #next: NodeJS.Timeout | undefined;
+  #deadline: NodeJS.Timeout | undefined;
+  #stopReports: (() => void) | undefined;
+
+  private constructor(reports: ReportSource) {
+    this.#reports = reports;
+  }
+
+  /** Returns the rounds of one member, whichever handler or user asks. */
+  static of(reports: ReportSource): Rounds {
+    const rounds = ALL_ROUNDS.get(reports) ?? new Rounds(reports);
+    ALL_ROUNDS.set(reports, rounds);
+    return rounds;
+  }
+
+  /** Gives the listener a recent round at once if there is one, and then every round. Returns a function that removes the listener. */
+  listen(listener: Listener): () => void {
+    const isFirst = this.#listeners.size === 0;
+    const sinceMs = performance.now() - this.#begunMs;
+    this.#listeners.add(listener);
+    if (isFirst) {
+      if (sinceMs > 2 * ROUND_MS) this.#forgetReports();
+      this.#stopReports = this.#reports.onReport((from, report) => this.#received(from, report));
+      // A page that connects again and again must not cause more rounds than one that stays.
+      this.#next = setTimeout(() => this.#begin(), Math.max(0, ROUND_MS - sinceMs));
+    }
+    if (this.#latest !== undefined) listener.round(this.#latest);
+    return () => this.#remove(listener);
+  }
+
+  #remove(listener: Listener): void {
+    if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
+    clearTimeout(this.#next);
+    clearTimeout(this.#deadline);
+    this.#awaited.clear();
+    this.#stopReports?.();
+  }
+
+  #forgetReports(): void {
+    this.#latest = undefined;
+    for (const peer of this.#peers.values()) Object.assign(peer, { report: undefined, unanswered: 0 });
+  }
+
+  #begin(): void {
+    this.#begunMs = performance.now();
+    this.#next = setTimeout(() => this.#begin(), ROUND_MS);
+    const withWatchers = [...this.#listeners].some(({ wantsWatchers }) => wantsWatchers);
+    const { id: self, members } = this.#reports.status();
+    for (const id of this.#peers.keys())
+      if (id !== self && !members.some((one) => one.id === id)) this.#peers.delete(id);
+    const requestTo = ({ run, eventNumber }: Peer): ReportRequest => ({ run, eventNumber, withWatchers });
+    for (const { id } of members) if (id !== self) this.#ask(id, requestTo(this.#peer(id)));
+    this.#take(self, this.#reports.own(requestTo(this.#peer(self))));
+    clearTimeout(this.#deadline);
+    if (this.#awaited.size === 0) this.#end();
+    else this.#deadline = setTimeout(() => this.#end(), WAIT_MS);
+  }
+
+  #ask(id: number, request: ReportRequest): void {
+    const peer = this.#peer(id);
+    if ((this.#reports.versionWith(id) ?? 0) < REPORT_VERSION) {
+      Object.assign(peer, { report: undefined, unanswered: 0 });
+      return;
+    }
+    if (peer.unanswered % REPEAT_ROUNDS === 0) this.#reports.ask(id, request);
+    if (peer.unanswered === 0) this.#awaited.add(id);
+    peer.unanswered += 1;
+  }
+
+  #peer(id: number): Peer {
+    const peer = this.#peers.get(id) ?? {
+      report: undefined,
+      reportMs: undefined,
+      run: 0,
+      eventNumber: 0,
+      unanswered: 0,
+    };
+    this.#peers.set(id, peer);
+    return peer;
+  }
+
+  #received(from: number, report: MemberReport): void {
+    if (!this.#peers.has(from)) return;
+    this.#take(from, report);
+    if (this.#awaited.delete(from) && this.#awaited.size === 0) this.#end();
+  }
+
+  #take(memberId: number, report: MemberReport): void {
+    const peer = this.#peer(memberId);
+    const nowMs = performance.now();
+    const { run } = report;
+    const known = run === peer.run ? peer.eventNumber : 0;
+    const events = report.events
+      .filter(({ number }) => number > known)
+      .map(({ agoMs, ...event }) => ({ ...event, position: ++this.#eventCount, memberId, run, atMs: nowMs - agoMs }));
+    if (events.length > 0) {
+      this.#events = [...this.#events, ...events].toSorted((left, right) => left.atMs - right.atMs).slice(-EVENTS_MAX);
+    }
+    Object.assign(peer, { report, reportMs: nowMs, run, eventNumber: events.at(-1)?.number ?? known, unanswered: 0 });
+  }
+
+  #end(): void {
+    clearTimeout(this.#deadline);
+    this.#awaited.clear();
+    const nowMs = performance.now();
+    const status = this.#reports.status();
+    const members = status.members.map((info) => this.#asked(info, info.id === status.id, nowMs));
+    const round = { nowMs, status, members, events: this.#events };
+    this.#latest = round;
+    for (const listener of this.#listeners) listener.round(round);
+  }
+
+  #asked(info: MemberInfo, isSelf: boolean, nowMs: number): Asked {
+    const peer = this.#peer(info.id);
+    const version = this.#reports.versionWith(info.id);
+    const contact = isSelf ? 'answering' : contactOf(peer, version);
+    return {
+      info,
+      contact,
+      version,
+      report: contact === 'answering' ? peer.report : undefined,
+      reportAgoMs: peer.reportMs === undefined ? undefined : nowMs - peer.reportMs,
+      isCurrent: peer.unanswered === 0,
+    };
+  }
+}
+
+function contactOf({ report, unanswered }: Peer, version: number | undefined): Contact {
+  if (version === undefined) return 'unreachable';
+  if (version < REPORT_VERSION) return 'older';
+  if (unanswered > SILENT_ROUNDS) return 'silent';
+  return report === undefined ? 'asked' : 'answering';
+}

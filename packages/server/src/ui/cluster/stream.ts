@@ -1,0 +1,59 @@
+/** The page's one stream: an overview each second, new events, and the watchers for a page that shows them. */
+import { type Demand, EVERY_KEY_FROM } from '@quorate/store';
+import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
+import type { CallContext, Send } from '../common/call.js';
+import { CallError } from '../common/errors.js';
+import { eventsAfter } from './events.js';
+import { namesIn, overviewOf } from './overview.js';
+import { type Round, Rounds } from './rounds.js';
+import { watchersOf } from './watchers.js';
+
+const ROOT: Demand = { kind: 'root' };
+const EVERY_KEY: Demand = { kind: 'watch', key: '\0', rangeEnd: EVERY_KEY_FROM };
+
+/** The overview of each round, which all streams share. */
+const overviews = new WeakMap<Round, Overview>();
+
+/** Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for it. */
+export async function follow(
+  { watchers = false }: ClusterCalls['stream']['request'],
+  { door, signal }: Pick<CallContext, 'door' | 'signal'>,
+  send: Send<StreamMessage>,
+): Promise<void> {
+  if (door.reports === undefined) throw new CallError(501, 'unsupported', 'this member gives no reports');
+  let unsent: Round | undefined;
+  let wake: (() => void) | undefined;
+  const stop = Rounds.of(door.reports).listen({
+    get wantsWatchers(): boolean {
+      return watchers && door.stillMay(ROOT);
+    },
+    round: (round) => {
+      unsent = round;
+      wake?.();
+    },
+  });
+  signal.addEventListener('abort', () => wake?.(), { once: true });
+  try {
+    for (let position = 0; !signal.aborted; ) {
+      const round = unsent;
+      unsent = undefined;
+      if (round === undefined) {
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+        continue;
+      }
+      const overview = overviews.get(round) ?? overviewOf(round);
+      overviews.set(round, overview);
+      const events = eventsAfter(position, round, namesIn(round));
+      position = Math.max(position, ...round.events.map((event) => event.position));
+      await send({
+        overview: door.stillMay(EVERY_KEY) ? { ...overview, keys: round.status.keys } : overview,
+        events,
+        ...(watchers && { watchers: door.stillMay(ROOT) ? watchersOf(round) : 'denied' }),
+      });
+    }
+  } finally {
+    stop();
+  }
+}

@@ -1,0 +1,80 @@
+/** The page's end of its one stream: what the serving member says about the cluster each second. */
+import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import type { ClusterEvent, Health, Overview, StreamMessage } from '../protocol/cluster.js';
+import { route } from './route.js';
+import { useStream } from './stream.js';
+
+/** Milliseconds for which overviews are kept. The members keep none. */
+export const KEPT_MS = 600_000;
+const EVENTS_MAX = 200;
+
+/** An overview with the time of its arrival, from which its ages count back. */
+export interface Sample {
+  readonly atMs: number;
+  readonly overview: Overview;
+}
+
+export interface DatedEvent extends ClusterEvent {
+  readonly atMs: number;
+}
+
+const kept = signal<readonly Sample[]>([]);
+const keptEvents = signal<readonly DatedEvent[]>([]);
+const listed = signal<StreamMessage['watchers']>(undefined);
+const failure = signal<unknown>(undefined);
+
+/** The oldest first. */
+export const samples: ReadonlySignal<readonly Sample[]> = kept;
+export const overview: ReadonlySignal<Overview | undefined> = computed(() => kept.value.at(-1)?.overview);
+/** The revision of the serving member's store, or 0 before the first overview. */
+export const revision: ReadonlySignal<number> = computed(() => overview.value?.revision ?? 0);
+/** The newest first. */
+export const events: ReadonlySignal<readonly DatedEvent[]> = keptEvents;
+/** Set while the page Watchers is open. */
+export const watchers: ReadonlySignal<StreamMessage['watchers']> = listed;
+/** The reason why the stream is down, if it is. */
+export const streamError: ReadonlySignal<unknown> = failure;
+
+export const HEALTH_WORDS: Readonly<Record<Health['state'], string>> = {
+  healthy: 'Healthy',
+  degraded: 'Needs attention',
+  refusing: 'Refusing requests',
+  electing: 'No leader',
+  'no-quorum': 'No quorum',
+};
+
+function receive(message: StreamMessage): void {
+  const atMs = Date.now();
+  batch(() => {
+    listed.value = message.watchers;
+    // A stream that is opened again begins with the latest overview, and with all events.
+    if (message.overview.clockMs !== overview.peek()?.clockMs) {
+      kept.value = [...kept.peek().filter((old) => atMs - old.atMs < KEPT_MS), { atMs, overview: message.overview }];
+    }
+    const known = new Set(keptEvents.peek().map(({ key }) => key));
+    const added = message.events
+      .filter(({ key }) => !known.has(key))
+      .map((event) => ({ ...event, atMs: atMs - event.agoMs }));
+    if (added.length === 0) return;
+    keptEvents.value = [...added.toReversed(), ...keptEvents.peek()]
+      .toSorted((left, right) => right.atMs - left.atMs)
+      .slice(0, EVENTS_MAX);
+  });
+}
+
+/** Keeps the stream open. Only the frame calls this. */
+export function useOverviewStream(): void {
+  const { error } = useStream('stream', { watchers: route.value.page === 'watchers' }, receive);
+  useEffect(() => {
+    failure.value = error;
+  }, [error]);
+  // The next user of this tab may have other permissions.
+  useEffect(
+    () => () => {
+      kept.value = [];
+      listed.value = undefined;
+    },
+    [],
+  );
+}

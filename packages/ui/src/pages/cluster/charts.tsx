@@ -1,0 +1,76 @@
+/** The Overview's four charts, on one time axis that grows to ten minutes while the page is open. */
+import type { VNode } from 'preact';
+import { formatDuration, formatNumber, formatSize } from '../../common/format.js';
+import { KEPT_MS, type Sample, samples } from '../../common/overview.js';
+import { Chart, type Series } from './chart.js';
+import { foremost, isGap, type Point, pointOf, windowOf } from './rates.js';
+
+const SPANS_SECONDS = [30, 60, 120, 240, 360];
+const computed = new WeakMap<Sample, Point>();
+
+function formatRate(value: number): string {
+  if (value >= 10_000) return `${formatNumber(Math.round(value / 100) / 10)}k`;
+  return formatNumber(value < 10 ? value : Math.round(value));
+}
+
+/** Returns a row for each sample, and an empty one in each gap, which breaks the lines there. */
+function rowsOf(all: readonly Sample[]): readonly { readonly atMs: number; readonly point?: Point }[] {
+  return all.flatMap((sample, index) => {
+    const point = computed.get(sample) ?? pointOf(windowOf(all, index));
+    computed.set(sample, point);
+    const [row, before] = [{ atMs: sample.atMs, point }, all[index - 1]];
+    return before !== undefined && isGap(before.overview, sample.overview)
+      ? [{ atMs: (before.atMs + row.atMs) / 2 }, row]
+      : row;
+  });
+}
+
+export function Charts(): VNode {
+  const last = samples.value.at(-1);
+  const rows = rowsOf(samples.value);
+  const times = rows.map(({ atMs }) => (atMs - (last?.atMs ?? 0)) / 1000);
+  const axis = { times, spanSeconds: SPANS_SECONDS.find((span) => span >= -(times[0] ?? 0)) ?? KEPT_MS / 1000 };
+  const series = (label: string, name: keyof Point): Series => ({
+    label,
+    values: rows.map(({ point }) => point?.[name] ?? null),
+  });
+  const store = last && foremost(last.overview);
+  const share = store?.quotaBytes && (100 * store.storeBytes) / store.quotaBytes;
+  return (
+    <div class="cluster-charts">
+      <Chart
+        {...axis}
+        title="Requests per second"
+        series={[series('writes', 'writes'), series('reads', 'reads')]}
+        format={formatRate}
+        unit={2}
+        empty="Measuring"
+      />
+      <Chart
+        {...axis}
+        title="Write latency"
+        series={[series('median', 'writeP50'), series('99th percentile', 'writeP99')]}
+        format={formatDuration}
+        unit={1}
+        empty="No writes yet"
+      />
+      <Chart
+        {...axis}
+        title="Read latency"
+        series={[series('median', 'readP50'), series('99th percentile', 'readP99')]}
+        format={formatDuration}
+        unit={1}
+        empty="No linearizable reads yet"
+      />
+      <Chart
+        {...axis}
+        title="Memory"
+        series={[series('keys and values', 'liveBytes'), series('with history', 'storeBytes')]}
+        format={formatSize}
+        unit={1024}
+        note={share === undefined ? 'no quota' : `${share < 1 ? 'under 1' : Math.round(share)} % of the quota`}
+        empty="Measuring"
+      />
+    </div>
+  );
+}

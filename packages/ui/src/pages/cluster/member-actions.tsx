@@ -1,0 +1,104 @@
+/** The changes that the page Members offers. Each says its cost first, and shows the leader's refusal if there is one. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { call } from '../../common/calls.js';
+import { formatCount } from '../../common/format.js';
+import { session } from '../../common/session.js';
+import { Button, Dialog, toast } from '../../kit/index.js';
+import type { MemberView, Overview } from '../../protocol/cluster.js';
+import { nameOf, quorumAfter } from './sentence.js';
+
+type Kind = 'transfer-leadership' | 'promote' | 'remove';
+
+interface Wording {
+  readonly action: string;
+  readonly cost: readonly (string | false)[];
+  readonly done: string;
+}
+
+interface Props {
+  readonly overview: Overview;
+  readonly member: MemberView;
+}
+
+function wordingOf(kind: Kind, { overview, member }: Props): Wording {
+  const { id, name, lag = 0, isVoter } = member;
+  if (kind === 'promote') {
+    return {
+      action: `Promote ${name}`,
+      cost: [quorumAfter(overview, member, 1), 'The leader refuses this until the learner has caught up.'],
+      done: `${name} is a voter`,
+    };
+  }
+  if (kind === 'remove') {
+    return {
+      action: `Remove ${name}`,
+      cost: [
+        `${name} stops, and can return only as a new member with an empty data directory.`,
+        isVoter
+          ? overview.health.voters > 1 && quorumAfter(overview, member, -1)
+          : 'It is a learner, so the quorum stays as it is.',
+        id === overview.leaderId && 'It is the leader, so writes pause until another member leads.',
+        id === overview.selfId && 'It serves this page, so you will have to open the page at another member.',
+      ],
+      done: `${name} was removed`,
+    };
+  }
+  const leader = overview.leaderId === undefined ? 'The leader' : nameOf(overview, overview.leaderId);
+  return {
+    action: `Make ${name} the leader`,
+    cost: [
+      `${leader} holds new writes back, sends ${name} ${lag === 0 ? 'its latest entries' : `the ${formatCount(lag, 'entry', 'entries')} that it lacks`}, and lets it start an election. Writes usually wait for a few round trips and disk syncs.`,
+      'No acknowledged write is lost, and watches and leases go on.',
+      `If ${name} does not take over within an election timeout, ${leader} goes on leading.`,
+    ],
+    done: `${name} is the leader`,
+  };
+}
+
+/** Returns the reason why no change can be made now, if there is one. */
+function obstacleOf({ leaderId }: Overview): string | undefined {
+  if (session.value?.isRoot === false) return 'Only a user with the role root may change the cluster.';
+  return leaderId === undefined ? 'There is no leader to make the change.' : undefined;
+}
+
+export function MemberActions(props: Props): VNode {
+  const { overview, member } = props;
+  const [kind, setKind] = useState<Kind | undefined>(undefined);
+  const obstacle = obstacleOf(overview);
+  const isAway = member.contact === 'unreachable' || member.contact === 'silent';
+  const unlessAway = obstacle ?? (isAway && `${member.name} does not answer.`);
+  const wording = kind && wordingOf(kind, props);
+  return (
+    <>
+      {member.isVoter && member.role !== 'leader' && (
+        <Button icon="crown" writes disabled={unlessAway} onClick={() => setKind('transfer-leadership')}>
+          Make leader
+        </Button>
+      )}
+      {!member.isVoter && (
+        <Button icon="up" writes disabled={obstacle} onClick={() => setKind('promote')}>
+          Promote
+        </Button>
+      )}
+      <span class="grow" />
+      <Button kind="danger" icon="trash" writes disabled={obstacle} onClick={() => setKind('remove')}>
+        Remove
+      </Button>
+      {kind && wording && (
+        <Dialog
+          title={`${wording.action}?`}
+          action={wording.action}
+          danger={kind === 'remove'}
+          onClose={() => setKind(undefined)}
+          onAction={async () => {
+            await call(`members/${kind}`, { id: member.id });
+            toast(wording.done);
+          }}
+        >
+          {wording.cost.map((sentence) => sentence && <p key={sentence}>{sentence}</p>)}
+        </Dialog>
+      )}
+    </>
+  );
+}

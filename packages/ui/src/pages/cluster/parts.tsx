@@ -1,0 +1,87 @@
+/** What the pages Overview, Members and Watchers share. */
+import type { ComponentChildren, VNode } from 'preact';
+import { formatAge, formatCount, formatSize } from '../../common/format.js';
+import { overview, streamError } from '../../common/overview.js';
+import { ErrorState, Icon, KeyText, Loading, Meter, Status, type Tone } from '../../kit/index.js';
+import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
+
+/** Shows the latest overview. If the stream fails later, the frame says how old the overview is. */
+export function WithOverview({ children }: { readonly children: (overview: Overview) => ComponentChildren }): VNode {
+  const latest = overview.value;
+  if (latest !== undefined) return <>{children(latest)}</>;
+  return streamError.value === undefined ? <Loading /> : <ErrorState error={streamError.value} />;
+}
+
+export function Unknown(): VNode {
+  return <span class="muted">–</span>;
+}
+
+export function toneOf({ contact, role }: MemberView): Tone {
+  if (contact === 'unreachable') return 'bad';
+  if (contact === 'silent' || role === 'candidate') return 'warn';
+  return role === 'learner' ? 'neutral' : 'ok';
+}
+
+const ROLES = { leader: 'Leader', follower: 'Follower', candidate: 'Candidate', learner: 'Learner' } as const;
+
+export function MemberName({ member, selfId }: { readonly member: MemberView; readonly selfId: string }): VNode {
+  return (
+    <span class="row">
+      <KeyText value={member.name} />
+      {member.id === selfId && <span class="label cluster-self">serves this page</span>}
+    </span>
+  );
+}
+
+export function MemberState({ member }: { readonly member: MemberView }): VNode {
+  const { contact, role, lastSeenAgoMs } = member;
+  if (contact === 'unreachable' || contact === 'silent') {
+    return (
+      <Status tone={toneOf(member)}>
+        {contact === 'silent' ? 'Silent' : 'Unreachable'}
+        {lastSeenAgoMs !== undefined && <span class="cluster-since"> for {formatAge(lastSeenAgoMs)}</span>}
+      </Status>
+    );
+  }
+  if (role !== 'leader') return <Status tone={toneOf(member)}>{ROLES[role]}</Status>;
+  return (
+    <span class="cluster-leader">
+      <Icon name="crown" />
+      Leader
+    </span>
+  );
+}
+
+export function Lag({ member: { lag } }: { readonly member: MemberView }): VNode {
+  if (lag === undefined) return <Unknown />;
+  return (
+    <span class={lag === 0 ? 'muted' : undefined}>{lag === 0 ? 'none' : formatCount(lag, 'entry', 'entries')}</span>
+  );
+}
+
+/** The release that a member reports, or else what its protocol version reveals. */
+export function releaseOf({ figures, protocolVersion, contact }: MemberView): string | undefined {
+  return figures?.release ?? (contact === 'older' ? `protocol ${protocolVersion}` : undefined);
+}
+
+export function Memory({ figures }: { readonly figures: MemberFigures }): VNode {
+  const { storeBytes, historyBytes, quotaBytes } = figures;
+  const used = `${formatSize(storeBytes)}${quotaBytes === undefined ? '' : ` of ${formatSize(quotaBytes)}`}`;
+  const live = storeBytes - historyBytes;
+  const tone = live >= 0.8 * (quotaBytes ?? Infinity) ? 'warn' : 'accent';
+  return (
+    <span class="cluster-memory">
+      {quotaBytes !== undefined && (
+        <Meter
+          label={`${used}, with ${formatSize(historyBytes)} of history`}
+          max={quotaBytes}
+          parts={[
+            { value: live, tone },
+            { value: historyBytes, tone: 'neutral' },
+          ]}
+        />
+      )}
+      <span>{used}</span>
+    </span>
+  );
+}

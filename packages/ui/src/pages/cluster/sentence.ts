@@ -1,0 +1,39 @@
+/** Puts the cluster's health, and the cost of a change of members, into words. */
+import { formatAge, formatCount } from '../../common/format.js';
+import type { MemberView, Overview } from '../../protocol/cluster.js';
+
+const NUMBERS = ['no', 'one', 'two', 'three', 'four'];
+
+export function nameOf({ members }: Overview, id: string): string {
+  return members.find((member) => member.id === id)?.name ?? id;
+}
+
+function mayFail(count: number): string {
+  return `${NUMBERS[count] ?? count} ${count > 1 ? 'members' : 'member'} may fail`;
+}
+
+/** Returns the sentence that follows the word for the state, such as "node2 has led for 3 h, and one member may fail." */
+export function healthSentence(overview: Overview): string {
+  const { health, leaderId, selfId, leaderships } = overview;
+  const { state, voters, quorum, reachable } = health;
+  if (state === 'no-quorum') {
+    return `${nameOf(overview, selfId)} reaches ${reachable} of ${formatCount(voters, 'voter')}, and a quorum is ${quorum}. Writes and linearizable reads fail here.`;
+  }
+  if (leaderId === undefined)
+    return `${reachable} of ${formatCount(voters, 'voter')} are electing one. Requests wait for the result.`;
+  const last = leaderships.at(-1);
+  const led = `${nameOf(overview, leaderId)} ${last?.leaderId === leaderId ? `has led for ${formatAge(last.fromAgoMs)}` : 'leads'}`;
+  if (voters === 1) return `${led}. It is the only voter, so the cluster stops when it does.`;
+  if (reachable < voters && reachable <= quorum) return `${led}, but no further member may fail.`;
+  return `${led}, and ${mayFail(reachable - quorum)}.`;
+}
+
+/** Says what the cluster can bear once `member` has left the voters or joined them. */
+export function quorumAfter({ health }: Overview, member: MemberView, change: 1 | -1): string {
+  const isUp = member.contact !== 'unreachable' && member.contact !== 'silent';
+  const voters = health.voters + change;
+  const quorum = Math.floor(voters / 2) + 1;
+  const spare = health.reachable + (isUp ? change : 0) - quorum;
+  const result = spare < 0 ? 'too few of them can be reached for any write' : mayFail(spare);
+  return `The cluster will have ${formatCount(voters, 'voter')} with a quorum of ${quorum}, and ${result}.`;
+}

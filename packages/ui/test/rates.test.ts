@@ -1,0 +1,96 @@
+/** Tests the rates, percentiles and sentences that the Overview computes. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { percentile, pointOf, windowOf } from '../src/pages/cluster/rates.js';
+import { healthSentence, quorumAfter } from '../src/pages/cluster/sentence.js';
+import type { Health, MemberFigures, MemberView, Overview } from '../src/protocol/cluster.js';
+
+const BOUNDS = [0.001, 0.002, 0.004];
+
+function figuresAt(second: number, changes: Partial<MemberFigures> = {}): MemberFigures {
+  const times = { bounds: BOUNDS, cumulative: [0, 100 * second, 100 * second, 100 * second] };
+  const counts = { revision: 100 * second, appliedIndex: 100 * second, reads: 10 * second };
+  return {
+    run: 1,
+    uptimeMs: 1000 * second,
+    writeSeconds: times,
+    readSeconds: times,
+    ...counts,
+    ...changes,
+  } as MemberFigures;
+}
+
+function sampleAt(second: number, other: MemberFigures = figuresAt(second)): { overview: Overview } {
+  const members = [
+    { id: 'a', figures: figuresAt(second) },
+    { id: 'b', figures: other },
+  ] as MemberView[];
+  return { overview: { clockMs: 1000 * second, selfId: 'a', members } as unknown as Overview };
+}
+
+function lastPoint(samples: readonly { overview: Overview }[]): unknown[] {
+  const { writes, reads, writeP50 } = pointOf(windowOf(samples, samples.length - 1));
+  return [writes, reads, writeP50];
+}
+
+test('a percentile is interpolated within its bucket, and unknown without durations', () => {
+  assert.equal(percentile({ bounds: BOUNDS, cumulative: [50, 50, 100, 100] }, 0.75), 3);
+  assert.equal(percentile({ bounds: BOUNDS, cumulative: [0, 0, 0, 9] }, 0.5), 4);
+  assert.equal(percentile({ bounds: BOUNDS, cumulative: [0, 0, 0, 0] }, 0.5), null);
+});
+
+test('writes count once, and reads at every member', () => {
+  assert.deepEqual(lastPoint([10, 11, 12].map((second) => sampleAt(second))), [100, 20, 1.5]);
+});
+
+test('a member that restarts and catches up shows neither as a spike nor as a negative rate', () => {
+  const restarted = [figuresAt(1, { run: 2 }), figuresAt(2, { run: 2, revision: 1200, appliedIndex: 1200 })];
+  assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11, restarted[0])]), [100, 10, 1.5]);
+  assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11, restarted[0]), sampleAt(12, restarted[1])]), [100, 20, 1.5]);
+});
+
+test('nothing is computed across a gap', () => {
+  assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11), sampleAt(60)]), [null, null, null]);
+});
+
+function clusterOf(voters: number, reachable: number, state: Health['state']): Overview {
+  const health = { state, voters, reachable, quorum: Math.floor(voters / 2) + 1 };
+  const leaderships = [{ leaderId: 'b', fromAgoMs: 3 * 3_600_000 }];
+  return {
+    health,
+    selfId: 'b',
+    leaderId: 'b',
+    members: [{ id: 'b', name: 'node2' }],
+    leaderships,
+  } as unknown as Overview;
+}
+
+test('the sentence says how many members may fail', () => {
+  const ends = (
+    [
+      [3, 3, 'healthy'],
+      [5, 5, 'healthy'],
+      [2, 2, 'healthy'],
+      [3, 2, 'degraded'],
+      [1, 1, 'healthy'],
+    ] as const
+  ).map(([voters, reachable, state]) =>
+    healthSentence(clusterOf(voters, reachable, state)).replace('node2 has led for 3\u00a0h', ''),
+  );
+  assert.deepEqual(ends, [
+    ', and one member may fail.',
+    ', and two members may fail.',
+    ', and no member may fail.',
+    ', but no further member may fail.',
+    '. It is the only voter, so the cluster stops when it does.',
+  ]);
+});
+
+test('removing a running member from a degraded cluster warns of the lost quorum', () => {
+  const degraded = clusterOf(3, 2, 'degraded');
+  assert.match(quorumAfter(degraded, { contact: 'answering' } as MemberView, -1), /too few of them can be reached/);
+  assert.match(
+    quorumAfter(degraded, { contact: 'unreachable' } as MemberView, -1),
+    /2 voters with a quorum of 2, and no member may fail/,
+  );
+});
