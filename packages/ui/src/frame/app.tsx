@@ -21,6 +21,7 @@ import { Login } from './login.js';
 import { closeOverlay, overlay } from './overlay.js';
 import { type PageEntry, pages } from './pages.js';
 import { Palette } from './palette.js';
+import { SampleOffer } from './sample.js';
 import { Help, pressShortcut } from './shortcuts.js';
 import { Sidebar } from './sidebar.js';
 import { Disconnected, TopBar } from './top-bar.js';
@@ -40,6 +41,11 @@ function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
       {error ? <ErrorState error={error} onRetry={() => location.reload()} /> : <Loading />}
     </Page>
   );
+}
+
+function Stream(): null {
+  useOverviewStream();
+  return null;
 }
 
 function Frame(): VNode {
@@ -71,7 +77,9 @@ function Frame(): VNode {
       <div class="sheet">
         <TopBar page={entry} />
         <main>
+          <Stream />
           <Disconnected />
+          <SampleOffer />
           {entry ? (
             <OpenPage key={entry.name} entry={entry} />
           ) : (

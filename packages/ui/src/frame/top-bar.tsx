@@ -1,11 +1,14 @@
 /** The bar above every page: where the user is, the way to the palette, and the state of the connection. */
+import { computed } from '@preact/signals';
 import { Fragment, type VNode } from 'preact';
 import { now } from '../common/clock.js';
 import { connection, resume } from '../common/connection.js';
 import { formatAge } from '../common/format.js';
+import { HEALTH_WORDS, overview } from '../common/overview.js';
 import { href } from '../common/route.js';
 import { session } from '../common/session.js';
-import { Button, type Crumb, crumbs, Icon, Pill, Status, type Tone } from '../kit/index.js';
+import { visibleText } from '../common/text.js';
+import { Button, type Crumb, crumbs, Icon, KeyText, Pill, Status, type Tone } from '../kit/index.js';
 import type { NameColor } from '../protocol/session.js';
 import { overlay } from './overlay.js';
 import type { PageEntry } from './pages.js';
@@ -19,12 +22,17 @@ const TONES: Readonly<Record<NameColor, Tone>> = {
   purple: 'past',
 };
 
+/** The name of the member that serves the page. */
+const member = computed(
+  () => overview.value?.members.find(({ id }) => id === overview.value?.selfId)?.name ?? location.host,
+);
+
 function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
   const steps: readonly Crumb[] = [...(page ? [{ label: page.title, href: href(page.name) }] : []), ...crumbs.value];
   return (
     <nav class="path" aria-label="Path">
       <span class="path-member" title="The member that serves this page">
-        {location.host}
+        <KeyText value={member.value} />
       </span>
       {steps.map(({ label, href: address }, at) => (
         <Fragment key={at}>
@@ -37,7 +45,14 @@ function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
 }
 
 function State(): VNode {
-  return connection.value.isUp ? <Status tone="ok">Connected</Status> : <Status tone="bad">Disconnected</Status>;
+  const health = overview.value?.health;
+  if (!connection.value.isUp) return <Status tone="bad">Disconnected</Status>;
+  if (health === undefined) return <Status>Connecting</Status>;
+  return (
+    <a class="health" href={href('overview')}>
+      <Status tone={health.level}>{HEALTH_WORDS[health.state]}</Status>
+    </a>
+  );
 }
 
 export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNode {
@@ -78,10 +93,10 @@ export function Disconnected(): VNode | null {
   const state = connection.value;
   if (state.isUp) return null;
   return (
-    <div class="disconnected warn">
+    <div class="strip warn">
       <Icon name="alert" />
       <p class="grow">
-        <strong role="alert">{location.host} cannot be reached.</strong> What you see is{' '}
+        <strong role="alert">{visibleText(member.value)} cannot be reached.</strong> What you see is{' '}
         {formatAge(now.value - state.lastHeardAt)} old. The page keeps trying.
       </p>
       <Button small onClick={resume}>
