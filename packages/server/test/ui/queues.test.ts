@@ -78,10 +78,10 @@ test('a long queue is listed by id, also where few of its jobs wait', async (t) 
 test('a list has only the beginning of large values, and ends early', async (t) => {
   const { store, page } = await runPage(t);
   const value = 'x'.repeat(2 ** 20);
-  for (const id of idsTo(10)) await store.queue('q').add(value, { id });
+  for (const id of idsTo(5)) await store.queue('q').add(value, { id });
   const { rows, next } = await page.call('jobs', { queue: 'q', state: 'waiting' });
-  assert.deepEqual([rows.length, rows[0].json.length, rows[0].bytes], [8, 160, value.length + 2]);
-  assert.equal((await page.call('jobs', { queue: 'q', state: 'waiting', after: next })).rows[0].id, '00008');
+  assert.deepEqual([rows.length, rows[0].json.length, rows[0].bytes], [4, 160, value.length + 2]);
+  assert.equal((await page.call('jobs', { queue: 'q', state: 'waiting', after: next })).rows[0].id, '00004');
   assert.equal((await page.call('job', { queue: 'q', id: '00000' })).job.json, `"${value}"`);
 });
 

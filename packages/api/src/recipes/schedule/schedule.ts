@@ -87,14 +87,14 @@ export class Schedule {
     if ((settings ?? state.last ?? holder) === undefined) return undefined;
     const begun = state.begun && startedOf(state.begun);
     const nowMs = this.#store.clock.dateMs();
-    const planned = paused ? undefined : settings;
     const isDeserted = processes.length === 0 && holder === undefined;
     const sinceMs = Math.max(state.lastMs || 0, begun?.plannedAt ?? 0, settings?.startedAt ?? 0);
-    const dueAt = planned && isDeserted ? await timeAfter(planned, sinceMs) : undefined;
+    const dates = isDeserted ? [nowMs, sinceMs] : [nowMs];
+    const [nextAt, dueAt] = settings === undefined || paused ? [] : await timesAfter(settings, dates);
     const optional = {
       pattern: settings?.pattern,
       timeZone: settings?.timeZone,
-      nextAt: planned && (await timeAfter(planned, nowMs)),
+      nextAt,
       missedAt: dueAt !== undefined && dueAt < nowMs ? dueAt : undefined,
       triggeredAt,
       running: holder && ((state.isBegunHeld ? begun : undefined) ?? { process: textOf(holder.value) }),
@@ -152,12 +152,17 @@ export class Schedule {
   }
 }
 
-async function timeAfter({ pattern, timeZone }: ScheduleProcess, dateMs: number): Promise<number | undefined> {
+/** Returns the pattern's first time after each date. */
+async function timesAfter(
+  { pattern, timeZone }: ScheduleProcess,
+  datesMs: readonly number[],
+): Promise<(number | undefined)[]> {
   const { timesOf } = await import('../times.js');
   try {
-    return timesOf(pattern, timeZone).nextRun(new Date(dateMs))?.getTime();
+    const times = timesOf(pattern, timeZone);
+    return datesMs.map((dateMs) => times.nextRun(new Date(dateMs))?.getTime());
   } catch {
     // The pattern has no further time, or this runtime lacks the time zone.
-    return undefined;
+    return [];
   }
 }

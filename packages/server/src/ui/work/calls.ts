@@ -68,11 +68,9 @@ export const WORK_CALLS: Table<WorkCalls> = {
   ),
 
   locks: read(NAMES, listLocks, { isSlow: true }),
-  lock: read(
-    { name: bytesArgument },
-    async (given, context) => ({ lock: await showLock(given.name.toString('latin1'), context) }),
-    { isSlow: true },
-  ),
+  lock: read({ name: bytesArgument }, async (given, context) => ({
+    lock: await showLock(given.name.toString('latin1'), context),
+  })),
 
   leases: read(NAMES, listLeases, { isSlow: true }),
   lease: read({ id: leaseId }, ({ id }, context) => ({ lease: showLease(id, context) })),

@@ -8,8 +8,8 @@ import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protoco
 import { jsonKey } from '../common/bytes.js';
 import type { CallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
-import { inSlices } from './lease-walk.js';
 import { keyOf, matcherOf, PAGE_ROWS } from './pages.js';
+import { inSlices } from './slices.js';
 
 /** Number of keys that are named for one lease. */
 const KEYS_MAX = 100;

@@ -5,12 +5,14 @@
 import { participantIn } from '@quorate/api/recipes/participant';
 import type { Key, KeyValue, LeaseId } from '@quorate/store';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { Interval } from '@quorate/store/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { Lock, NamesRequest, Paged, Place } from '@quorate/ui/protocol/work';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 import type { CallContext } from '../common/call.js';
-import { inSlices } from './lease-walk.js';
 import { timesOf } from './leases.js';
 import { keyOf, matcherOf, mayRead, PAGE_ROWS } from './pages.js';
+import { inSlices } from './slices.js';
 
 /** Number of places that are shown of one lock. */
 const PLACES_MAX = 100;
@@ -18,6 +20,14 @@ const PLACES_MAX = 100;
 const NAME_BYTES_MAX = 1024;
 /** Matches the names whose keys look like places, and which the pages of queues and schedules show. */
 const OF_RECIPES = /\/\.queue\/workers$|^quorate\/schedules\//;
+
+function placesOf(name: Key): Interval {
+  return { from: `${name}/0`, end: `${name}/g` };
+}
+
+function endingOf(lease: LeaseId): string {
+  return `/${lease.toString(16)}`;
+}
 
 /** The first places of a lock, and their number. */
 class Line {
@@ -47,7 +57,7 @@ function* walk(
   const { leases } = view.keyspace;
   const look = (key: Key, name: Key, lease: LeaseId): void => {
     // A visitor who could read only some of the places would see the wrong holder.
-    if (OF_RECIPES.test(name) || !mayRead(context, { from: `${name}/0`, end: `${name}/g` })) return;
+    if (OF_RECIPES.test(name) || !mayRead(context, placesOf(name))) return;
     const found = context.door.store().get(key);
     if (found?.lease === lease) visit(name, found);
     view.work += 8;
@@ -55,7 +65,7 @@ function* walk(
   for (const { lease, ttlMs } of leases.freeze()) {
     if (view.spend(1)) yield;
     if (ttlMs !== undefined || lease < 0n) continue;
-    const ending = `/${lease.toString(16)}`;
+    const ending = endingOf(lease);
     for (const key of leases.keysNow(lease)) {
       const name = key.endsWith(ending) ? key.slice(0, -ending.length) : undefined;
       if (name !== undefined && isWanted(name)) look(key, name, lease);
@@ -109,15 +119,17 @@ export function listLocks({ filter = '', after }: NamesRequest, context: CallCon
   });
 }
 
-export function showLock(name: Key, context: CallContext): Promise<Lock | undefined> {
-  return inSlices(context, function* (view) {
+/** Reads the keys below the name, which is cheaper than a walk over all leases, and shows the line at one revision. */
+export async function showLock(name: Key, context: CallContext): Promise<Lock | undefined> {
+  if (!mayRead(context, placesOf(name))) return undefined;
+  return await inSlices(context, function* (view) {
     const line = new Line(PLACES_MAX);
-    yield* walk(
-      view,
-      context,
-      (other) => other === name,
-      (_, place) => line.add(place),
-    );
+    for (const keys = view.walk(view.shown([placesOf(name)]), view.revision); keys.head !== NO_VERSION; keys.next()) {
+      const version = view.headAt(keys.head, view.revision) ?? NO_VERSION;
+      const found = version === NO_VERSION ? undefined : view.keyValue(version);
+      if (found !== undefined && found.lease > 0n && found.key === name + endingOf(found.lease)) line.add(found);
+      if (view.spend(4)) yield;
+    }
     return lockOf(name, line, context);
   });
 }

@@ -21,7 +21,7 @@ const SAMPLE_JOBS = 500;
 /** Most windows of SORTED_MAX jobs that one call looks through for a page of waiting jobs. */
 const WINDOWS_MAX = 10;
 /** Bytes of values after which a page of jobs ends early. */
-const PAGE_BYTES = 8 * 1024 * 1024;
+const PAGE_BYTES = 4 * 1024 * 1024;
 /** Number of characters of a value that a list has. */
 const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;

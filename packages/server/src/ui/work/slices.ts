@@ -1,4 +1,4 @@
-/** Walks over all leases, in slices, so that other requests run in between. */
+/** Runs a walk over leases or keys in slices, so that other requests run in between. */
 import { slicedWork } from '@quorate/replica/member/sliced-work';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
 import type { CallContext } from '../common/call.js';
