@@ -85,6 +85,20 @@ test('a list has only the beginning of large values, and ends early', async (t) 
   assert.equal((await page.call('job', { queue: 'q', id: '00000' })).job.json, `"${value}"`);
 });
 
+test('keys that no recipe has written disturb no list', async (t) => {
+  const { store, page } = await runPage(t);
+  await store.kv.put('q/failed/deep', `{"failures":1,"error":{},"value":${'['.repeat(1e5)}${']'.repeat(1e5)}}`);
+  for (let byte = 0; byte < 40; byte += 1)
+    await store.kv.put(Buffer.from([...Buffer.from('q/failed/'), 0xff, 0x80 + byte]), '');
+  const [job, other] = (await page.call('jobs', { queue: 'q', state: 'failed' })).rows;
+  assert.deepEqual([job.id, job.error, other], ['deep', undefined, undefined]);
+  let after: string | undefined;
+  let calls = 0;
+  do ({ next: after } = await page.call('jobs/change-failed', { queue: 'q', change: 'remove', after }));
+  while (after !== undefined && ++calls < 10);
+  assert.deepEqual([after, await store.kv.get('q/failed/deep')], [undefined, undefined]);
+});
+
 test('all failed jobs are retried once, in several calls', async (t) => {
   const { store, page } = await runPage(t);
   await putAll(store, 'q/failed/', idsTo(600), { value: 0, failures: 5, error: 'no' });

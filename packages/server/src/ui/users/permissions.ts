@@ -24,7 +24,9 @@ function listOf(all: readonly Access[], shownMax: number): Permissions {
   return { first: all.slice(0, shownMax).map(permissionOf), count: all.length };
 }
 
-const byStart = (one: Access, other: Access): number => Number(one.from > other.from) - Number(one.from < other.from);
+function byStart(one: Access, other: Access): number {
+  return Number(one.from > other.from) - Number(one.from < other.from);
+}
 
 /** Returns the permissions as they were granted. */
 export function granted(permissions: readonly Granted[], shownMax: number): Permissions {

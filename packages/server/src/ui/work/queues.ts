@@ -65,22 +65,33 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: CallConte
   };
 }
 
-const number = (field: unknown): number | undefined => (typeof field === 'number' ? field : undefined);
+function numberOf(field: unknown): number | undefined {
+  return typeof field === 'number' ? field : undefined;
+}
+
+function jsonOf(value: unknown): string {
+  try {
+    return JSON.stringify(value);
+  } catch {
+    // JSON.parse() takes any depth, but JSON.stringify() runs out of stack.
+    return '"(a value that is nested too deeply to be shown)"';
+  }
+}
 
 /** Any client can write a job's key, so each field may have any type. */
 function jobOf({ id, state, value, ...stored }: QueuedJob<unknown>): Job {
-  const json = JSON.stringify(value);
+  const json = jsonOf(value);
   return {
     id,
     state,
     json,
     bytes: Buffer.byteLength(json),
-    priority: number(stored.priority) ?? 0,
+    priority: numberOf(stored.priority) ?? 0,
     failures: stored.failures,
-    attempts: number(stored.attempts),
+    attempts: numberOf(stored.attempts),
     error: typeof stored.error === 'string' ? stored.error.slice(0, 1_000) : undefined,
-    addedAt: number(stored.addedAt),
-    failedAt: number(stored.failedAt),
+    addedAt: numberOf(stored.addedAt),
+    failedAt: numberOf(stored.failedAt),
     dueAt: stored.dueAt,
     process: stored.process?.slice(0, 1_000),
   };

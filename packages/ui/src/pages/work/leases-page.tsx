@@ -25,6 +25,21 @@ import type { JsonBytes } from '../../protocol/common.js';
 import type { Lease } from '../../protocol/work.js';
 import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
 
+const PURPOSES: readonly (readonly [RegExp, string])[] = [
+  [/\/\.queue\/workers\/[0-9a-f]+$/, 'Worker of a queue'],
+  [/^quorate\/schedules\/.*\/processes\/[0-9a-f]+$/s, 'Process of a schedule'],
+  [/^quorate\/schedules\//, 'Run of a schedule'],
+  [/^quorate\/once\//, 'Ids of writes'],
+  [/^quorate\/limits\//, 'Rate limit'],
+];
+
+/** Tells from the first key what a lease is for. */
+function purposeOf({ id, keys, isOfKey }: Lease): string | undefined {
+  const key = keys[0]?.text ?? '';
+  const known = PURPOSES.find(([pattern]) => pattern.test(key))?.[1];
+  return known ?? (isOfKey ? 'Key that expires' : key.endsWith(`/${id}`) ? 'Lock or election' : undefined);
+}
+
 function FirstKey({ lease: { keys, keyCount } }: { readonly lease: Lease }): VNode {
   if (keys[0] === undefined) return <span class="muted">No keys</span>;
   return (
@@ -44,7 +59,8 @@ function columnsOf(leases: readonly Lease[], loadedAt: number): readonly Column<
   };
   return [
     { title: 'Keys', cell: (lease) => <FirstKey lease={lease} /> },
-    { title: 'Lease', width: 160, needs: 'medium', cell: ({ id }) => <span class="mono muted">{id}</span> },
+    { title: 'Purpose', width: 164, needs: 'medium', cell: purposeOf },
+    { title: 'Lease', width: 160, needs: 'wide', cell: ({ id }) => <span class="mono muted">{id}</span> },
     ...(leases.some((lease) => lease.user !== undefined) ? [user] : []),
     { title: 'Time to live', kind: 'number', width: 108, needs: 'wide', cell: ({ ttlMs }) => formatAge(ttlMs) },
     { title: 'Ends in', width: 140, cell: (lease) => <Countdown lease={lease} loadedAt={loadedAt} /> },
@@ -121,7 +137,7 @@ function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: 
                 facts={{
                   'Ends in': <Countdown lease={lease} loadedAt={found.loadedAt} />,
                   'Time to live': formatAge(lease.ttlMs),
-                  Origin: lease.isOfKey ? 'A put with a time to live' : 'A grant; it lasts while its process renews it',
+                  Purpose: purposeOf(lease),
                   User: lease.user !== undefined && <KeyText value={lease.user} />,
                 }}
               />
@@ -152,7 +168,7 @@ export function LeasesPage(): VNode {
   return (
     <Page
       title="Leases"
-      summary={total ? formatCount(total, 'lease') : undefined}
+      summary={total ? formatNumber(total) : undefined}
       actions={<Filter label="Filter by key or id" />}
       panel={id && <LeasePanel key={id} id={id} onChange={leases.reload} />}
     >

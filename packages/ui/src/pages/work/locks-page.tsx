@@ -18,7 +18,7 @@ import {
   Time,
 } from '../../kit/index.js';
 import type { Lock, Place } from '../../protocol/work.js';
-import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
 
 const KINDS: Readonly<Record<Lock['kind'], { readonly word: string; readonly holders: string }>> = {
   lock: { word: 'Lock', holders: 'Holder' },
@@ -154,7 +154,7 @@ function LockPanel({ name }: { readonly name: string }): VNode {
 export function LocksPage(): VNode {
   const { lock } = route.value.params;
   const locks = useCall('locks', namesRequest(), LIVE_LIST);
-  const total = locks.data?.total;
+  const summary = summaryOf(locks.data, { 'with waiters': (row) => row.length > holdersOf(row) });
   const samples = {
     TypeScript: program("await store.lock('deploy', () => new Promise((done) => setTimeout(done, 60_000)));"),
     etcdctl: `etcdctl --endpoints ${endpoint()} lock deploy`,
@@ -167,7 +167,7 @@ export function LocksPage(): VNode {
   return (
     <Page
       title="Locks and elections"
-      summary={total ? `${formatNumber(total)} in use` : undefined}
+      summary={summary}
       actions={<Filter label="Filter locks" />}
       panel={lock && <LockPanel key={lock} name={lock} />}
     >

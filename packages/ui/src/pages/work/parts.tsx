@@ -46,6 +46,16 @@ export function pagerOf({ rows, next, total }: Paged<unknown>, note?: string): V
   );
 }
 
+/** Counts the rows that need attention. A list of several pages gets no summary, which would hide the problems of its other pages. */
+export function summaryOf<Row>(
+  page: Paged<Row> | undefined,
+  problems: Readonly<Record<string, (row: Row) => boolean>>,
+): string | undefined {
+  if (page === undefined || page.rows.length !== page.total) return undefined;
+  const counts = Object.entries(problems).map(([words, has]) => ({ words, count: page.rows.filter(has).length }));
+  return counts.flatMap(({ words, count }) => (count === 0 ? [] : `${count} ${words}`)).join(' · ');
+}
+
 /** Returns what a list without rows shows. `whole` applies if no filter and no paging hides a row. */
 export function emptyOf(things: string, whole: ComponentChildren): ComponentChildren {
   const { filter, after } = route.value.params;

@@ -15,7 +15,7 @@ export const WORDS: Readonly<Record<JobState, string>> = {
 };
 export const TONES: Readonly<Record<JobState, Tone>> = {
   failed: 'bad',
-  waiting: 'warn',
+  waiting: 'neutral',
   running: 'accent',
   delayed: 'neutral',
 };

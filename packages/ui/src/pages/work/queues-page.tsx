@@ -1,12 +1,12 @@
 /** The list of queues. With a name in the address, the page shows that queue instead. */
 import type { VNode } from 'preact';
-import { formatCount, formatNumber } from '../../common/format.js';
+import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { go, route } from '../../common/route.js';
 import { type Column, Flash, KeyText, Loaded, Meter, NothingYet, Page, Table } from '../../kit/index.js';
 import type { JobState, QueueRow } from '../../protocol/work.js';
-import { emptyOf, Filter, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
-import { OldestAge, QueueState, STATES, TONES, WORDS } from './queue-state.js';
+import { emptyOf, Filter, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
+import { isDeserted, OldestAge, QueueState, STATES, TONES, WORDS } from './queue-state.js';
 import { QueueView } from './queue-view.js';
 
 function Count({ value, isBad }: { readonly value: number; readonly isBad?: boolean }): VNode {
@@ -23,7 +23,13 @@ function lengthOf(queue: QueueRow): number {
 
 function Bar({ queue, max }: { readonly queue: QueueRow; readonly max: number }): VNode {
   const label = STATES.map((state) => `${formatNumber(queue[state])} ${state}`).join(', ');
-  return <Meter label={label} max={max} parts={STATES.map((state) => ({ value: queue[state], tone: TONES[state] }))} />;
+  return (
+    <Meter
+      label={label}
+      max={max}
+      parts={STATES.map((state) => ({ value: queue[state], tone: state === 'delayed' ? 'faint' : TONES[state] }))}
+    />
+  );
 }
 
 function countColumn(state: JobState): Column<QueueRow> {
@@ -40,10 +46,10 @@ function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
   const max = Math.max(0, ...queues.map(lengthOf));
   return [
     { title: 'Queue', cell: ({ name }) => <KeyText value={name} /> },
-    { title: 'State', width: 108, cell: (queue) => <QueueState queue={queue} /> },
+    { title: 'State', width: 104, cell: (queue) => <QueueState queue={queue} /> },
     { title: 'Jobs', width: 160, needs: 'wide', cell: (queue) => <Bar queue={queue} max={max} /> },
-    { ...countColumn('failed'), width: 76 },
-    { ...countColumn('waiting'), needs: 'medium' },
+    { ...countColumn('failed'), needs: 'medium' },
+    countColumn('waiting'),
     { ...countColumn('running'), needs: 'medium' },
     { ...countColumn('delayed'), needs: 'wide' },
     {
@@ -59,7 +65,11 @@ function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
 
 function QueueList(): VNode {
   const queues = useCall('queues', namesRequest(), LIVE_LIST);
-  const total = queues.data?.total;
+  const summary = summaryOf(queues.data, {
+    'with failed jobs': ({ failed }) => failed > 0,
+    'without workers': isDeserted,
+    paused: ({ paused }) => paused,
+  });
   const code = program(
     "await store.queue('emails').add({ to: 'anna@example.com' });",
     "await store.queue('emails').work((job) => console.log(job.value));",
@@ -70,11 +80,7 @@ function QueueList(): VNode {
     </NothingYet>
   );
   return (
-    <Page
-      title="Queues"
-      summary={total ? formatCount(total, 'queue') : undefined}
-      actions={<Filter label="Filter queues" />}
-    >
+    <Page title="Queues" summary={summary} actions={<Filter label="Filter queues" />}>
       <Loaded resource={queues}>
         {(page) => (
           <Table

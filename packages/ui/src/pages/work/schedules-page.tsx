@@ -26,7 +26,7 @@ import {
   toast,
 } from '../../kit/index.js';
 import type { Run, Schedule } from '../../protocol/work.js';
-import { ErrorText, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program } from './parts.js';
+import { ErrorText, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
 import { wordsOf } from './pattern.js';
 
 /** Number of runs that a schedule records. */
@@ -230,7 +230,11 @@ function SchedulePanel({ name, onChange }: { readonly name: string; readonly onC
 export function SchedulesPage(): VNode {
   const { name } = route.value.params;
   const schedules = useCall('schedules', namesRequest(), LIVE_LIST);
-  const total = schedules.data?.total;
+  const summary = summaryOf(schedules.data, {
+    overdue: ({ missedAt }) => missedAt !== undefined,
+    'failed at the last run': ({ runs }) => runs[0]?.error !== undefined,
+    paused: ({ paused }) => paused,
+  });
   const code = program("await store.schedule('report', '0 3 * * *', () => console.log('03:00'));");
   const nothing = (
     <NothingYet icon="schedule" title="No schedules yet" samples={{ TypeScript: code }}>
@@ -240,7 +244,7 @@ export function SchedulesPage(): VNode {
   return (
     <Page
       title="Schedules"
-      summary={total ? formatCount(total, 'schedule') : undefined}
+      summary={summary}
       actions={<Filter label="Filter schedules" />}
       panel={name && <SchedulePanel key={name} name={name} onChange={schedules.reload} />}
     >

@@ -1,0 +1,34 @@
+/** Tests the page of users and roles in a browser. */
+import assert from 'node:assert/strict';
+import { browserTest, checkAccessibility } from './harness.js';
+
+browserTest(
+  'the page says that users are off, and how to turn them on',
+  async ({ open }) => {
+    const page = await open('users');
+    await page.getByText('Users are off').waitFor();
+    await page.getByText('quorate auth enable').waitFor();
+  },
+  ['plain'],
+);
+
+browserTest(
+  'root asks what a user may do, and that user sees no other user',
+  async ({ site, open }) => {
+    const name = '<b>asked</b>';
+    await site.addUser(name, { 'asked/': 'read' });
+    const page = await open('users?filter=asked');
+    await page.getByRole('cell', { name: 'Read prefix asked/' }).click();
+    await page.getByLabel('Key', { exact: true }).fill('asked/1');
+    await page.getByText(`The role ${name} allows it.`).waitFor();
+    await checkAccessibility(page);
+    await page.getByLabel('Action', { exact: true }).selectOption('Write a key');
+    await page.getByText('The user’s roles do not cover this.').waitFor();
+    assert.equal(await page.locator('.page b').count(), 0);
+
+    const own = await open('users', { user: name });
+    await own.getByText('you see only yourself').waitFor();
+    assert.deepEqual(await own.locator('tbody td:first-child').allInnerTexts(), [name]);
+  },
+  ['secure'],
+);

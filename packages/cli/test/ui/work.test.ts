@@ -1,0 +1,169 @@
+/** Tests the pages of queues, schedules, locks and leases in a browser. */
+import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
+import { waitUntil } from '@quorate/testkit';
+import { browserTest, checkAccessibility, type Page } from './harness.js';
+
+/** The harness fails a test whose page loads this image. */
+const HTML = '<img src="http://localhost:1/x"><b>bold</b>';
+const ttlMs = 600_000;
+
+/** Returns a signal that ends the test's workers and locks. */
+function signalOf(t: TestContext): AbortSignal {
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  return stopping.signal;
+}
+
+function press(page: Page, name: string): Promise<void> {
+  return page.getByRole('button', { name, exact: true }).click();
+}
+
+async function assertNoMarkup(page: Page): Promise<void> {
+  assert.equal(await page.locator('.page img, .page b').count(), 0);
+}
+
+browserTest('a failed job is retried, and a worker finishes it', async ({ t, store, open, mode }) => {
+  const name = `retried/${HTML}`;
+  const queue = store.queue<string>(name, { attempts: 1 });
+  const done: string[] = [];
+  let isBroken = true;
+  const handler = ({ id }: { readonly id: string }): void => {
+    if (isBroken) throw new Error(`broken ${HTML}`);
+    done.push(id);
+  };
+  void queue.work(handler, { ttlMs, signal: signalOf(t), onFailure: () => {} });
+  for (const id of [HTML, 'second', 'third']) await queue.add(`value ${HTML}`, { id });
+  await waitUntil(async () => (await queue.counts()).failed === 3, 'the jobs fail');
+  isBroken = false;
+
+  const page = await open('queues?filter=retried/');
+  await page.getByRole('cell', { name: 'Ready' }).click();
+  await page.getByRole('tab', { name: 'Failed 3', selected: true }).waitFor();
+  await page.getByRole('table', { name: 'Failed jobs' }).getByRole('row').nth(1).press('Enter');
+  await page.getByLabel('Details').getByText(`broken ${HTML}`).waitFor();
+  await page
+    .getByLabel('Details')
+    .getByText(JSON.stringify(`value ${HTML}`))
+    .waitFor();
+  await assertNoMarkup(page);
+  if (mode === 'plain') await checkAccessibility(page);
+  await press(page, 'Retry');
+  await waitUntil(() => done.length === 1, 'the worker finishes the job');
+  assert.deepEqual(done, [HTML]);
+  await page.getByRole('tab', { name: 'Failed 2' }).waitFor();
+  await press(page, 'Retry all');
+  await press(page, 'Retry 2 failed jobs');
+  await page.getByText('No failed jobs').waitFor();
+  await waitUntil(() => done.length === 3, 'the worker finishes all jobs');
+
+  await press(page, 'Pause');
+  await page.getByText('This queue is paused.').waitFor();
+  await press(page, 'Add job');
+  await page.getByLabel('Id', { exact: true }).fill('added');
+  await page.getByLabel('Value', { exact: true }).fill('"typed"');
+  await press(page, 'Add the job');
+  await page.getByRole('table', { name: 'Waiting jobs' }).getByText('added', { exact: true }).waitFor();
+  assert.equal((await queue.get('added'))?.value, 'typed');
+  await press(page, 'Remove');
+  await press(page, 'Remove the job');
+  await page.getByText('No waiting jobs').waitFor();
+  await press(page, 'Resume');
+  await waitUntil(async () => !(await queue.counts()).paused, 'the queue is resumed');
+  assert.equal(done.length, 3);
+});
+
+browserTest('a schedule is shown in words, and runs now', async ({ t, store, open, mode }) => {
+  const name = `yearly/${HTML}`;
+  const work = (): never => {
+    throw new Error(`no bank ${HTML}`);
+  };
+  void store.schedule(name, '30 4 29 2 *', work, {
+    ttlMs,
+    timeZone: 'Asia/Tokyo',
+    signal: signalOf(t),
+    onError: () => {},
+  });
+  await waitUntil(async () => (await store.scheduled(name).status()) !== undefined, 'the process takes part');
+  const page = await open('schedules?filter=yearly/');
+  await page.getByText('At 04:30, on day 29 of the month, only in February').click();
+  await page.getByLabel('Details').getByText('Asia/Tokyo').waitFor();
+  await press(page, 'Run now');
+  await page.getByLabel('Details').getByText(`no bank ${HTML}`).waitFor();
+  await page.getByLabel('Details').getByRole('img', { name: '1 run, 1 failed' }).waitFor();
+  await assertNoMarkup(page);
+  if (mode === 'plain') await checkAccessibility(page);
+});
+
+browserTest(
+  'revoking the lease of a leader names its key, and the next candidate leads',
+  async ({ t, store, open, mode }) => {
+    const signal = signalOf(t);
+    const leaders: string[] = [];
+    for (const [ahead, as] of [HTML, 'second'].entries()) {
+      const lead = (held: { readonly signal: AbortSignal }): Promise<unknown> => {
+        leaders.push(as);
+        return new Promise((resolve) => held.signal.addEventListener('abort', resolve));
+      };
+      void store.lead('elected', lead, { as, ttlMs, signal });
+      await waitUntil(async () => (await store.kv.range({ prefix: 'elected/' })).count > ahead, 'the candidate joins');
+    }
+    const page = await open('locks?filter=elected');
+    await page.getByRole('cell', { name: 'Election' }).click();
+    await page.getByRole('list', { name: 'Waiting' }).getByText('second').waitFor();
+    await page.getByRole('list', { name: 'Leader' }).getByText(HTML).waitFor();
+    await assertNoMarkup(page);
+    if (mode === 'plain') await checkAccessibility(page);
+    await page.getByRole('list', { name: 'Leader' }).getByRole('link', { name: 'Lease' }).click();
+    await press(page, 'Revoke');
+    await page
+      .getByRole('dialog')
+      .getByText(/^elected\/[0-9a-f]+$/)
+      .waitFor();
+    if (mode === 'plain') await checkAccessibility(page);
+    await press(page, 'Revoke and delete 1 key');
+    await waitUntil(() => leaders.length === 2, 'the next candidate leads');
+    assert.deepEqual(leaders, [HTML, 'second']);
+  },
+);
+
+browserTest(
+  'a user sees only own queues, locks and leases',
+  async ({ site, store, open }) => {
+    await site.addUser('work-anna', { 'work-anna/': 'readwrite' });
+    const locks = await Promise.all(['work-anna/lock', 'work-bob/lock'].map((name) => store.lock(name, { ttlMs })));
+    for (const name of ['work-anna/queue', 'work-bob/queue']) await store.queue(name).add(0);
+    const page = await open('queues', { user: 'work-anna' });
+    for (const list of ['Queues', 'Locks', 'Leases']) {
+      await page.evaluate(`location.hash = '#/${list.toLowerCase()}'`);
+      const rows = page.getByRole('table', { name: list }).locator('tbody tr');
+      await rows.filter({ hasText: 'work-anna/' }).waitFor();
+      assert.equal(await rows.count(), 1);
+    }
+    await page.evaluate("location.hash = '#/queues?name=work-bob/queue'");
+    await page.getByText('You have no permission to see this').waitFor();
+    await Promise.all(locks.map((lock) => lock.release()));
+  },
+  ['secure'],
+);
+
+browserTest('a read-only page shows a queue, and changes no work', async ({ site, store, open }) => {
+  const queue = 'read-only-queue';
+  await store.queue(queue).add(0, { id: 'j', delayMs: ttlMs });
+  const page = await open(`queues?name=${queue}&job=j`, { readOnly: true });
+  for (const name of ['Run now', 'Remove', 'Pause', 'Add job']) {
+    await page.getByRole('button', { name, exact: true, disabled: true }).waitFor();
+  }
+  const changes = {
+    'queue/change': { name: queue, change: 'pause' },
+    'job/add': { queue, json: '1' },
+    'job/change': { queue, id: 'j', change: 'remove' },
+    'jobs/change-failed': { queue, change: 'retry' },
+    'schedule/change': { name: 's', change: 'trigger' },
+    'lease/revoke': { id: '1', keyCount: 0 },
+  };
+  for (const [name, request] of Object.entries(changes)) {
+    const { body } = await site.call(name, request, { member: site.cluster.member('node3') });
+    assert.equal((body as { error: { code: string } }).error.code, 'read-only', name);
+  }
+});
