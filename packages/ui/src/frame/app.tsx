@@ -51,7 +51,6 @@ function Stream(): null {
 function Frame(): VNode {
   const entry = pages().find(({ name }) => name === route.value.page);
   const environment = session.value?.environment?.name;
-  useOverviewStream();
   useEffect(() => {
     addEventListener('keydown', pressShortcut);
     return () => {

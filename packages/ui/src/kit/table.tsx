@@ -203,7 +203,7 @@ export function Table<Row>(table: TableProps<Row>): VNode {
 export function NewRows({ count, onShow }: { readonly count: number; readonly onShow: () => unknown }): VNode | null {
   if (count === 0) return null;
   return (
-    <Button kind="primary" small icon="up" onClick={onShow}>
+    <Button small icon="up" onClick={onShow}>
       {formatNumber(count)} new
     </Button>
   );
