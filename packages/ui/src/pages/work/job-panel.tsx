@@ -55,6 +55,40 @@ function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker
   return { [state === 'running' ? 'Attempt' : 'Next attempt']: attempt };
 }
 
+function Details(props: {
+  readonly job: Job;
+  readonly workers: readonly Worker[];
+  readonly countdown: VNode | undefined;
+}): VNode {
+  const { job, workers, countdown } = props;
+  return (
+    <>
+      <Facts
+        facts={{
+          State: <Status tone={TONES[job.state]}>{WORDS[job.state]}</Status>,
+          ...attemptsOf(job, workers),
+          Priority: job.priority !== 0 && formatNumber(job.priority),
+          Added: job.addedAt !== undefined && <Time at={job.addedAt} />,
+          'Last failure': job.failedAt !== undefined && <Time at={job.failedAt} />,
+          Due: job.dueAt !== undefined && <Time at={job.dueAt} />,
+          Worker: job.process !== undefined && <KeyText value={job.process} />,
+          Lease: countdown,
+        }}
+      />
+      {job.error !== undefined && (
+        <Section title="Last error">
+          <ErrorText text={job.error} />
+        </Section>
+      )}
+      <Value job={job} />
+    </>
+  );
+}
+
+function close(): void {
+  setParams({ job: undefined });
+}
+
 export function JobPanel(props: {
   readonly queue: string;
   readonly id: string;
@@ -64,7 +98,6 @@ export function JobPanel(props: {
   const { queue, id, workers, onChange } = props;
   const found = useCall('job', { queue, id }, LIVE);
   const state = found.data?.job?.state;
-  const close = (): void => setParams({ job: undefined });
   const apply = async (change: JobChange): Promise<void> => {
     await call('job/change', { queue, id, change });
     toast(DONE[change]);
@@ -110,26 +143,11 @@ export function JobPanel(props: {
           job === undefined ? (
             <AllDone title="This job is not in the queue">A job leaves the queue when it is done or removed.</AllDone>
           ) : (
-            <>
-              <Facts
-                facts={{
-                  State: <Status tone={TONES[job.state]}>{WORDS[job.state]}</Status>,
-                  ...attemptsOf(job, workers),
-                  Priority: job.priority !== 0 && formatNumber(job.priority),
-                  Added: job.addedAt !== undefined && <Time at={job.addedAt} />,
-                  'Last failure': job.failedAt !== undefined && <Time at={job.failedAt} />,
-                  Due: job.dueAt !== undefined && <Time at={job.dueAt} />,
-                  Worker: job.process !== undefined && <KeyText value={job.process} />,
-                  Lease: lease && <Countdown lease={lease} loadedAt={found.loadedAt} />,
-                }}
-              />
-              {job.error !== undefined && (
-                <Section title="Last error">
-                  <ErrorText text={job.error} />
-                </Section>
-              )}
-              <Value job={job} />
-            </>
+            <Details
+              job={job}
+              workers={workers}
+              countdown={lease && <Countdown lease={lease} loadedAt={found.loadedAt} />}
+            />
           )
         }
       </Loaded>

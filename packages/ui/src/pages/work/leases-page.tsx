@@ -88,10 +88,13 @@ function Keys({ lease: { keys, keyCount }, hasLinks }: { readonly lease: Lease; 
   );
 }
 
+function close(): void {
+  setParams({ id: undefined });
+}
+
 function LeasePanel({ id, onChange }: { readonly id: string; readonly onChange: () => Promise<void> }): VNode {
   const found = useCall('lease', { id }, LIVE);
   const shown = found.data?.lease;
-  const close = (): void => setParams({ id: undefined });
   const revoke = async (lease: Lease): Promise<void> => {
     const { keyCount } = lease;
     const keys = formatCount(keyCount, 'key');

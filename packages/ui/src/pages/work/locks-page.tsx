@@ -45,27 +45,32 @@ function Who({ place: { process, lease } }: { readonly place: Place }): VNode {
   );
 }
 
-function columnsOf(loadedAt: number): readonly Column<Lock>[] {
-  const holder = (lock: Lock): VNode | undefined =>
+function holderCell(lock: Lock): VNode | undefined {
+  return (
     lock.places[0] && (
       <span class="work-line">
         <Who place={lock.places[0]} />
         {holdersOf(lock) > 1 && <span class="muted">and {formatNumber(holdersOf(lock) - 1)} more</span>}
       </span>
-    );
-  const waiting = (lock: Lock): VNode => {
-    const count = lock.length - holdersOf(lock);
-    return (
-      <Flash value={count}>
-        <span class={count === 0 ? 'muted' : undefined}>{formatNumber(count)}</span>
-      </Flash>
-    );
-  };
+    )
+  );
+}
+
+function waitingCell(lock: Lock): VNode {
+  const count = lock.length - holdersOf(lock);
+  return (
+    <Flash value={count}>
+      <span class={count === 0 ? 'muted' : undefined}>{formatNumber(count)}</span>
+    </Flash>
+  );
+}
+
+function columnsOf(loadedAt: number): readonly Column<Lock>[] {
   return [
     { title: 'Name', cell: ({ name }) => <KeyText value={name} /> },
     { title: 'Kind', width: 140, needs: 'medium', cell: kindOf },
-    { title: 'Held by', cell: holder },
-    { title: 'Waiting', kind: 'number', width: 84, needs: 'medium', cell: waiting },
+    { title: 'Held by', cell: holderCell },
+    { title: 'Waiting', kind: 'number', width: 84, needs: 'medium', cell: waitingCell },
     {
       title: 'Holder’s lease',
       width: 180,

@@ -20,10 +20,12 @@ export function namesRequest(): NamesRequest {
   return { filter, after };
 }
 
+function setFilter(filter: string): void {
+  setParams({ filter: filter || undefined, after: undefined }, { replace: true });
+}
+
 export function Filter({ label }: { readonly label: string }): VNode {
-  const change = (filter: string): void =>
-    setParams({ filter: filter || undefined, after: undefined }, { replace: true });
-  return <SearchInput label={label} value={route.value.params.filter ?? ''} onInput={change} />;
+  return <SearchInput label={label} value={route.value.params.filter ?? ''} onInput={setFilter} />;
 }
 
 /** Returns the footer of a table that has several pages. */
@@ -60,8 +62,12 @@ export function summaryOf<Row>(
 export function emptyOf(things: string, whole: ComponentChildren): ComponentChildren {
   const { filter, after } = route.value.params;
   if (filter === undefined && after === undefined) return whole;
-  const clear = (): void => setParams({ filter: undefined, after: undefined });
-  return <NothingFound title={after === undefined ? `No ${things} match` : `No further ${things}`} onClear={clear} />;
+  return (
+    <NothingFound
+      title={after === undefined ? `No ${things} match` : `No further ${things}`}
+      onClear={() => setFilter('')}
+    />
+  );
 }
 
 /** Returns a program that connects to this cluster, and then runs `lines`. */

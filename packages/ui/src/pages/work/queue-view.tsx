@@ -105,6 +105,38 @@ function samplesOf(name: string, state: JobState): Record<string, string> {
   };
 }
 
+function StateTabs({ counts, state }: { readonly counts: QueueRow; readonly state: JobState }): VNode {
+  return (
+    <Tabs
+      label="State of the jobs"
+      options={STATES.map((value) => ({
+        value,
+        label: WORDS[value],
+        count: counts[value],
+        tone: value === 'failed' && counts.failed > 0 ? 'bad' : undefined,
+      }))}
+      value={state}
+      onChange={(value) => setParams({ state: value, after: undefined })}
+    />
+  );
+}
+
+function Workers({ workers, count }: { readonly workers: readonly Worker[]; readonly count: number }): VNode {
+  return (
+    <Section
+      title="Workers"
+      summary={count > workers.length && `the first ${workers.length} of ${formatNumber(count)}`}
+    >
+      <Table
+        label="Workers"
+        columns={workerColumns()}
+        rows={workers}
+        rowKey={(worker) => String(workers.indexOf(worker))}
+      />
+    </Section>
+  );
+}
+
 export function QueueView({ name }: { readonly name: string }): VNode {
   const { params } = route.value;
   const [isAdding, setAdding] = useState(false);
@@ -154,37 +186,13 @@ export function QueueView({ name }: { readonly name: string }): VNode {
           state && (
             <>
               <Problems queue={counts} />
-              <Tabs
-                label="State of the jobs"
-                options={STATES.map((value) => ({
-                  value,
-                  label: WORDS[value],
-                  count: counts[value],
-                  tone: value === 'failed' && counts.failed > 0 ? 'bad' : undefined,
-                }))}
-                value={state}
-                onChange={(value) => setParams({ state: value, after: undefined })}
-              />
+              <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
                 <FindJob />
                 {state === 'failed' && <FailedActions queue={name} count={counts.failed} onChange={reload} />}
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
-              {workers.length > 0 && (
-                <Section
-                  title="Workers"
-                  summary={
-                    counts.workers > workers.length && `the first ${workers.length} of ${formatNumber(counts.workers)}`
-                  }
-                >
-                  <Table
-                    label="Workers"
-                    columns={workerColumns()}
-                    rows={workers}
-                    rowKey={(worker) => String(workers.indexOf(worker))}
-                  />
-                </Section>
-              )}
+              {workers.length > 0 && <Workers workers={workers} count={counts.workers} />}
             </>
           )
         }
