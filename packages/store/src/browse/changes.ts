@@ -29,6 +29,8 @@ export interface ChangedRevision {
 export interface ChangesQuery extends Bounds {
   /** The newest revision to list. */
   readonly through: number;
+  /** The newest revision to leave out, or 0. */
+  readonly after: number;
 }
 
 export interface Changes {
@@ -39,7 +41,7 @@ export interface Changes {
 }
 
 /** Lists a key's changes. The oldest may be from before the last compaction, which keeps the version that was current. */
-export function* changesOfKey(view: BrowseView, key: Key, { through, limit }: ChangesQuery): Sliced<Changes> {
+export function* changesOfKey(view: BrowseView, key: Key, { through, after, limit }: ChangesQuery): Sliced<Changes> {
   const { versions } = view.keyspace;
   const revisions: ChangedRevision[] = [];
   const { head } = view.walk(view.shown([keyInterval(key)]), 0);
@@ -47,6 +49,7 @@ export function* changesOfKey(view: BrowseView, key: Key, { through, limit }: Ch
   for (; version !== NO_VERSION; version = versions.visibleBelow(version, view.compactRevision)) {
     if (view.spend(1 / 4)) yield;
     const revision = versions.modRevision(version);
+    if (revision <= after) break;
     // A transaction can change a key twice, and only its last change can be read.
     if (revision > through || revision === revisions.at(-1)?.revision) continue;
     if (revisions.length === limit) return { revisions, next: revision };
@@ -63,7 +66,7 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
   const shown = new KeyRanges(view.shown([interval]).map(keyRangeOf));
   const revisions: ChangedRevision[] = [];
   const newest = Math.min(query.through, view.revision);
-  for (let revision = newest; revision > Math.max(1, view.compactRevision); revision--) {
+  for (let revision = newest; revision > Math.max(1, view.compactRevision, query.after); revision--) {
     // The bound counts revisions and not work, because the work would reveal the number of changes to hidden keys.
     if (revisions.length === query.limit || (newest - revision) * LOOKUP_WORK >= query.workMax) {
       return { revisions, next: revision };

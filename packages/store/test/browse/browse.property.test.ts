@@ -238,7 +238,7 @@ test('the changes of a prefix and of a key are those of its readable keys, newes
     }
     const found = [];
     for (let through: number | undefined = view.revision; through !== undefined; ) {
-      const page: ReturnType<typeof changesBelow> = changesBelow(view, prefix, { through, limit, workMax });
+      const page: ReturnType<typeof changesBelow> = changesBelow(view, prefix, { through, after: 0, limit, workMax });
       const { revisions, next } = finish(page);
       found.push(...revisions);
       through = next;
@@ -249,7 +249,7 @@ test('the changes of a prefix and of a key are those of its readable keys, newes
     );
     assert.ok(found.every(({ keys }, index) => keys.every((one) => expected[index]?.[1].includes(one.key))));
     for (const name of ['a', 'B', '/', 'a/'].filter((one) => one.startsWith(prefix))) {
-      const { revisions } = finish(changesOfKey(view, name, { through: view.revision, limit: 100, workMax }));
+      const { revisions } = finish(changesOfKey(view, name, { through: view.revision, after: 0, limit: 100, workMax }));
       assert.ok(world.mayRead(name) || revisions.length === 0);
       assert.deepEqual(
         revisions.map(({ revision }) => revision).filter((revision) => revision > view.compactRevision),

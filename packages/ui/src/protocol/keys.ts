@@ -1,2 +1,190 @@
-/** The calls of the area "keys". */
-export type KeysCalls = Record<never, never>;
+/**
+ * The calls of Keys and History. Every list, count and cursor has only the keys that the visitor may read.
+ *
+ * A call does a bounded amount of work. If it has not reached the end, it returns `next`, which the next call passes as `from` or `through`.
+ */
+import type { BytesArgument, JsonBytes } from './common.js';
+
+/** The revisions that can be read. */
+export interface Span {
+  readonly oldest: number;
+  readonly latest: number;
+}
+
+/** A value's figures, and its first bytes. */
+export interface Summary {
+  readonly bytes: number;
+  readonly modRevision: number;
+  readonly preview: JsonBytes;
+  /** Whether the key has a lease or a TTL, and whether that still exists. */
+  readonly lease?: 'alive' | 'gone' | undefined;
+}
+
+export interface KeyRow extends Summary {
+  readonly key: JsonBytes;
+  /** Date of the last change, if the member knows it. */
+  readonly dateMs?: number | undefined;
+}
+
+export interface FolderRow {
+  readonly prefix: JsonBytes;
+  /** Missing at a past revision. */
+  readonly keys?: number | undefined;
+}
+
+export interface Size {
+  readonly keys: number;
+  /** Bytes of keys and values. */
+  readonly bytes: number;
+}
+
+export interface Hit extends KeyRow {
+  /** Offsets of the first match in the key's bytes. */
+  readonly inKey?: { readonly start: number; readonly end: number } | undefined;
+  /** The first match in the value, between the bytes around it. */
+  readonly inValue?: readonly [before: JsonBytes, match: JsonBytes, after: JsonBytes] | undefined;
+}
+
+/** Who made a change and when. A field is missing if the member does not know. */
+export interface Origin {
+  readonly user?: JsonBytes | undefined;
+  readonly dateMs?: number | undefined;
+}
+
+export interface Found extends Origin {
+  /** Missing if `modRevision` is the request's `knownRevision`. */
+  readonly value?: JsonBytes | undefined;
+  readonly bytes: number;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  /** `id` is hexadecimal. `leftMs` is missing once the lease has ended. */
+  readonly lease?: { readonly id: string; readonly isTtl: boolean; readonly leftMs?: number | undefined } | undefined;
+}
+
+export type ChangeKind = 'created' | 'changed' | 'deleted';
+
+export interface Change extends Origin {
+  readonly revision: number;
+  /** Number of changed keys, of which `keys` has the first few. */
+  readonly count: number;
+  readonly keys: readonly { readonly key: JsonBytes; readonly change: ChangeKind; readonly bytes: number }[];
+}
+
+/** A key at two revisions. A side is missing if the key did not exist. */
+export interface Difference {
+  readonly key: JsonBytes;
+  readonly before?: Summary | undefined;
+  readonly after?: Summary | undefined;
+}
+
+/** Either all keys below a prefix, or a list of keys. */
+export type Scope = { readonly prefix: BytesArgument } | { readonly keys: readonly BytesArgument[] };
+
+export type RestoreRequest = Scope & {
+  /** The revision whose state is put back. */
+  readonly revision: number;
+  /** Whether a key whose lease has ended comes back without a lease. Default: such a key is left as it is. */
+  readonly dropsLeases?: boolean | undefined;
+};
+
+export interface RestorePreview extends Span {
+  /** The first differences, from the latest revision to the restored one. */
+  readonly differences: readonly Difference[];
+  readonly counts: Readonly<Record<ChangeKind, number>>;
+  /** Number of keys whose lease has ended. They are in `counts` only with `dropsLeases`. */
+  readonly leaseGone: number;
+  /** Number of transactions that the restore takes. */
+  readonly steps: number;
+  /** True if the counting stopped early, so that all figures are lower bounds. */
+  readonly isMore: boolean;
+}
+
+interface Paged {
+  readonly from?: BytesArgument | undefined;
+  readonly limit?: number | undefined;
+}
+
+interface AtRevision {
+  /** Default: the latest. */
+  readonly revision?: number | undefined;
+}
+
+export interface ListPage extends Span {
+  readonly next?: JsonBytes | undefined;
+}
+
+export type KeysCalls = {
+  'keys/children': {
+    request: Paged & AtRevision & { readonly prefix: BytesArgument; readonly separators: readonly BytesArgument[] };
+    /** `keys` counts all keys below the prefix, at the latest revision only. */
+    response: ListPage & { readonly children: readonly (FolderRow | KeyRow)[]; readonly keys?: number | undefined };
+  };
+  /** The prefixes are those of one folder, in its order. The sizes of successive calls add up. */
+  'keys/sizes': {
+    request: AtRevision & { readonly prefixes: readonly BytesArgument[]; readonly from?: BytesArgument | undefined };
+    response: ListPage & { readonly sizes: readonly Size[] };
+  };
+  'keys/search': {
+    request: Paged &
+      AtRevision & { readonly prefix: BytesArgument; readonly text: string; readonly in: 'keys' | 'values' | 'both' };
+    response: ListPage & {
+      readonly hits: readonly Hit[];
+      readonly searched: number;
+      readonly keys?: number | undefined;
+    };
+  };
+  'keys/get': {
+    request: AtRevision & { readonly key: BytesArgument; readonly knownRevision?: number | undefined };
+    response: Span & { readonly found?: Found | undefined };
+  };
+  /** `ifRevision` is the key's `modRevision`, or 0 for a new key. An existing key keeps its lease or TTL. */
+  'keys/put': {
+    request: { readonly key: BytesArgument; readonly value: BytesArgument; readonly ifRevision: number };
+    response: { readonly revision: number };
+  };
+  /** Deletes all of the keys or none. */
+  'keys/delete': {
+    request: { readonly keys: readonly { readonly key: BytesArgument; readonly ifRevision: number }[] };
+    response: { readonly revision: number; readonly deleted: number };
+  };
+  /** Deletes nothing if a key below the prefix was written after `seenRevision`. */
+  'keys/delete-prefix': {
+    request: { readonly prefix: BytesArgument; readonly seenRevision: number };
+    response: { readonly revision: number; readonly deleted: number };
+  };
+  /** Lists revisions, newest first. */
+  'keys/changes': {
+    request: ({ readonly prefix: BytesArgument } | { readonly key: BytesArgument }) & {
+      readonly through?: number | undefined;
+      /** Ends the list after this revision. */
+      readonly after?: number | undefined;
+      readonly limit?: number | undefined;
+    };
+    response: Span & { readonly changes: readonly Change[]; readonly next?: number | undefined };
+  };
+  /** Finds the date of a revision, or the revision of a date. */
+  'keys/moment': {
+    request: AtRevision & { readonly dateMs?: number | undefined };
+    response: Span & { readonly revision: number; readonly dateMs?: number | undefined };
+  };
+  'keys/compare': {
+    request: Scope & Paged & { readonly before: number; readonly after: number };
+    response: ListPage & { readonly differences: readonly Difference[] };
+  };
+  /** With `seenRevision`, the preview undoes only the changes up to that revision. */
+  'keys/restore-preview': {
+    request: RestoreRequest & { readonly seenRevision?: number | undefined };
+    response: RestorePreview;
+  };
+  /** Makes one transaction, which fails if one of its keys has changed since `seenRevision`, the preview's `latest`. */
+  'keys/restore': {
+    request: RestoreRequest & { readonly seenRevision: number; readonly from?: BytesArgument | undefined };
+    response: {
+      readonly revision: number;
+      readonly restored: number;
+      readonly skipped: number;
+      readonly next?: JsonBytes | undefined;
+    };
+  };
+};

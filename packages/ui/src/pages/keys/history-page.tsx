@@ -1,7 +1,227 @@
-/** The page History. */
+/** The page History: who changed a key or a prefix and when, any two revisions compared, and putting keys back. */
 import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+import { useMemo } from 'preact/hooks';
+import { call, type ResponseOf } from '../../common/calls.js';
+import { formatCount, formatNumber, formatSize } from '../../common/format.js';
+import { type Resource, useResource } from '../../common/resource.js';
+import { go, setParams } from '../../common/route.js';
+import { session } from '../../common/session.js';
+import { visibleText } from '../../common/text.js';
+import {
+  Button,
+  type Column,
+  KeyText,
+  Loaded,
+  NewRows,
+  NothingFound,
+  NothingYet,
+  Page,
+  Pill,
+  SearchInput,
+  Table,
+} from '../../kit/index.js';
+import type { Change } from '../../protocol/keys.js';
+import { asParam, numberParam, ofText, param, ROOT, sent } from './bytes.js';
+import { ComparePanel } from './compare-panel.js';
+import { useLive, useSteady } from './live.js';
+import { Author, atRevision, Kind, type Place, paramsOf, When } from './parts.js';
+import { BackInTime, PastStrip, usePastRevision } from './past.js';
+
+const PAGE_ROWS = 100;
+
+type Changes = ResponseOf<'keys/changes'> & { readonly scope: string };
+
+/** Loads the newest changes up to a revision. Later loads ask only for the revisions since the last. */
+function useChanges({ prefix, key }: Place, revision: number | undefined): Resource<Changes> {
+  const subject = key === undefined ? { prefix: sent(prefix) } : { key: sent(key) };
+  const scope = JSON.stringify([subject, revision]);
+  const known = useMemo((): { changes?: Changes } => ({}), [scope]);
+  const load = async (abort: AbortSignal): Promise<Changes> => {
+    const old = revision === undefined ? known.changes : undefined;
+    const found: Change[] = [];
+    let latest: number | undefined;
+    for (let through = revision; ; ) {
+      const page = await call(
+        'keys/changes',
+        { ...subject, through, after: old?.latest, limit: PAGE_ROWS - found.length },
+        abort,
+      );
+      found.push(...page.changes);
+      latest ??= page.latest;
+      through = page.next;
+      if (through !== undefined && found.length < PAGE_ROWS) continue;
+      const all = [...found, ...(old?.changes.filter((one) => key !== undefined || one.revision > page.oldest) ?? [])];
+      const next = through ?? all[PAGE_ROWS]?.revision ?? old?.next;
+      known.changes = { ...page, latest, changes: all.slice(0, PAGE_ROWS), next, scope };
+      return known.changes;
+    }
+  };
+  const resource = useResource(load, [scope], { keepsPrevious: true });
+  useLive(resource, revision === undefined);
+  return resource;
+}
+
+function Keys({ change: { keys, count } }: { readonly change: Change }): VNode {
+  return (
+    <span class="keys-name">
+      {keys[0] && <KeyText value={keys[0].key} />}
+      {count > 1 && <Pill title={keys.map(({ key }) => visibleText(key)).join('\n')}>+{formatNumber(count - 1)}</Pill>}
+    </span>
+  );
+}
+
+function kindOf({ keys }: Change): VNode {
+  const kind = keys[0]?.change ?? 'changed';
+  return <Kind kind={keys.every(({ change }) => change === kind) ? kind : 'changed'} />;
+}
+
+function sizeOf({ keys: [first] }: Change): string {
+  return first === undefined || first.change === 'deleted' ? '' : formatSize(first.bytes);
+}
+
+function columnsOf(isOfKey: boolean, hasUsers: boolean): Column<Change>[] {
+  const needs = isOfKey ? {} : ({ needs: 'medium' } as const);
+  return [
+    { title: 'Revision', width: 88, cell: ({ revision }) => formatNumber(revision) },
+    { title: 'Change', width: 96, cell: kindOf },
+    ...(isOfKey ? [] : [{ title: 'Keys', cell: (change: Change) => <Keys change={change} /> }]),
+    ...(hasUsers
+      ? [{ title: 'By', ...(!isOfKey && { width: 120 }), ...needs, cell: (change: Change) => <Author {...change} /> }]
+      : []),
+    ...(isOfKey ? [{ title: 'Size', kind: 'number', width: 88, needs: 'medium', cell: sizeOf } as const] : []),
+    {
+      title: 'When',
+      kind: 'number',
+      ...(!isOfKey && { width: 184 }),
+      ...needs,
+      cell: (change) => <When {...change} />,
+    },
+  ];
+}
+
+function Start({ oldest }: Changes): VNode {
+  return (
+    <>{oldest > 1 ? `The history up to ${atRevision(oldest)} has been compacted.` : 'This is the whole history.'}</>
+  );
+}
+
+function rowKey(change: Change): string {
+  return String(change.revision);
+}
+
+/** Compares the state before the listed changes with the present. */
+function compare({ oldest, latest, changes }: Changes): void {
+  setParams({ before: Math.max(oldest, (changes.at(-1)?.revision ?? 0) - 1), after: latest });
+}
+
+function ChangeTable(props: {
+  place: Place;
+  changes: Changes;
+  rows: readonly Change[];
+  openKey: string | undefined;
+}): VNode {
+  const { place, changes, rows, openKey } = props;
+  const { next, oldest } = changes;
+  const footer =
+    next === undefined ? (
+      <Start {...changes} />
+    ) : (
+      <>
+        {formatCount(rows.length, 'change')}
+        <span class="grow" />
+        <Button small onClick={() => setParams({ revision: next })}>
+          Older changes
+        </Button>
+      </>
+    );
+  const isAll = place.key === undefined && place.prefix.base64 === '';
+  const empty = isAll ? (
+    <NothingYet icon="history" title="No changes to show">
+      {oldest > 1 ? <Start {...changes} /> : 'Each write will appear here, and can be undone.'}
+    </NothingYet>
+  ) : (
+    <NothingFound title="No changes here" onClear={() => go('history')}>
+      {oldest > 1 && <Start {...changes} />}
+    </NothingFound>
+  );
+  // The version that a compaction has kept has no revision before it, so it is compared with the present.
+  const open = ({ revision: at }: Change): void =>
+    setParams(at > oldest ? { before: at - 1, after: at } : { before: oldest, after: changes.latest });
+  return (
+    <Table
+      label="Changes"
+      columns={columnsOf(
+        place.key !== undefined,
+        session.value?.isAuthEnabled === true || rows.some(({ user }) => user),
+      )}
+      rows={rows}
+      rowKey={rowKey}
+      openKey={openKey}
+      onOpen={open}
+      empty={empty}
+      footer={footer}
+    />
+  );
+}
 
 export function HistoryPage(): VNode {
-  return <Page title="History" />;
+  const place = { prefix: param('prefix') ?? ROOT, key: param('key') };
+  const { prefix, key } = place;
+  const [revision, before, after] = [usePastRevision(), numberParam('before'), numberParam('after')];
+  const resource = useChanges(place, revision);
+  const { data } = resource;
+  const steady = useSteady(data?.changes ?? [], {
+    idOf: rowKey,
+    scope: data?.scope ?? '',
+    latest: data?.latest ?? 0,
+    isCovered: () => false,
+  });
+  const actions = (
+    <>
+      <Button icon={key ? 'key' : 'folder'} onClick={() => go('keys', paramsOf(place))}>
+        {key ? 'Open the key' : 'Open the folder'}
+      </Button>
+      <Button disabled={data === undefined} onClick={() => data && compare(data)}>
+        Compare revisions
+      </Button>
+      {revision === undefined && <BackInTime latest={data?.latest} />}
+    </>
+  );
+  return (
+    <Page
+      title="History"
+      summary={data && `revisions ${formatNumber(data.oldest)} to ${formatNumber(data.latest)}`}
+      actions={actions}
+      past={revision !== undefined && <PastStrip place={place} revision={revision} />}
+      panel={
+        before !== undefined && after !== undefined && <ComparePanel place={place} before={before} after={after} />
+      }
+    >
+      <div class="row keys-toolbar">
+        {key === undefined && prefix.text !== undefined ? (
+          <SearchInput
+            label="Keys that begin with"
+            value={prefix.text}
+            onInput={(text) => setParams(asParam('prefix', ofText(text)), { replace: true })}
+          />
+        ) : (
+          <Pill onRemove={() => setParams(asParam(key ? 'key' : 'prefix', undefined))}>
+            <KeyText value={key ?? prefix} />
+          </Pill>
+        )}
+        <span class="grow" />
+        <NewRows count={steady.waiting} onShow={steady.showAll} />
+      </div>
+      <Loaded resource={resource}>
+        {(changes) => (
+          <ChangeTable
+            place={place}
+            changes={changes}
+            rows={steady.rows}
+            openKey={after === (before ?? 0) + 1 ? String(after) : undefined}
+          />
+        )}
+      </Loaded>
+    </Page>
+  );
 }

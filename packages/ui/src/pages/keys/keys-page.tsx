@@ -1,7 +1,299 @@
-/** The page Keys. */
-import type { VNode } from 'preact';
-import { Page } from '../../kit/index.js';
+/** The page Keys: folders, search, and one key in a panel, now or at a past revision. */
+import type { ComponentChildren, VNode } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { remembered } from '../../common/preferences.js';
+import { go, href, route, setParams } from '../../common/route.js';
+import { session } from '../../common/session.js';
+import {
+  Button,
+  type Crumb,
+  Flash,
+  KeyText,
+  Loaded,
+  NewRows,
+  NothingFound,
+  NothingYet,
+  Page,
+  SearchInput,
+  Segmented,
+} from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import { asParam, ofRaw, ofText, param, ROOT, rawOf } from './bytes.js';
+import { deleteFolder } from './changes.js';
+import { KeyPanel } from './key-panel.js';
+import { idOf, KeyTable, nameOf, Paging, type Row } from './key-table.js';
+import { type Folder, type Listed, useFolder, useSearch, useSizes, type Where } from './listing.js';
+import { type Steady, useSteady } from './live.js';
+import { NewKey } from './new-key.js';
+import { atRevision, samplesOf } from './parts.js';
+import { BackInTime, PastStrip, usePastRevision } from './past.js';
+
+const WHERE = [
+  { value: 'both', label: 'Both' },
+  { value: 'keys', label: 'Names' },
+  { value: 'values', label: 'Values' },
+] as const;
+const SEPARATORS_MAX = 8;
+const CRUMBS_MAX = 12;
+const FIRST_PAGE = asParam('from', undefined);
+
+/** The separators, with spaces between them. The address may name others. */
+const usualSeparators = remembered('separators', '/');
+
+function crumbsOf(prefix: JsonBytes, separators: readonly string[]): Crumb[] {
+  const raw = rawOf(prefix);
+  const rawSeparators = separators.map((separator) => rawOf(ofText(separator)));
+  const { revision, separators: named } = route.value.params;
+  const crumbs: Crumb[] = [];
+  for (let start = 0, end = 1; end <= raw.length; end++) {
+    const name = raw.slice(start, end);
+    const isCut = crumbs.length < CRUMBS_MAX && rawSeparators.some((separator) => name.endsWith(separator));
+    if (!isCut && end < raw.length) continue;
+    crumbs.push({
+      label: <KeyText value={ofRaw(name)} />,
+      href: href('keys', { ...asParam('prefix', ofRaw(raw.slice(0, end))), revision, separators: named }),
+    });
+    start = end;
+  }
+  return crumbs;
+}
+
+function Empty({ prefix, revision }: Listed): VNode {
+  const history = (
+    <Button icon="history" onClick={() => go('history', asParam('prefix', prefix))}>
+      Look for deleted keys
+    </Button>
+  );
+  if (revision !== undefined) return <NothingFound title={`No key was here at ${atRevision(revision)}`} />;
+  if (session.value?.isRoot === false)
+    return <NothingYet icon="key" title="No key here that you may read" actions={history} />;
+  if (prefix.base64 !== '')
+    return <NothingYet icon="folder" title="No key begins with this prefix" actions={history} />;
+  return (
+    <NothingYet icon="key" title="No keys yet" samples={samplesOf(ofText('config/greeting'), { value: 'hello' })}>
+      Create a key here, or write one from a program.
+    </NothingYet>
+  );
+}
+
+function FolderTable({
+  listed,
+  folder,
+  steady,
+}: {
+  readonly listed: Listed;
+  readonly folder: Folder;
+  readonly steady: Steady<Row>;
+}): VNode {
+  const { rows, gone } = steady;
+  const prefixes = rows.flatMap((row) => ('prefix' in row ? [row.prefix] : []));
+  const sizes = useSizes(folder, prefixes, listed.revision);
+  const isPaged = folder.next !== undefined || listed.from !== undefined;
+  const footer = isPaged && (
+    <>
+      {formatCount(rows.length, 'row')} on this page
+      <Paging next={folder.next} />
+    </>
+  );
+  const empty = listed.from === undefined && <Empty {...listed} />;
+  return (
+    <KeyTable
+      key={folder.prefix.base64}
+      prefix={folder.prefix}
+      rows={rows}
+      gone={gone}
+      sizes={sizes}
+      isPast={listed.revision !== undefined}
+      empty={empty}
+      footer={footer}
+    />
+  );
+}
+
+function SearchTable({
+  listed,
+  text,
+  where,
+}: {
+  readonly listed: Listed;
+  readonly text: string;
+  readonly where: Where;
+}): VNode {
+  const resource = useSearch(listed, text, where);
+  return (
+    <Loaded resource={resource}>
+      {({ hits, searched, keys, next, isDone }) => {
+        const count = formatCount(searched, 'key');
+        const progress = `Searching… ${formatNumber(searched)}${keys === undefined ? '' : ` of ${formatNumber(keys)}`} keys`;
+        const footer = (
+          <>
+            <span role="status">
+              {isDone ? `${formatCount(hits.length, 'hit')} in ${next ? 'the next ' : ''}${count}` : progress}
+            </span>
+            <Paging next={isDone ? next : undefined} />
+          </>
+        );
+        const empty = isDone && (
+          <NothingFound title="Nothing found" onClear={() => setParams({ search: undefined, ...FIRST_PAGE })}>
+            The search went through {count}.
+          </NothingFound>
+        );
+        return (
+          <KeyTable
+            prefix={listed.prefix}
+            rows={hits}
+            isPast={listed.revision !== undefined}
+            empty={empty}
+            footer={footer}
+            onDeleted={resource.reload}
+          />
+        );
+      }}
+    </Loaded>
+  );
+}
+
+/** A change of the search or the separators begins at the first page again. */
+function change(params: Record<string, string | undefined>): void {
+  setParams({ ...params, ...FIRST_PAGE }, { replace: true });
+}
+
+function separate(typed: string): void {
+  usualSeparators.value = typed;
+  change({ separators: typed === '/' ? undefined : typed });
+}
+
+function Toolbar({
+  onUp,
+  text,
+  where,
+  separators,
+  children,
+}: {
+  readonly text: string;
+  readonly where: Where;
+  readonly separators: string;
+  readonly onUp: (() => void) | undefined;
+  readonly children: ComponentChildren;
+}): VNode {
+  return (
+    <div class="row keys-toolbar">
+      {onUp && <Button icon="back" label="Go up one folder" onClick={onUp} />}
+      <SearchInput
+        label="Search names and values"
+        value={text}
+        onInput={(typed) => change({ search: typed || undefined })}
+      />
+      {text !== '' && (
+        <Segmented
+          label="Search in"
+          options={WHERE}
+          value={where}
+          onChange={(chosen) => change({ in: chosen === 'both' ? undefined : chosen })}
+        />
+      )}
+      <span class="grow" />
+      {children}
+      {text === '' && (
+        <label class="row label" title="Put spaces between several separators. Leave the field empty for a flat list.">
+          <span class="keys-word">Separator</span>
+          <input
+            class="keys-separator mono"
+            aria-label="Separator"
+            value={separators}
+            placeholder="none"
+            spellcheck={false}
+            autocapitalize="off"
+            onInput={(event) => separate(event.currentTarget.value)}
+          />
+        </label>
+      )}
+    </div>
+  );
+}
+
+function Actions(
+  props: Listed & { keys: number | undefined; latest: number | undefined; onCreate: () => void },
+): VNode {
+  const { prefix, revision, keys, latest, onCreate } = props;
+  return (
+    <>
+      <Button
+        kind="quiet"
+        icon="history"
+        label="History of this folder"
+        onClick={() => go('history', asParam('prefix', prefix))}
+      >
+        <span class="keys-word">History</span>
+      </Button>
+      {revision === undefined && (
+        <>
+          <BackInTime latest={latest} />
+          {prefix.base64 !== '' && (
+            <Button
+              kind="quiet"
+              icon="trash"
+              label="Delete this folder"
+              writes
+              disabled={!keys}
+              onClick={() => deleteFolder(prefix, keys ?? 0, latest ?? 0)}
+            />
+          )}
+          <Button kind={param('key') ? undefined : 'primary'} icon="plus" writes onClick={onCreate}>
+            New key
+          </Button>
+        </>
+      )}
+    </>
+  );
+}
 
 export function KeysPage(): VNode {
-  return <Page title="Keys" />;
+  const { search = '', in: given, separators: typed = usualSeparators.value } = route.value.params;
+  const where = WHERE.find(({ value }) => value === given)?.value ?? 'both';
+  const separators = typed.split(' ').filter(Boolean).slice(0, SEPARATORS_MAX);
+  const [prefix, key, revision] = [param('prefix') ?? ROOT, param('key'), usePastRevision()];
+  const listed = { prefix, from: param('from'), revision };
+  const resource = useFolder(listed, separators);
+  const folder = resource.data;
+  const isCovered = (row: Row): boolean => folder?.next === undefined || rawOf(nameOf(row)) < rawOf(folder.next);
+  const steady = useSteady<Row>(folder?.children ?? [], {
+    idOf,
+    scope: folder?.scope ?? '',
+    latest: folder?.latest ?? 0,
+    isCovered,
+  });
+  const [isCreating, setCreating] = useState(false);
+  const path = useMemo(() => crumbsOf(prefix, separators), [prefix.base64, typed, revision]);
+  const isRoot = prefix.base64 === '';
+  const keys = resource.isLoading ? undefined : folder?.keys;
+  const up = (): void => {
+    location.hash = path.at(-2)?.href ?? href('keys', { revision, separators: route.value.params['separators'] });
+  };
+  return (
+    <Page
+      title={isRoot ? 'Keys' : <KeyText value={prefix} />}
+      summary={keys !== undefined && <Flash key={prefix.base64} value={formatCount(keys, 'key')} />}
+      path={path}
+      actions={<Actions {...listed} keys={keys} latest={folder?.latest} onCreate={() => setCreating(true)} />}
+      past={revision !== undefined && <PastStrip place={{ prefix, key }} revision={revision} />}
+      panel={key && <KeyPanel key={key.base64} name={key} revision={revision} />}
+    >
+      <Toolbar onUp={isRoot ? undefined : up} text={search} where={where} separators={typed}>
+        {search === '' && steady.waiting === 0 && steady.gone.size > 0 && (
+          <Button small onClick={steady.showAll}>
+            Hide {steady.gone.size} deleted
+          </Button>
+        )}
+        {search === '' && <NewRows count={steady.waiting} onShow={steady.showAll} />}
+      </Toolbar>
+      {search === '' ? (
+        <Loaded resource={resource}>{(data) => <FolderTable listed={listed} folder={data} steady={steady} />}</Loaded>
+      ) : (
+        <SearchTable key={prefix.base64} listed={listed} text={search} where={where} />
+      )}
+      {isCreating && <NewKey prefix={prefix} onClose={() => setCreating(false)} />}
+    </Page>
+  );
 }

@@ -1,0 +1,66 @@
+/** Runs the store's browsing functions (packages/store/src/browse) so that other requests come first. */
+import { setTimeout as rest } from 'node:timers/promises';
+import { slicedWork } from '@quorate/replica/member/sliced-work';
+import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { Span } from '@quorate/ui/protocol/keys';
+import type { CallContext } from '../common/call.js';
+import { CallError } from '../common/errors.js';
+
+/** Work of one call that returns a cursor: about 100,000 keys. */
+export const WORK_MAX = 100_000;
+/** Milliseconds after a write during which browsing rests for REST_MS after each slice, and so takes a tenth of the thread. */
+const BUSY_MS = 100;
+const REST_MS = 1;
+
+/** Runs `work` on a view with the visitor's permissions. The work ends with the call. */
+export async function browse<Response extends object>(
+  { door, signal }: CallContext,
+  work: (view: BrowseView) => Sliced<Response>,
+): Promise<Response & Span> {
+  const view = door.store().browse();
+  try {
+    const slices = work(view);
+    let step = slices.next();
+    let { revision } = view;
+    let busyUntilMs = 0;
+    const advance = (): boolean => {
+      signal.throwIfAborted();
+      if (view.isAborted) throw new CallError(503, 'busy', 'the member ended this read to free memory; try again');
+      step = slices.next();
+      if (door.header.revision !== revision) busyUntilMs = performance.now() + BUSY_MS;
+      revision = door.header.revision;
+      return step.done !== true && performance.now() >= busyUntilMs;
+    };
+    while (step.done !== true) {
+      if (busyUntilMs > 0) await rest(REST_MS);
+      await slicedWork.run(advance, browse);
+    }
+    return { ...step.value, ...spanOf(view) };
+  } finally {
+    view.release();
+  }
+}
+
+function spanOf(view: BrowseView): Span {
+  return { oldest: Math.max(1, view.compactRevision), latest: view.revision };
+}
+
+/** Returns the revision, by default the latest. Throws unless the view can read it. */
+export function readable(view: BrowseView, revision: number = view.revision): number {
+  const details = spanOf(view);
+  const { oldest, latest } = details;
+  if (revision < oldest) {
+    throw new CallError(
+      410,
+      'compacted',
+      `revision ${revision} has been compacted; the history begins at revision ${oldest}`,
+      { details },
+    );
+  }
+  if (revision > latest) {
+    throw new CallError(400, 'future-revision', `revision ${revision} does not exist yet; the latest is ${latest}`, {
+      details,
+    });
+  }
+  return revision;
+}

@@ -1,0 +1,79 @@
+/** The calls that read the history: who changed what and when, and how two revisions differ. */
+import { rangeOf } from '@quorate/store';
+import { type ChangedRevision, changesBelow, changesOfKey, compareRevisions } from '@quorate/store/browse/changes';
+import type { Change, KeysCalls } from '@quorate/ui/protocol/keys';
+import { checks } from '../common/arguments.js';
+import { jsonKey } from '../common/bytes.js';
+import { read, type Table } from '../common/call.js';
+import { invalid, notFound } from '../common/errors.js';
+import { from, intervalsOf, key, limit, prefix, revision, SCOPE, shape } from './arguments.js';
+import { browse, readable, WORK_MAX } from './browsing.js';
+import { differenceRow, optionalKey, rowsOf } from './rows.js';
+
+const optionalRevision = checks.optional(revision);
+
+function changeRow(_: unknown, change: ChangedRevision): Change {
+  return {
+    ...change,
+    user: optionalKey(change.user),
+    keys: change.keys.map((one) => ({ ...one, key: jsonKey(one.key) })),
+  };
+}
+
+export const HISTORY: Table<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'keys/compare'>> = {
+  'keys/changes': read(
+    shape({
+      prefix: checks.optional(prefix),
+      key: checks.optional(key),
+      through: optionalRevision,
+      after: checks.optional(checks.count),
+      limit,
+    }),
+    (given, context) => {
+      if ((given.key === undefined) === (given.prefix === undefined)) throw invalid('give either prefix or key');
+      if (given.key !== undefined) context.demand(rangeOf(given.key, undefined));
+      return browse(context, function* (view) {
+        const query = {
+          through: given.through ?? view.revision,
+          after: given.after ?? 0,
+          limit: given.limit,
+          workMax: WORK_MAX,
+        };
+        const { revisions, next } = yield* given.key === undefined
+          ? changesBelow(view, given.prefix ?? '', query)
+          : changesOfKey(view, given.key, query);
+        return { changes: yield* rowsOf(view, revisions, changeRow), next };
+      });
+    },
+  ),
+
+  'keys/moment': read(shape({ revision: optionalRevision, dateMs: checks.optional(checks.count) }), (given, context) =>
+    browse(context, function* (view) {
+      if (view.spend(1)) yield;
+      const { dates } = view;
+      const found =
+        given.dateMs === undefined ? (given.revision ?? view.revision) : dates.revisionAt(given.dateMs, view.revision);
+      if (found === undefined)
+        throw notFound(
+          'this member does not know the revision of that time; it knows only the changes that it saw while it ran',
+        );
+      return { revision: readable(view, found), dateMs: dates.dateOf(found) };
+    }),
+  ),
+
+  'keys/compare': read(
+    shape({ ...SCOPE, before: revision, after: revision, from, limit }),
+    (given, context) =>
+      browse(context, function* (view) {
+        const sides = { left: readable(view, given.before), right: readable(view, given.after) };
+        const { differences, next } = yield* compareRevisions(view, {
+          ...given,
+          ...sides,
+          intervals: intervalsOf(given),
+          workMax: WORK_MAX,
+        });
+        return { differences: yield* rowsOf(view, differences, differenceRow), next: optionalKey(next) };
+      }),
+    { isSlow: true },
+  ),
+};

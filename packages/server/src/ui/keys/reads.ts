@@ -1,0 +1,113 @@
+/** The calls that read keys: folders, their sizes, search, and one key. */
+import type { Check } from '@quorate/api/arguments/index';
+import { NO_LEASE, rangeOf } from '@quorate/store';
+import { countBelow, listChildren, measureFolders } from '@quorate/store/browse/folders';
+import { search } from '@quorate/store/browse/search';
+import { keyInterval } from '@quorate/store/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/store/keyspace/versions';
+import type { Found, KeysCalls } from '@quorate/ui/protocol/keys';
+import { checks } from '../common/arguments.js';
+import { jsonBytes, jsonKey } from '../common/bytes.js';
+import { type CallContext, read, type Table } from '../common/call.js';
+import { invalid } from '../common/errors.js';
+import { from, KEYS_MAX, key, limit, listOf, prefix, revision, shape } from './arguments.js';
+import { browse, readable, WORK_MAX } from './browsing.js';
+import { hitRow, keyRow, optionalKey, rowsOf } from './rows.js';
+
+const SEPARATORS_MAX = 8;
+const TEXT_BYTES_MAX = 256;
+const AT = { revision: checks.optional(revision) };
+
+const text: Check<string> = (name, value) => {
+  const given = checks.text(name, value);
+  if (given !== '' && Buffer.byteLength(given) <= TEXT_BYTES_MAX && !/\p{Surrogate}/u.test(given)) return given;
+  throw invalid(`${name} cannot be searched for; allowed: whole characters of 1 to ${TEXT_BYTES_MAX} bytes in all`);
+};
+
+const prefixes: Check<readonly string[]> = (name, value) => {
+  const list = listOf(prefix, 1, KEYS_MAX)(name, value);
+  const isWrong = (one: string, at: number): boolean =>
+    one <= (list[at] as string) || one.startsWith(list[at] as string);
+  if (list.slice(1).some(isWrong))
+    throw invalid(`${name} overlap or are out of order; allowed: the folders of one list`);
+  return list;
+};
+
+function leaseOf({ door }: CallContext, lease: bigint): Found['lease'] {
+  if (lease === NO_LEASE) return undefined;
+  const info = door.store().lease(lease);
+  const leftMs = info && Math.max(0, info.deadlineMs - door.timeMs());
+  return { id: lease.toString(16), isTtl: info?.ttlMs !== undefined, leftMs };
+}
+
+export const READS: Table<Pick<KeysCalls, 'keys/children' | 'keys/sizes' | 'keys/search' | 'keys/get'>> = {
+  'keys/children': read(
+    shape({ prefix, separators: listOf(key, 0, SEPARATORS_MAX), from, limit, ...AT }),
+    (given, context) =>
+      browse(context, function* (view) {
+        const at = readable(view, given.revision);
+        const { children, next } = yield* listChildren(view, { ...given, revision: at, workMax: WORK_MAX });
+        return {
+          children: yield* rowsOf(view, children, (_, child) =>
+            'key' in child ? keyRow(view, child) : { ...child, prefix: jsonKey(child.prefix) },
+          ),
+          keys: at === view.revision ? yield* countBelow(view, given.prefix) : undefined,
+          next: optionalKey(next),
+        };
+      }),
+  ),
+
+  'keys/sizes': read(
+    shape({ prefixes, from, ...AT }),
+    (given, context) =>
+      browse(context, function* (view) {
+        const { sizes, next } = yield* measureFolders(view, {
+          ...given,
+          revision: readable(view, given.revision),
+          workMax: WORK_MAX,
+        });
+        return { sizes, next: optionalKey(next) };
+      }),
+    { isSlow: true },
+  ),
+
+  'keys/search': read(
+    shape({ prefix, text, in: checks.oneOf('keys', 'values', 'both'), from, limit, ...AT }),
+    (given, context) =>
+      browse(context, function* (view) {
+        const at = readable(view, given.revision);
+        const query = {
+          ...given,
+          inKeys: given.in !== 'values',
+          inValues: given.in !== 'keys',
+          revision: at,
+          workMax: WORK_MAX,
+        };
+        const { hits, searched, next } = yield* search(view, query);
+        const keys = at === view.revision ? yield* countBelow(view, given.prefix) : undefined;
+        return { hits: yield* rowsOf(view, hits, hitRow), searched, keys, next: optionalKey(next) };
+      }),
+    { isSlow: true },
+  ),
+
+  'keys/get': read(shape({ key, knownRevision: checks.optional(revision), ...AT }), (given, context) => {
+    context.demand(rangeOf(given.key, undefined));
+    return browse(context, function* (view) {
+      const at = readable(view, given.revision);
+      const version = yield* view.versionAt(view.walk(view.shown([keyInterval(given.key)]), at).head, at);
+      if (version === NO_VERSION) return {};
+      const { value, createRevision, modRevision, version: count, lease } = view.keyValue(version);
+      const found: Found = {
+        value: modRevision === given.knownRevision ? undefined : jsonBytes(value),
+        bytes: value.length,
+        createRevision,
+        modRevision,
+        version: count,
+        lease: leaseOf(context, lease),
+        user: optionalKey(view.userOf(modRevision)),
+        dateMs: view.dates.dateOf(modRevision),
+      };
+      return { found };
+    });
+  }),
+};

@@ -1,0 +1,68 @@
+/** Turns the store's keys into rows of a response. A row has only the start of a value. */
+import { type Key, type KeyValue, NO_LEASE } from '@quorate/store';
+import type { Difference as StoreDifference } from '@quorate/store/browse/changes';
+import type { Hit as StoreHit } from '@quorate/store/browse/search';
+import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import type { JsonBytes } from '@quorate/ui/protocol/common';
+import type { Difference, Hit, KeyRow, Summary } from '@quorate/ui/protocol/keys';
+import { jsonBytes, jsonKey } from '../common/bytes.js';
+
+const PREVIEW_BYTES = 120;
+/** Bytes that a hit shows before its match. */
+const LEAD_BYTES = 24;
+/** Work of making one row, in the units of BrowseView. */
+const ROW_WORK = 16;
+
+export function optionalKey(key: Key | undefined): JsonBytes | undefined {
+  return key === undefined ? undefined : jsonKey(key);
+}
+
+export function* rowsOf<Item, Row>(
+  view: BrowseView,
+  items: readonly Item[],
+  rowOf: (view: BrowseView, item: Item) => Row,
+): Sliced<Row[]> {
+  const rows: Row[] = [];
+  for (const item of items) {
+    if (view.spend(ROW_WORK)) yield;
+    rows.push(rowOf(view, item));
+  }
+  return rows;
+}
+
+/** Moves an offset back to the start of a UTF-8 character, so that a part of a text is still text. */
+function boundary(value: Uint8Array, offset: number): number {
+  let at = Math.max(0, offset);
+  while (at > Math.max(0, offset - 3) && ((value[at] ?? 0) & 0xc0) === 0x80) at--;
+  return at;
+}
+
+function summaryOf(view: BrowseView, { value, modRevision, lease }: KeyValue): Summary {
+  const preview = jsonBytes(value.subarray(0, boundary(value, PREVIEW_BYTES)));
+  const summary = { bytes: value.length, modRevision, preview };
+  return lease === NO_LEASE ? summary : { ...summary, lease: view.keyspace.leases.has(lease) ? 'alive' : 'gone' };
+}
+
+export function keyRow(view: BrowseView, keyValue: KeyValue): KeyRow {
+  return { key: jsonKey(keyValue.key), ...summaryOf(view, keyValue), dateMs: view.dates.dateOf(keyValue.modRevision) };
+}
+
+export function hitRow(view: BrowseView, { keyValue, inKey, inValue }: StoreHit): Hit {
+  const row = { ...keyRow(view, keyValue), inKey };
+  if (inValue === undefined) return row;
+  const { value } = keyValue;
+  const { start, end } = inValue;
+  const part = (first: number, after: number): JsonBytes => jsonBytes(value.subarray(first, after));
+  return {
+    ...row,
+    inValue: [
+      part(boundary(value, start - LEAD_BYTES), start),
+      part(start, end),
+      part(end, boundary(value, end + PREVIEW_BYTES)),
+    ],
+  };
+}
+
+export function differenceRow(view: BrowseView, { key, left, right }: StoreDifference): Difference {
+  return { key: jsonKey(key), before: left && summaryOf(view, left), after: right && summaryOf(view, right) };
+}

@@ -1,0 +1,217 @@
+/** The calls of Keys and History: their permissions, conflicts and restores. The store's tests compare the lists with a model. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { MemberStore } from '@quorate/replica';
+import { ownerDoor } from '@quorate/replica/member/owner-door';
+import { putOf } from '@quorate/store';
+import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
+import type { AnyJson } from '@quorate/testkit/servers/server';
+import type { CallContext } from '../../src/ui/common/call.js';
+import { browse } from '../../src/ui/keys/browsing.js';
+
+async function fill(store: MemberStore, keys: readonly string[], value = 'secret'): Promise<number> {
+  const success = keys.map((key) => putOf(key, Buffer.from(value)));
+  await store.kv.execute({ operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined });
+  return store.door.header.revision;
+}
+
+function names(rows: readonly AnyJson[]): string[] {
+  return rows.map((row) => (row.key ?? row.prefix).text);
+}
+
+async function textOf(page: PageClient, key: string): Promise<string | undefined> {
+  return (await page.call('keys/get', { key })).found?.value.text;
+}
+
+test('a user sees only the keys that the roles permit, in lists, counts, cursors and history', async (t) => {
+  const { page, store } = await runPage(t, {
+    users: { anna: { 'app/a/': 'readwrite', 'app/c/x': 'read', 'app/d/': 'write' } },
+  });
+  const revision = await fill(store, [
+    'app/a/1',
+    'app/a/2',
+    'app/b/1',
+    'app/c/w',
+    'app/c/x',
+    'app/c/y',
+    'app/d/1',
+    'top',
+  ]);
+  await store.kv.put('app/b/2', 'secret');
+  const anna = await page.logIn('anna');
+  const top = await anna.call('keys/children', { prefix: '', separators: ['/'] });
+  assert.deepEqual([names(top.children), top.children[0].keys, top.keys], [['app/'], 3, 3]);
+  const first = await anna.call('keys/children', { prefix: 'app/', separators: ['/'], limit: 1 });
+  assert.deepEqual([names(first.children), first.next.text], [['app/a/'], 'app/c/x']);
+  assert.deepEqual((await anna.call('keys/sizes', { prefixes: ['app/b/', 'app/c/'] })).sizes, [
+    { keys: 0, bytes: 0 },
+    { keys: 1, bytes: 13 },
+  ]);
+  const own = ['app/a/1', 'app/a/2', 'app/c/x'];
+  const found = await anna.call('keys/search', { prefix: '', text: 'SECRET', in: 'both' });
+  assert.deepEqual([names(found.hits), found.searched, found.keys], [own, 3, 3]);
+  const { changes } = await anna.call('keys/changes', { prefix: '' });
+  assert.deepEqual(
+    changes.map((one: AnyJson) => [one.revision, one.count, names(one.keys)]),
+    [[revision, 3, own]],
+  );
+  assert.deepEqual(
+    names((await anna.call('keys/compare', { prefix: '', before: 1, after: revision })).differences),
+    own,
+  );
+  assert.deepEqual(
+    (await anna.call('keys/compare', { keys: ['top', 'app/d/1'], before: 1, after: revision })).differences,
+    [],
+  );
+  assert.equal((await anna.call('keys/restore-preview', { prefix: '', revision: 1 })).counts.deleted, 3);
+  const denied: [string, object][] = [
+    ['keys/get', { key: 'app/d/1' }],
+    ['keys/changes', { key: 'top' }],
+    ['keys/put', { key: 'app/c/x', value: '', ifRevision: revision }],
+    ['keys/delete', { keys: ['app/a/1', 'top'].map((key) => ({ key, ifRevision: revision })) }],
+    ['keys/delete-prefix', { prefix: 'app/', seenRevision: revision + 1 }],
+    ['keys/restore', { prefix: '', revision: 1, seenRevision: revision }],
+  ];
+  for (const [name, request] of denied) assert.equal(await anna.outcome(name, request), '403 permission-denied', name);
+  assert.equal(await page.outcome('keys/children', { prefix: '', separators: [] }), '401 login-needed');
+  assert.equal(store.door.header.revision, revision + 1);
+});
+
+test('the history names the user and the time of a change, and finds the revision of a time', async (t) => {
+  const { page, store } = await runPage(t, { users: { anna: { 'a/': 'readwrite' } } });
+  const anna = await page.logIn('anna');
+  const begunMs = Date.now();
+  const { revision } = await anna.call('keys/put', { key: 'a/1', value: 'x', ifRevision: 0 });
+  await store.kv.delete('a/1');
+  const { changes } = await anna.call('keys/changes', { key: 'a/1' });
+  assert.deepEqual(
+    changes.map((one: AnyJson) => [one.keys[0].change, one.user?.text]),
+    [
+      ['deleted', undefined],
+      ['created', 'anna'],
+    ],
+  );
+  assert.ok(changes[1].dateMs > begunMs - 1000 && changes[1].dateMs <= Date.now());
+  assert.equal((await anna.call('keys/changes', { prefix: 'a/', after: revision })).changes.length, 1);
+  assert.equal((await anna.call('keys/moment', { dateMs: Date.now() })).revision, revision + 1);
+  assert.equal(await anna.outcome('keys/moment', { dateMs: begunMs - 5000 }), '404 not-found');
+});
+
+test('a write fails unless its keys are as they were seen, and an edit keeps the TTL', async (t) => {
+  const { page, store } = await runPage(t);
+  const key = { base64: '/wA=' };
+  await store.kv.put(Buffer.of(255, 0), 'one', { ttlMs: 600_000 });
+  const before = (await page.call('keys/get', { key })).found;
+  const { revision } = await page.call('keys/put', { key, value: { base64: 'gA==' }, ifRevision: before.modRevision });
+  const after = (await page.call('keys/get', { key })).found;
+  assert.deepEqual([after.value, after.lease.id, after.lease.isTtl], [{ base64: 'gA==' }, before.lease.id, true]);
+  assert.ok(after.lease.leftMs <= before.lease.leftMs);
+  const other = await fill(store, ['b']);
+  const stale: [string, object][] = [
+    ['keys/put', { key, value: '', ifRevision: before.modRevision }],
+    ['keys/put', { key, value: '', ifRevision: 0 }],
+    [
+      'keys/delete',
+      {
+        keys: [
+          { key: 'b', ifRevision: other },
+          { key, ifRevision: before.modRevision },
+        ],
+      },
+    ],
+    ['keys/delete-prefix', { prefix: 'b', seenRevision: revision }],
+    ['keys/restore', { keys: [key], revision: 1, seenRevision: before.modRevision }],
+  ];
+  for (const [name, request] of stale) assert.equal(await page.outcome(name, request), '409 conflict', name);
+  assert.equal(store.door.header.revision, other);
+  assert.equal((await page.call('keys/delete-prefix', { prefix: { base64: '/w==' }, seenRevision: other })).deleted, 1);
+});
+
+test('a restore creates, changes and deletes in one revision, and leaves out a key whose lease has ended', async (t) => {
+  const { page, store } = await runPage(t);
+  const [kept, ended] = [await store.leases.grant(600), await store.leases.grant(600)];
+  await store.kv.put('a/kept', 'old', { lease: kept.id });
+  await store.kv.put('a/ended', 'old', { lease: ended.id });
+  const revision = await fill(store, ['a/changed', 'a/same', 'b'], 'old');
+  await fill(store, ['a/changed', 'a/new', 'b'], 'new');
+  await fill(store, ['a/same'], 'old');
+  await store.kv.delete('a/kept');
+  await ended.revoke();
+  const { counts, leaseGone, steps, latest } = await page.call('keys/restore-preview', { prefix: 'a/', revision });
+  assert.deepEqual([counts, leaseGone, steps], [{ created: 1, changed: 1, deleted: 1 }, 1, 1]);
+  const request = { prefix: 'a/', revision, seenRevision: latest };
+  assert.deepEqual(await page.call('keys/restore', request), { revision: latest + 1, restored: 3, skipped: 1 });
+  const values = await Promise.all(['a/changed', 'a/new', 'a/ended', 'b'].map((key) => textOf(page, key)));
+  assert.deepEqual(values, ['old', undefined, undefined, 'new']);
+  assert.equal((await page.call('keys/get', { key: 'a/kept' })).found.lease.id, kept.id.toString(16));
+  await page.call('keys/restore', { ...request, seenRevision: latest + 1, dropsLeases: true });
+  const { value, lease } = (await page.call('keys/get', { key: 'a/ended' })).found;
+  assert.deepEqual([value.text, lease], ['old', undefined]);
+  await store.kv.compact(latest);
+  const { status, body } = await page.send('keys/restore-preview', { prefix: 'a/', revision });
+  assert.deepEqual(
+    [status, body.error.message],
+    [410, `revision ${revision} has been compacted; the history begins at revision ${latest}`],
+  );
+});
+
+test('a prefix with too many keys or bytes for one transaction comes back in steps', async (t) => {
+  const { page, store } = await runPage(t);
+  await fill(
+    store,
+    Array.from({ length: 1500 }, (_, at) => `a/${at}`),
+  );
+  await fill(store, ['a/x'], 'x'.repeat(900_000));
+  const revision = await fill(store, ['a/y'], 'y'.repeat(900_000));
+  const { revision: seenRevision } = await page.call('keys/delete-prefix', { prefix: 'a/', seenRevision: revision });
+  const { counts, steps } = await page.call('keys/restore-preview', { prefix: 'a/', revision });
+  assert.deepEqual([counts.created, steps], [1502, 3]);
+  const restored: number[] = [];
+  for (let from: AnyJson = ''; from !== undefined; ) {
+    const step = await page.call('keys/restore', { prefix: 'a/', revision, seenRevision, from });
+    restored.push(step.restored);
+    from = step.next;
+  }
+  assert.deepEqual(restored, [1000, 501, 1]);
+  assert.deepEqual(
+    (await page.call('keys/compare', { prefix: '', before: revision, after: seenRevision + 3 })).differences,
+    [],
+  );
+});
+
+test('a wrong argument is refused with its cause', async (t) => {
+  const { page } = await runPage(t);
+  const wrong: [string, object, RegExp][] = [
+    ['keys/children', { prefix: '', separators: [''] }, /separators.* is empty/],
+    ['keys/children', { prefix: '', separators: [], limit: 1001 }, /limit/],
+    ['keys/children', { prefix: '', separators: [], revision: 9 }, /does not exist yet; the latest is 1/],
+    ['keys/sizes', { prefixes: ['a', 'ab'] }, /overlap/],
+    ['keys/search', { prefix: '', text: 'ä'.repeat(129), in: 'keys' }, /256 bytes/],
+    ['keys/changes', {}, /either prefix or key/],
+    ['keys/restore', { revision: 1, seenRevision: 1 }, /either prefix or keys/],
+    ['keys/delete-prefix', { prefix: '', seenRevision: 1 }, /prefix is empty/],
+  ];
+  for (const [name, request, message] of wrong) {
+    const { status, body } = await page.send(name, request);
+    assert.equal(status, 400, name);
+    assert.match(body.error.message, message);
+  }
+});
+
+test('browsing lets writes pass between its slices, and frees its view once the caller has gone', async (t) => {
+  const { store } = await runPage(t);
+  const door = ownerDoor(store.door);
+  const ending = new AbortController();
+  let [slices, writes] = [0, 0];
+  const endless = browse({ door, signal: ending.signal } as unknown as CallContext, function* () {
+    for (;;) {
+      if (++slices % 10 === 0)
+        void store.kv.put('a', 'b').then(() => ++writes === 3 && ending.abort(new Error('gone')));
+      yield;
+    }
+  });
+  const views = (): number => (door.store() as unknown as { viewCount: number }).viewCount;
+  assert.equal(views(), 1);
+  await assert.rejects(endless, /gone/);
+  assert.equal(views(), 0);
+});

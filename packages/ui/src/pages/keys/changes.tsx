@@ -1,0 +1,87 @@
+/** The changes that Keys makes. Each asks first, and offers to undo itself afterwards. */
+import { call } from '../../common/calls.js';
+import { formatCount } from '../../common/format.js';
+import { confirm, KeyText, toast } from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { KeyRow, Scope } from '../../protocol/keys.js';
+import { sent } from './bytes.js';
+import { wrote } from './live.js';
+
+const NAMED_MAX = 8;
+
+export interface Restored {
+  readonly revision: number;
+  readonly restored: number;
+  readonly skipped: number;
+  readonly steps: number;
+}
+
+/** Makes all steps of a restore. An error after the first step says how far the restore has come. */
+export async function restore(
+  request: Scope & { revision: number; seenRevision: number; dropsLeases?: boolean },
+  onStep?: (restored: number) => void,
+): Promise<Restored> {
+  const total = { revision: 0, restored: 0, skipped: 0, steps: 0 };
+  for (let from: JsonBytes | undefined; total.revision === 0 || from !== undefined; ) {
+    const step = await call('keys/restore', { ...request, from: from && sent(from) }).catch((error: Error) => {
+      if (total.restored > 0)
+        error.message = `${formatCount(total.restored, 'key')} had been put back when the next step failed: ${error.message}`;
+      throw error;
+    });
+    total.revision = step.revision;
+    total.restored += step.restored;
+    total.skipped += step.skipped;
+    if (step.restored > 0) total.steps += 1;
+    onStep?.(total.restored);
+    from = step.next;
+  }
+  wrote(total.revision);
+  return total;
+}
+
+/** Reports a write, and offers to put the keys back as they were just before it. */
+export function done(text: string, scope: Scope, revision: number): void {
+  wrote(revision);
+  const undo = async (): Promise<void> => {
+    const { restored, skipped } = await restore({ ...scope, revision: revision - 1, seenRevision: revision });
+    const left = `Put back ${formatCount(restored, 'key')}, but not ${formatCount(skipped, 'key')} whose lease or TTL has ended. History can put those back without it.`;
+    toast(skipped === 0 ? 'Undone.' : left, { isError: skipped > 0 });
+  };
+  toast(text, { undo });
+}
+
+/** Returns whether the user agreed. */
+export async function deleteKeys(rows: readonly Pick<KeyRow, 'key' | 'modRevision'>[]): Promise<boolean> {
+  const count = formatCount(rows.length, 'key');
+  const body = (
+    <ul class="keys-names">
+      {rows.slice(0, NAMED_MAX).map(({ key }) => (
+        <li key={key.base64}>
+          <KeyText value={key} />
+        </li>
+      ))}
+      {rows.length > NAMED_MAX && <li class="muted">and {rows.length - NAMED_MAX} more</li>}
+    </ul>
+  );
+  if (!(await confirm({ title: `Delete ${count}?`, body, action: `Delete ${count}`, danger: true }))) return false;
+  const { revision } = await call('keys/delete', {
+    keys: rows.map(({ key, modRevision }) => ({ key: sent(key), ifRevision: modRevision })),
+  });
+  done(`Deleted ${count}.`, { keys: rows.map(({ key }) => sent(key)) }, revision);
+  return true;
+}
+
+export async function deleteFolder(prefix: JsonBytes, keys: number, seenRevision: number): Promise<void> {
+  const count = formatCount(keys, 'key');
+  const body = (
+    <p>
+      This deletes every key that begins with <KeyText value={prefix} wrap />. You can put the keys back until the
+      history is compacted.
+    </p>
+  );
+  if (!(await confirm({ title: `Delete a folder of ${count}?`, body, action: `Delete ${count}`, danger: true })))
+    return;
+  const { revision, deleted } = await call('keys/delete-prefix', { prefix: sent(prefix), seenRevision });
+  if (deleted > 0) done(`Deleted ${formatCount(deleted, 'key')}.`, { prefix: sent(prefix) }, revision);
+  else toast('The folder was empty already.');
+}

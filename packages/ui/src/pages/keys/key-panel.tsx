@@ -1,0 +1,288 @@
+/** The panel of one key: its value, which can be edited, and its facts. */
+import { signal } from '@preact/signals';
+import type { VNode } from 'preact';
+import { useMemo, useRef, useState } from 'preact/hooks';
+import { call } from '../../common/calls.js';
+import { now } from '../../common/clock.js';
+import { formatAge, formatNumber, formatSize } from '../../common/format.js';
+import { type Resource, useResource } from '../../common/resource.js';
+import { go, setParams } from '../../common/route.js';
+import { session } from '../../common/session.js';
+import { fromBase64, visibleText } from '../../common/text.js';
+import {
+  attempt,
+  Button,
+  CopyAsCode,
+  CopyButton,
+  Facts,
+  Flash,
+  KeyText,
+  Loaded,
+  NothingFound,
+  Notice,
+  Panel,
+} from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { Found } from '../../protocol/keys.js';
+import { asParam, ofBytes, ROOT, sent } from './bytes.js';
+import { deleteKeys } from './changes.js';
+import { formatsOf } from './formats.js';
+import { useLive } from './live.js';
+import { Author, atRevision, samplesOf, When } from './parts.js';
+import { SaveDialog } from './save-dialog.js';
+import { type Edit, editOf, ValueField, valueOf } from './value-field.js';
+
+/** Size of the largest command, which no value can exceed. */
+const FILE_BYTES_MAX = 1.5 * 1024 * 1024;
+
+interface Draft {
+  readonly base: Found;
+  readonly edit: Edit;
+}
+
+/** Unsaved edits by key. They outlast the panel, and end with the tab, so that no value is left on the disk. */
+export const drafts: { value: ReadonlyMap<string, Draft> } = signal(new Map());
+
+addEventListener('beforeunload', (event) => {
+  if (drafts.value.size > 0) event.preventDefault();
+});
+
+function setDraft(key: JsonBytes, draft: Draft | undefined): void {
+  const next = new Map(drafts.value);
+  if (draft === undefined) next.delete(key.base64);
+  else next.set(key.base64, draft);
+  drafts.value = next;
+}
+
+function Countdown({
+  lease,
+  loadedAt,
+}: {
+  readonly lease: NonNullable<Found['lease']>;
+  readonly loadedAt: number;
+}): VNode {
+  const left =
+    lease.leftMs === undefined ? 'has ended' : `ends in ${formatAge(lease.leftMs - Math.max(0, now.value - loadedAt))}`;
+  return lease.isTtl ? (
+    <>{left}</>
+  ) : (
+    <>
+      <span class="mono">{lease.id}</span>, {left}
+    </>
+  );
+}
+
+function KeyFacts({ found, loadedAt }: { readonly found: Found; readonly loadedAt: number }): VNode {
+  const { lease } = found;
+  const facts = {
+    Changed: <When {...found} />,
+    By: <Author {...found} />,
+    Revision: <Flash value={formatNumber(found.modRevision)} />,
+    Version: `${formatNumber(found.version)}, created at ${atRevision(found.createRevision)}`,
+    Size: formatSize(found.bytes),
+    [lease?.isTtl ? 'TTL' : 'Lease']: lease && <Countdown lease={lease} loadedAt={loadedAt} />,
+  };
+  return <Facts facts={facts} />;
+}
+
+function download(name: JsonBytes, value: JsonBytes): void {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(
+    new Blob([fromBase64(value.base64) as BlobPart], { type: 'application/octet-stream' }),
+  );
+  link.download = visibleText(name)
+    .slice(-100)
+    .replaceAll(/[^\w.-]+/g, '-');
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}
+
+function Upload({ onValue }: { readonly onValue: (value: JsonBytes) => void }): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  const take = async (element: HTMLInputElement): Promise<void> => {
+    const file = element.files?.[0];
+    element.value = '';
+    if (file === undefined) return;
+    if (file.size > FILE_BYTES_MAX)
+      throw new Error(
+        `This file has ${formatSize(file.size)}. A key and its value must fit into ${formatSize(FILE_BYTES_MAX)}.`,
+      );
+    onValue(ofBytes(new Uint8Array(await file.arrayBuffer())));
+  };
+  return (
+    <>
+      <Button
+        kind="quiet"
+        small
+        writes
+        icon="upload"
+        label="Replace with a file"
+        onClick={() => input.current?.click()}
+      />
+      <input ref={input} type="file" hidden onChange={({ currentTarget }) => void attempt(() => take(currentTarget))} />
+    </>
+  );
+}
+
+interface Read {
+  readonly latest: number;
+  readonly found: Found | undefined;
+}
+
+/** Loads a key. The value is sent again only if it has changed. */
+function useKey(name: JsonBytes, revision: number | undefined): Resource<Read> {
+  const known = useRef<Found | undefined>(undefined);
+  const load = async (abort: AbortSignal): Promise<Read> => {
+    const before = known.current;
+    const { latest, found } = await call(
+      'keys/get',
+      { key: sent(name), revision, knownRevision: before?.modRevision },
+      abort,
+    );
+    known.current = found && { ...found, value: found.value ?? before?.value };
+    return { latest, found: known.current };
+  };
+  // A renewal of a lease changes no revision.
+  const resource = useResource(load, [revision], { keepsPrevious: true, everyMs: known.current?.lease && 2000 });
+  useLive(resource, revision === undefined);
+  return resource;
+}
+
+/** Returns the unedited value in the chosen format, and the function that turns an edit into a draft. */
+function useEdit(name: JsonBytes, base: Found | undefined, isPast: boolean): [Edit, (edit: Edit) => void] {
+  const value = base?.value ?? ROOT;
+  const [format, setFormat] = useState<Edit['format'] | undefined>(undefined);
+  const clean = useMemo(
+    () => editOf(value, format && formatsOf(value).includes(format) ? format : undefined),
+    [value, format],
+  );
+  const onEdit = (edit: Edit): void => {
+    const isClean = edit.text === edit.shown && edit.source.base64 === value.base64;
+    setFormat(edit.format);
+    if (!isPast) setDraft(name, isClean || base === undefined ? undefined : { base, edit });
+  };
+  return [clean, onEdit];
+}
+
+interface Props {
+  readonly name: JsonBytes;
+  readonly revision: number | undefined;
+}
+
+interface Edited {
+  readonly draft: Draft | undefined;
+  readonly found: Found | undefined;
+}
+
+/** Undefined in the past, where nothing can be saved. */
+type Review = ((value: JsonBytes) => void) | undefined;
+
+function Missing({ revision }: Pick<Props, 'revision'>): VNode {
+  if (revision !== undefined) return <NothingFound title={`This key did not exist at ${atRevision(revision)}`} />;
+  return <NothingFound title="This key does not exist">If it was deleted, its history can put it back.</NothingFound>;
+}
+
+function Overtaken({ draft, found }: Edited): VNode | null {
+  if (draft?.base.modRevision === found?.modRevision) return null;
+  return (
+    <Notice tone="warn">
+      This key was {found ? 'changed' : 'deleted'} while you edited it. Saving shows both changes first.
+    </Notice>
+  );
+}
+
+function Tools({ name, value, onUpload }: { name: JsonBytes; value: JsonBytes; onUpload: Review }): VNode {
+  return (
+    <>
+      {value.text !== undefined && <CopyButton text={value.text} label="Copy the value" />}
+      <Button kind="quiet" small icon="download" label="Download the value" onClick={() => download(name, value)} />
+      {onUpload && <Upload onValue={onUpload} />}
+    </>
+  );
+}
+
+function Footer({ name, found, draft, onSave }: Edited & { readonly name: JsonBytes; readonly onSave: Review }): VNode {
+  return (
+    <>
+      {onSave && (
+        <Button kind={draft && 'primary'} writes disabled={!draft} onClick={() => draft && onSave(valueOf(draft.edit))}>
+          Save…
+        </Button>
+      )}
+      {draft && <Button onClick={() => setDraft(name, undefined)}>Discard</Button>}
+      <span class="grow" />
+      <Button icon="history" label="History of this key" onClick={() => go('history', asParam('key', name))}>
+        History
+      </Button>
+      {found && (
+        <Button
+          kind="danger"
+          icon="trash"
+          label="Delete this key"
+          writes
+          onClick={async () =>
+            (await deleteKeys([{ key: name, modRevision: found.modRevision }])) && setDraft(name, undefined)
+          }
+        >
+          Delete
+        </Button>
+      )}
+    </>
+  );
+}
+
+export function KeyPanel({ name, revision }: Props): VNode {
+  const resource = useKey(name, revision);
+  const found = resource.data?.found;
+  const isPast = revision !== undefined;
+  const draft = isPast ? undefined : drafts.value.get(name.base64);
+  const base = draft?.base ?? found;
+  const value = base?.value ?? ROOT;
+  const [saved, setSaved] = useState<{ base: Found; value: JsonBytes } | undefined>(undefined);
+  const [clean, onEdit] = useEdit(name, base, isPast);
+  const review = (next: JsonBytes): void => setSaved(base && { base, value: next });
+  const actions = (
+    <>
+      {name.text !== undefined && <CopyButton text={name.text} label="Copy the key" />}
+      <CopyAsCode small samples={() => samplesOf(name, { revision })} />
+    </>
+  );
+  return (
+    <Panel
+      title={<KeyText value={name} wrap />}
+      actions={actions}
+      footer={
+        <Footer name={name} found={isPast ? undefined : found} draft={draft} onSave={isPast ? undefined : review} />
+      }
+      onClose={() => setParams(asParam('key', undefined))}
+    >
+      <Loaded resource={resource}>
+        {() => (
+          <>
+            {base === undefined && <Missing revision={revision} />}
+            {base && (
+              <ValueField
+                edit={draft?.edit ?? clean}
+                onEdit={onEdit}
+                isDirty={draft !== undefined}
+                isReadOnly={isPast || session.value?.isReadOnly === true}
+                actions={<Tools name={name} value={value} onUpload={isPast ? undefined : review} />}
+              />
+            )}
+            {draft && <Overtaken draft={draft} found={found} />}
+            {found && <KeyFacts found={found} loadedAt={resource.loadedAt} />}
+          </>
+        )}
+      </Loaded>
+      {saved && (
+        <SaveDialog
+          name={name}
+          {...saved}
+          current={found}
+          onSettled={() => setDraft(name, undefined)}
+          onClose={() => setSaved(undefined)}
+        />
+      )}
+    </Panel>
+  );
+}

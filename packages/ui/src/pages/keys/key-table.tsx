@@ -1,0 +1,204 @@
+/** The table of folders and keys, for a folder and for the hits of a search. */
+import type { ComponentChildren, VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { formatCount, formatNumber, formatSize } from '../../common/format.js';
+import { setParams } from '../../common/route.js';
+import { visibleText } from '../../common/text.js';
+import { Button, type Column, Flash, Icon, KeyText, Pill, Table, Time } from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { FolderRow, Hit, Size } from '../../protocol/keys.js';
+import { asParam, ofRaw, param, rawOf } from './bytes.js';
+import { deleteKeys } from './changes.js';
+import { drafts } from './key-panel.js';
+
+export type Row = FolderRow | Hit;
+
+export function nameOf(row: Row): JsonBytes {
+  return 'key' in row ? row.key : row.prefix;
+}
+
+export function idOf(row: Row): string {
+  return nameOf(row).base64;
+}
+
+export function openFolder(prefix: JsonBytes): void {
+  setParams({
+    ...asParam('prefix', prefix),
+    ...asParam('key', undefined),
+    ...asParam('from', undefined),
+    search: undefined,
+  });
+}
+
+/** visibleText() would mark a space at either end, which a part of a value has only by chance. */
+function excerpt(bytes: JsonBytes): string {
+  return bytes.text === undefined
+    ? visibleText(bytes)
+    : bytes.text.replaceAll(/\s+/g, ' ').replaceAll(/[^ ]+/g, visibleText);
+}
+
+function Value({ row }: { readonly row: Hit }): VNode {
+  if (row.inValue !== undefined) {
+    const [before, match, after] = row.inValue;
+    const isCut = !rawOf(row.preview).startsWith(rawOf(before) + rawOf(match));
+    return (
+      <span class="mono muted">
+        {isCut && '…'}
+        {excerpt(before)}
+        <mark>{excerpt(match)}</mark>
+        {excerpt(after)}
+      </span>
+    );
+  }
+  if (row.preview.text === undefined) return <span class="muted">binary</span>;
+  return <span class="mono muted">{excerpt(row.preview)}</span>;
+}
+
+function Name({
+  row,
+  skipped,
+  isGone,
+}: {
+  readonly row: Row;
+  readonly skipped: number;
+  readonly isGone: boolean;
+}): VNode {
+  const raw = rawOf(nameOf(row));
+  const match = 'key' in row && raw.length < 200 ? row.inKey : undefined;
+  const part = (start: number, end?: number): string => excerpt(ofRaw(raw.slice(start, end)));
+  return (
+    <span class={isGone ? 'keys-name gone' : 'keys-name'}>
+      <span class={'key' in row ? 'muted' : 'muted keys-folder'}>
+        <Icon name={'key' in row ? 'key' : 'folder'} />
+      </span>
+      {match ? (
+        <span class="key short">
+          {part(skipped, match.start)}
+          <mark>{part(match.start, match.end)}</mark>
+          {part(match.end)}
+        </span>
+      ) : (
+        // A key that equals the prefix has no name of its own.
+        <KeyText value={ofRaw(raw.slice(skipped) || raw)} />
+      )}
+      {isGone && <Pill tone="bad">deleted</Pill>}
+      {drafts.value.has(idOf(row)) && 'key' in row && <Pill tone="warn">not saved</Pill>}
+      {'key' in row && row.lease && (
+        <span class="muted" title="This key has a lease or a TTL.">
+          <Icon name="lease" />
+        </span>
+      )}
+    </span>
+  );
+}
+
+export interface KeyTableProps {
+  readonly prefix: JsonBytes;
+  readonly rows: readonly Row[];
+  readonly gone?: ReadonlySet<string>;
+  readonly sizes?: ReadonlyMap<string, Size> | undefined;
+  readonly isPast: boolean;
+  readonly empty: ComponentChildren;
+  readonly footer: ComponentChildren;
+  readonly onDeleted?: () => unknown;
+}
+
+function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<Row>[] {
+  const skipped = rawOf(prefix).length;
+  const contents = (row: Row): ComponentChildren => {
+    if ('key' in row)
+      return (
+        <Flash value={row.modRevision}>
+          <Value row={row} />
+        </Flash>
+      );
+    const keys = row.keys ?? sizes?.get(idOf(row))?.keys;
+    return (
+      keys !== undefined && (
+        <span class="muted">
+          <Flash value={formatCount(keys, 'key')} />
+        </span>
+      )
+    );
+  };
+  const size = (row: Row): ComponentChildren => {
+    const bytes = 'key' in row ? row.bytes : sizes?.get(idOf(row))?.bytes;
+    return bytes !== undefined && formatSize(bytes);
+  };
+  const unlessGone = (column: Column<Row>): Column<Row> => ({
+    ...column,
+    cell: (row) => !gone?.has(idOf(row)) && <span class="muted">{column.cell(row)}</span>,
+  });
+  const details: Column<Row>[] = [
+    { title: 'Contents', cell: contents },
+    { title: 'Size', kind: 'number', width: 88, needs: 'medium', cell: size },
+    {
+      title: 'Revision',
+      kind: 'number',
+      width: 104,
+      needs: 'wide',
+      cell: (row) => 'key' in row && formatNumber(row.modRevision),
+    },
+    {
+      title: 'Changed',
+      kind: 'number',
+      width: 184,
+      needs: 'wide',
+      cell: (row) => 'key' in row && row.dateMs !== undefined && <Time at={row.dateMs} />,
+    },
+  ];
+  return [
+    { title: 'Name', cell: (row) => <Name row={row} skipped={skipped} isGone={gone?.has(idOf(row)) === true} /> },
+    ...details.map(unlessGone),
+  ];
+}
+
+export function KeyTable(props: KeyTableProps): VNode {
+  const { rows, gone, isPast, empty, footer, onDeleted } = props;
+  const [chosen, choose] = useState<ReadonlySet<string>>(new Set());
+  const canSelect = (row: Row): row is Hit => 'key' in row && !gone?.has(idOf(row));
+  const selected = rows.filter(canSelect).filter((row) => chosen.has(idOf(row)));
+  const remove = async (): Promise<void> => {
+    if (!(await deleteKeys(selected))) return;
+    choose(new Set());
+    onDeleted?.();
+  };
+  const actions = (
+    <Button kind="danger" icon="trash" writes onClick={remove}>
+      Delete {formatCount(selected.length, 'key')}
+    </Button>
+  );
+  return (
+    <Table
+      label="Keys"
+      columns={columnsOf(props)}
+      rows={rows}
+      rowKey={idOf}
+      openKey={param('key')?.base64}
+      onOpen={(row) => ('key' in row ? setParams(asParam('key', row.key)) : openFolder(row.prefix))}
+      selection={isPast ? undefined : { keys: new Set(selected.map(idOf)), onChange: choose, actions }}
+      canSelect={canSelect}
+      empty={empty}
+      footer={footer}
+    />
+  );
+}
+
+/** The buttons that turn the pages of a long list. */
+export function Paging({ next }: { readonly next: JsonBytes | undefined }): VNode {
+  return (
+    <>
+      <span class="grow" />
+      {param('from') && (
+        <Button small onClick={() => setParams(asParam('from', undefined))}>
+          First page
+        </Button>
+      )}
+      {next && (
+        <Button small onClick={() => setParams(asParam('from', next))}>
+          Next page
+        </Button>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,104 @@
+/** Loads a page of a folder, the sizes of its folders, and a page of a search. Each follows the server's cursor until its page is full. */
+import { useState } from 'preact/hooks';
+import { call, type ResponseOf } from '../../common/calls.js';
+import { type Resource, useResource } from '../../common/resource.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { Size } from '../../protocol/keys.js';
+import { sent } from './bytes.js';
+import { settle, useLive } from './live.js';
+
+const PAGE_ROWS = 200;
+/** Number of keys up to which the sizes follow live changes. Measuring visits every key, so larger folders are measured once. */
+const LIVE_SIZES_MAX = 10_000;
+
+export interface Listed {
+  readonly prefix: JsonBytes;
+  readonly from: JsonBytes | undefined;
+  readonly revision: number | undefined;
+}
+
+/** `scope` names the arguments, because the result for earlier arguments stays until the next arrives. */
+export type Folder = ResponseOf<'keys/children'> & { readonly prefix: JsonBytes; readonly scope: string };
+
+export function useFolder({ prefix, from, revision }: Listed, separators: readonly string[]): Resource<Folder> {
+  const scope = JSON.stringify([prefix.base64, from?.base64, revision, separators]);
+  const load = async (abort: AbortSignal): Promise<Folder> => {
+    const children: Folder['children'][number][] = [];
+    for (let next = from; ; ) {
+      const request = {
+        prefix: sent(prefix),
+        separators,
+        revision,
+        from: next && sent(next),
+        limit: PAGE_ROWS - children.length,
+      };
+      const page = await call('keys/children', request, abort);
+      children.push(...page.children);
+      next = page.next;
+      if (next === undefined || children.length === PAGE_ROWS) return { ...page, children, prefix, scope };
+    }
+  };
+  const resource = useResource(load, [scope], { keepsPrevious: true });
+  useLive(resource, revision === undefined);
+  return resource;
+}
+
+export function useSizes(
+  folder: Folder,
+  prefixes: readonly JsonBytes[],
+  revision: number | undefined,
+): ReadonlyMap<string, Size> | undefined {
+  const load = async (abort: AbortSignal): Promise<{ latest: number; sizes: Map<string, Size> }> => {
+    if (revision !== undefined) await settle(abort);
+    const sizes = new Map<string, Size>();
+    for (let from: JsonBytes | undefined; ; ) {
+      const page = await call(
+        'keys/sizes',
+        { prefixes: prefixes.map(sent), revision, from: from && sent(from) },
+        abort,
+      );
+      for (const [at, { keys, bytes }] of page.sizes.entries()) {
+        const id = prefixes[at]?.base64 ?? '';
+        const before = sizes.get(id) ?? { keys: 0, bytes: 0 };
+        sizes.set(id, { keys: before.keys + keys, bytes: before.bytes + bytes });
+      }
+      from = page.next;
+      if (from === undefined) return { latest: page.latest, sizes };
+    }
+  };
+  const resource = useResource(prefixes.length > 0 ? load : undefined, [
+    revision,
+    prefixes.map(({ base64 }) => base64).join(),
+  ]);
+  useLive(resource, revision === undefined && (folder.keys ?? 0) <= LIVE_SIZES_MAX);
+  return resource.data?.sizes;
+}
+
+export type Where = 'both' | 'keys' | 'values';
+export type Search = ResponseOf<'keys/search'> & { readonly isDone: boolean };
+
+/** The resource's data grows while the search runs. */
+export function useSearch({ prefix, from, revision }: Listed, text: string, where: Where): Resource<Search> {
+  const [partial, setPartial] = useState<Search | undefined>(undefined);
+  const load = async (abort: AbortSignal): Promise<Search> => {
+    await settle(abort);
+    for (let found: Search | undefined; ; ) {
+      const [next, hits] = [found?.next ?? from, found?.hits ?? []];
+      const request = {
+        prefix: sent(prefix),
+        text,
+        in: where,
+        revision,
+        from: next && sent(next),
+        limit: PAGE_ROWS - hits.length,
+      };
+      const page = await call('keys/search', request, abort);
+      const isDone = page.next === undefined || page.hits.length === request.limit;
+      found = { ...page, hits: [...hits, ...page.hits], searched: (found?.searched ?? 0) + page.searched, isDone };
+      setPartial(found);
+      if (isDone) return found;
+    }
+  };
+  const resource = useResource(load, [prefix.base64, from?.base64, revision, text, where]);
+  return resource.isLoading && partial ? { ...resource, data: { ...partial, isDone: false } } : resource;
+}

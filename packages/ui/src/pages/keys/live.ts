@@ -1,0 +1,76 @@
+/**
+ * Keeps lists up to date. A list is read again when the stream reports a new revision, about once a second at most. The cost therefore
+ * does not depend on the rate of writes, and a quiet cluster gets no request at all.
+ */
+import { signal } from '@preact/signals';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { revision } from '../../common/overview.js';
+import type { Resource } from '../../common/resource.js';
+
+/** The revision of this page's last write. */
+const written = signal(0);
+
+/** Makes the lists show a write of this page at once. */
+export function wrote(at: number): void {
+  written.value = at;
+}
+
+export function useLive(resource: Resource<{ readonly latest: number }>, isOn: boolean = true): void {
+  const wanted = Math.max(revision.value, written.value);
+  const loaded = resource.data?.latest;
+  const asked = useRef(0);
+  const [isBusy, setBusy] = useState(false);
+  useEffect(() => {
+    if (!isOn || isBusy || resource.isLoading || loaded === undefined || wanted <= loaded || wanted === asked.current)
+      return;
+    asked.current = wanted;
+    setBusy(true);
+    void resource.reload().then(() => setBusy(false));
+  }, [isOn, isBusy, resource.isLoading, wanted, loaded]);
+}
+
+export interface Steady<Row> {
+  readonly rows: readonly Row[];
+  /** The ids of the rows that are gone, and stay in their place for now. */
+  readonly gone: ReadonlySet<string>;
+  /** Number of new rows that wait. */
+  readonly waiting: number;
+  readonly showAll: () => void;
+}
+
+/**
+ * Keeps rows in their places, so that nothing moves under the pointer. The list starts anew when `scope` changes, and after a write of
+ * this page. `isCovered` says whether `fresh` would contain a row if it still existed.
+ */
+export function useSteady<Row>(
+  fresh: readonly Row[],
+  {
+    idOf,
+    scope,
+    latest,
+    isCovered,
+  }: { idOf: (row: Row) => string; scope: string; latest: number; isCovered: (row: Row) => boolean },
+): Steady<Row> {
+  const [shownTimes, setShownTimes] = useState(0);
+  const kept = useRef({ scope: '', rows: fresh, latest });
+  const whole = `${shownTimes} ${scope}`;
+  const before = kept.current;
+  const hasOwnWrite = before.latest < written.value && written.value <= latest;
+  const byId = new Map(fresh.map((row) => [idOf(row), row]));
+  const startsAnew = before.scope !== whole || before.rows.length === 0 || hasOwnWrite;
+  const rows = startsAnew ? fresh : before.rows.map((row) => byId.get(idOf(row)) ?? row);
+  kept.current = { scope: whole, rows, latest };
+  const missing = rows.filter((row) => !byId.has(idOf(row)));
+  return {
+    rows,
+    gone: new Set(missing.filter(isCovered).map(idOf)),
+    waiting: fresh.length - (rows.length - missing.length),
+    showAll: () => setShownTimes(shownTimes + 1),
+  };
+}
+
+/** Waits until the user has stopped typing or dragging. Rejects if the result is no longer wanted. */
+export async function settle(abort: AbortSignal): Promise<void> {
+  await new Promise((resolve) => setTimeout(resolve, 150));
+  abort.throwIfAborted();
+}

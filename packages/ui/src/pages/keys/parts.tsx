@@ -1,0 +1,83 @@
+/** Small components and functions that Keys and History share. */
+import type { VNode } from 'preact';
+import { formatNumber } from '../../common/format.js';
+import type { Params } from '../../common/route.js';
+import { endpoint, session } from '../../common/session.js';
+import { shellWord } from '../../common/text.js';
+import { KeyText, type Samples, Status, Time } from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { ChangeKind, Origin, Scope } from '../../protocol/keys.js';
+import { asParam, sent } from './bytes.js';
+
+/** One key, or all keys below a prefix. */
+export interface Place {
+  readonly prefix: JsonBytes;
+  readonly key?: JsonBytes | undefined;
+}
+
+export function scopeOf({ prefix, key }: Place): Scope {
+  return key === undefined ? { prefix: sent(prefix) } : { keys: [sent(key)] };
+}
+
+export function paramsOf({ prefix, key }: Place): Params {
+  return { ...asParam('prefix', prefix), ...asParam('key', key) };
+}
+
+export function PlaceName({ place: { prefix, key } }: { readonly place: Place }): VNode {
+  return key === undefined && prefix.base64 === '' ? <>all keys</> : <KeyText value={key ?? prefix} wrap />;
+}
+
+export function Author({ user }: Origin): VNode {
+  if (user !== undefined) return <KeyText value={user} />;
+  const reason = session.value?.isAuthEnabled
+    ? 'No user made this change, or the record of it has been dropped.'
+    : 'Authentication is disabled.';
+  return (
+    <span class="muted" title={reason}>
+      not known
+    </span>
+  );
+}
+
+export function When({ dateMs }: Origin): VNode {
+  if (dateMs !== undefined) return <Time at={dateMs} />;
+  return (
+    <span
+      class="muted"
+      title="This member knows the time only of changes that it saw as they were made. Another member may know it."
+    >
+      not known
+    </span>
+  );
+}
+
+const KINDS = { created: ['ok', 'Created'], changed: ['accent', 'Changed'], deleted: ['bad', 'Deleted'] } as const;
+
+export function Kind({ kind }: { readonly kind: ChangeKind }): VNode {
+  return <Status tone={KINDS[kind][0]}>{KINDS[kind][1]}</Status>;
+}
+
+export function atRevision(revision: number): string {
+  return `revision ${formatNumber(revision)}`;
+}
+
+/** Returns code that reads a key, or that writes `value` to it. */
+export function samplesOf(
+  key: JsonBytes,
+  { value, revision }: { value?: string; revision?: number | undefined } = {},
+): Samples {
+  const literal = key.text === undefined ? `Buffer.from('${key.base64}', 'base64')` : JSON.stringify(key.text);
+  const isPut = value !== undefined;
+  const call = isPut
+    ? `put(${literal}, ${JSON.stringify(value)})`
+    : `get(${literal}${revision ? `, { revision: ${revision} }` : ''})`;
+  const body = JSON.stringify({ key: key.base64, value: value && btoa(value), revision });
+  const words = isPut ? ['put', key.text, value] : ['get', ...(revision ? [`--rev=${revision}`] : []), '--', key.text];
+  return {
+    TypeScript: `import { connect } from 'quorate/client';\nconst store = await connect({ endpoints: ['${endpoint()}'] });\nawait store.kv.${call};`,
+    curl: `curl ${endpoint()}/v3/kv/${isPut ? 'put' : 'range'} -d ${shellWord(body)}`,
+    ...(key.text !== undefined && {
+      etcdctl: `etcdctl --endpoints ${endpoint()} ${words.map((word = '') => shellWord(word)).join(' ')}`,
+    }),
+  };
+}

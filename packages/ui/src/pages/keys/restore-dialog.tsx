@@ -1,0 +1,125 @@
+/** Shows what putting a key or a prefix back would change, and then does it. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { CallError, call } from '../../common/calls.js';
+import { formatCount, formatNumber } from '../../common/format.js';
+import { useResource } from '../../common/resource.js';
+import { setParams } from '../../common/route.js';
+import { AllDone, Dialog, Loaded, Notice, toast } from '../../kit/index.js';
+import type { RestorePreview } from '../../protocol/keys.js';
+import { done, restore } from './changes.js';
+import { Differences } from './differences.js';
+import { atRevision, type Place, PlaceName, scopeOf } from './parts.js';
+
+export interface Restore {
+  readonly place: Place;
+  readonly revision: number;
+  /** Set to undo the changes up to this revision only. */
+  readonly seenRevision?: number | undefined;
+}
+
+function sentenceOf({ counts, isMore }: RestorePreview): string {
+  const verbs = { created: 'brings back', changed: 'changes', deleted: 'deletes' };
+  const parts = (['created', 'changed', 'deleted'] as const).filter((kind) => counts[kind] > 0);
+  const texts = parts.map((kind) => `${verbs[kind]} ${isMore ? 'at least ' : ''}${formatCount(counts[kind], 'key')}`);
+  return parts.length === 0
+    ? 'This changes no key.'
+    : `This ${new Intl.ListFormat('en').format(texts)}. The history stays as it is.`;
+}
+
+function Steps({ steps, isMore }: RestorePreview): VNode {
+  return (
+    <Notice tone="warn" title="This is too large for one transaction.">
+      It takes {isMore ? 'more than ' : ''}
+      {formatNumber(steps)} transactions, and clients see the keys come back step by step. Keep this tab open. If a step
+      fails, the earlier steps stay.
+    </Notice>
+  );
+}
+
+function EndedLeases({
+  count,
+  isOn,
+  onChange,
+}: {
+  count: number;
+  isOn: boolean;
+  onChange: (isOn: boolean) => void;
+}): VNode {
+  return (
+    <Notice tone="warn" title={`The lease or TTL of ${formatCount(count, 'key')} has ended.`}>
+      <label class="row">
+        <input type="checkbox" checked={isOn} onChange={() => onChange(!isOn)} />
+        Put such keys back too. They will never expire, so a lock would stay taken.
+      </label>
+    </Notice>
+  );
+}
+
+export function RestoreDialog(props: Restore & { readonly onClose: () => void }): VNode {
+  const { place, revision, seenRevision, onClose } = props;
+  const [dropsLeases, setDropsLeases] = useState(false);
+  const [progress, setProgress] = useState<number | undefined>(undefined);
+  const scope = scopeOf(place);
+  const request = { ...scope, revision, seenRevision, dropsLeases };
+  const resource = useResource((abort) => call('keys/restore-preview', request, abort), [dropsLeases], {
+    keepsPrevious: true,
+  });
+  const preview = resource.data;
+  const total = Object.values(preview?.counts ?? {}).reduce((sum, count) => sum + count, 0);
+  const seen = seenRevision ?? preview?.latest ?? 0;
+  const run = async (): Promise<void> => {
+    try {
+      const result = await restore({ ...request, seenRevision: seen }, setProgress);
+      const text = `Put back ${formatCount(result.restored, 'key')}.`;
+      if (result.steps === 1) done(text, scope, result.revision);
+      else toast(text);
+      setParams({ revision: undefined, time: undefined, before: undefined, after: undefined });
+    } catch (error) {
+      setProgress(undefined);
+      if (error instanceof CallError && seenRevision === undefined) await resource.reload();
+      throw error;
+    }
+  };
+  const action = `Put back ${preview?.isMore ? 'at least ' : ''}${formatCount(total, 'key')}`;
+  const title =
+    seenRevision === undefined ? (
+      <>
+        Put back <PlaceName place={place} /> as of {atRevision(revision)}
+      </>
+    ) : (
+      `Undo ${atRevision(seenRevision)}`
+    );
+  return (
+    <Dialog
+      wide
+      title={title}
+      action={total > 0 ? action : 'Put back'}
+      disabled={total === 0 || resource.isLoading}
+      onAction={run}
+      onClose={onClose}
+    >
+      <Loaded resource={resource}>
+        {(data) =>
+          data.differences.length === 0 ? (
+            <AllDone title="Nothing differs">Everything here is as it was at {atRevision(revision)}.</AllDone>
+          ) : (
+            <>
+              <p role="status">
+                {progress === undefined ? sentenceOf(data) : `${formatCount(progress, 'key')} put back so far.`}
+              </p>
+              {data.steps > 1 && <Steps {...data} />}
+              {data.leaseGone > 0 && (
+                <EndedLeases count={data.leaseGone} isOn={dropsLeases} onChange={setDropsLeases} />
+              )}
+              <Differences differences={data.differences} before={seen} after={revision} isRestore />
+              {total > data.differences.length && (
+                <p class="label">These are the first {data.differences.length} keys.</p>
+              )}
+            </>
+          )
+        }
+      </Loaded>
+    </Dialog>
+  );
+}

@@ -1,0 +1,117 @@
+/** Shows the difference before a value is saved, and three texts if somebody else has changed the key meanwhile. */
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import { CallError, call } from '../../common/calls.js';
+import { Button, Dialog, KeyText, Notice } from '../../kit/index.js';
+import type { JsonBytes } from '../../protocol/common.js';
+import type { Found } from '../../protocol/keys.js';
+import { sent } from './bytes.js';
+import { done } from './changes.js';
+import { Diff } from './diff.js';
+import { atRevision } from './parts.js';
+
+interface Props {
+  readonly name: JsonBytes;
+  /** The version that was edited. */
+  readonly base: Found;
+  /** The version that the page saw last, or undefined if the key has been deleted. */
+  readonly current: Found | undefined;
+  readonly value: JsonBytes;
+  /** Called when the edit has been saved or given up. */
+  readonly onSettled: () => void;
+  readonly onClose: () => void;
+}
+
+function ThreeTexts({ base, current: theirs, value }: Pick<Props, 'base' | 'current' | 'value'>): VNode {
+  return (
+    <div class="keys-three">
+      <section aria-label="Before">
+        <h3>
+          Before <span class="label">{atRevision(base.modRevision)}</span>
+        </h3>
+        <Diff before={base.value} after={base.value} />
+      </section>
+      <section aria-label="Theirs">
+        <h3>
+          Theirs <span class="label">{theirs ? atRevision(theirs.modRevision) : 'deleted'}</span>
+        </h3>
+        <Diff before={base.value} after={theirs?.value} />
+      </section>
+      <section aria-label="Yours">
+        <h3>
+          Yours <span class="label">not saved</span>
+        </h3>
+        <Diff before={base.value} after={value} />
+      </section>
+    </div>
+  );
+}
+
+export function SaveDialog({ name, base, current, value, onSettled, onClose }: Props): VNode {
+  // The dialog does not follow live changes, so that a click never replaces a value that the user has not seen.
+  const [theirs, setTheirs] = useState(current);
+  const key = sent(name);
+  const save = async (): Promise<void> => {
+    try {
+      const { revision } = await call('keys/put', { key, value: sent(value), ifRevision: theirs?.modRevision ?? 0 });
+      done(`Saved as ${atRevision(revision)}.`, { keys: [key] }, revision);
+      onSettled();
+    } catch (error) {
+      if (error instanceof CallError && error.code === 'conflict') setTheirs((await call('keys/get', { key })).found);
+      throw error;
+    }
+  };
+  if (theirs?.modRevision === base.modRevision) {
+    return (
+      <Dialog
+        wide
+        title={
+          <>
+            Save <KeyText value={name} wrap />
+          </>
+        }
+        action="Save"
+        onAction={save}
+        onClose={onClose}
+      >
+        <Diff before={base.value} after={value} />
+        {base.lease && <p class="muted">The key keeps its {base.lease.isTtl ? 'TTL' : 'lease'}.</p>}
+      </Dialog>
+    );
+  }
+  const discard = (): void => {
+    onSettled();
+    onClose();
+  };
+  const who = theirs?.user === undefined ? 'Somebody' : <KeyText value={theirs.user} />;
+  return (
+    <Dialog
+      wide
+      danger
+      title={
+        <>
+          Conflict in <KeyText value={name} wrap />
+        </>
+      }
+      action={theirs ? 'Replace theirs with yours' : 'Create it with yours'}
+      onAction={save}
+      onClose={onClose}
+    >
+      <Notice
+        tone="warn"
+        actions={
+          <Button small onClick={discard}>
+            Discard yours
+          </Button>
+        }
+      >
+        {theirs ? (
+          <>{who} changed this key while you edited it.</>
+        ) : (
+          <>This key was deleted while you edited it.{base.lease && ' It would come back without its lease or TTL.'}</>
+        )}
+      </Notice>
+      <ThreeTexts base={base} current={theirs} value={value} />
+    </Dialog>
+  );
+}

@@ -1,0 +1,40 @@
+/** Showing a value as JSON or hex must never change it. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { bytesOfHex, compactJson, formatsOf, hexError, hexOf, indentJson } from '../src/pages/keys/formats.js';
+
+test('JSON keeps its numbers, escapes, order and repeated members when it is indented and compacted', () => {
+  const compact = '{"2":1e400,"1":[-0.10,9007199254740993,{},[]],"1":"\\u00e4 \\" , {\\\\"}';
+  const lines = [
+    '{',
+    '  "2": 1e400,',
+    '  "1": [',
+    '    -0.10,',
+    '    9007199254740993,',
+    '    {},',
+    '    []',
+    '  ],',
+    '  "1": "\\u00e4 \\" , {\\\\"',
+    '}',
+  ];
+  assert.equal(indentJson(compact), lines.join('\n'));
+  assert.equal(compactJson(lines.join('\r\n').replace('[]', '[ \n]')), compact);
+});
+
+test('deeply nested JSON grows only linearly', () => {
+  assert.ok(indentJson(`${'['.repeat(3000)}${']'.repeat(3000)}`).length < 300_000);
+});
+
+test('hex gives back every byte, and refuses half a byte', () => {
+  const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
+  assert.deepEqual(bytesOfHex(hexOf(bytes)), bytes);
+  assert.deepEqual(
+    ['0a F1', '0a f', '0g'].map((text) => hexError(text) === undefined),
+    [true, false, false],
+  );
+});
+
+test('a value opens in the format that shows it best', () => {
+  const best = ['{"a":1}', '12', '{"a"', 'a\tb\n', 'a\0'].map((text) => formatsOf({ base64: '', text })[0]);
+  assert.deepEqual(best, ['json', 'text', 'text', 'text', 'hex']);
+});
