@@ -1,7 +1,7 @@
 /** Tests what all pages share: the login, the keyboard, the palette, a lost connection, a phone's layout, and the size of the first load. */
 import assert from 'node:assert/strict';
 import { waitUntil } from '@quorate/testkit';
-import { browserTest, checkAccessibility, PASSWORD, type Page, screenshot } from './harness.js';
+import { browserTest, checkAccessibility, PASSWORD, type Page, screenshot, settled } from './harness.js';
 
 /** The most bytes that the browser may load before it shows a page. */
 const FIRST_LOAD_MAX = 80_000;
@@ -50,7 +50,6 @@ browserTest(
     const page = await open('overview', { user: 'leaver' });
     await shows(page, 'Overview');
     await store.client.auth.deleteUser('leaver');
-    await page.evaluate('dispatchEvent(new Event("online"))');
     await page.getByRole('heading', { name: 'Log in' }).waitFor();
   },
   ['secure'],
@@ -101,11 +100,92 @@ browserTest(
 );
 
 browserTest(
+  'the palette completes a key, and goes back in time',
+  async ({ store, open }) => {
+    const { revision } = await store.kv.put('palette/deep/key', 'the first value');
+    await store.kv.put('palette/deep/key', 'the second value');
+    const page = await open('overview');
+    await shows(page, 'Overview');
+    await page.keyboard.press('Control+k');
+    await page.getByRole('combobox', { name: 'Find pages' }).fill('palette/d');
+    for (const [option, key] of [
+      ['palette/deep/', 'Tab'],
+      ['palette/deep/key', 'Enter'],
+    ] as const) {
+      await page.getByRole('option', { name: option, exact: true, selected: true }).waitFor();
+      await page.keyboard.press(key);
+    }
+    await page.getByRole('table').getByText('the second value').waitFor();
+    await command(page, `@${revision}`, `at revision ${revision}`);
+    await page.getByRole('table').getByText('the first value').waitFor();
+  },
+  ['plain'],
+);
+
+browserTest(
+  'the keyboard reaches rows and their panel, and no key can reorder the text around it',
+  async ({ store, open }) => {
+    for (const name of ['a', 'b\u202egnp.exe']) await store.kv.put(`rows/${name}`, 'x');
+    const page = await open('keys?prefix=rows/');
+    await page.getByRole('cell', { name: /b ?\\u\{202e\} ?gnp\.exe/ }).waitFor();
+    for (const key of ['j', 'ArrowDown', 'Enter']) await page.keyboard.press(key);
+    const panel = page.getByRole('region', { name: 'Details' });
+    assert.equal(await panel.getByRole('heading').first().textContent(), 'rows/b\\u{202e}gnp.exe');
+    await panel.getByRole('separator').press('ArrowLeft');
+    await panel.locator('[role=separator][aria-valuenow="512"]').waitFor();
+    await page.keyboard.press('Escape');
+    await panel.waitFor({ state: 'detached' });
+    await page.keyboard.press('/');
+    await page.locator('input[type=search]:focus').waitFor();
+  },
+  ['plain'],
+);
+
+browserTest(
+  'without its member the page keeps its rows, says how old they are, and recovers',
+  async ({ site, store, open }) => {
+    await store.kv.put('outage/before', 'x');
+    const member = site.cluster.member('node2');
+    const page = await open('keys?prefix=outage/', { member });
+    const row = page.getByRole('cell', { name: 'before' });
+    await row.waitFor();
+    await member.kill();
+    await page.getByText(/cannot be reached. What you see is \d+\s(?:s|min) old/).waitFor();
+    assert.ok(await row.isVisible());
+    await site.mend();
+    await page.getByText('cannot be reached').waitFor({ state: 'detached' });
+    await store.kv.put('outage/before', 'written afterwards');
+    await page.getByRole('cell', { name: 'written afterwards' }).waitFor();
+  },
+);
+
+browserTest(
+  'every page is accessible in both themes, and fits a phone',
+  async ({ site, open }) => {
+    await site.addUser('accessible', { 'accessible/': 'read' });
+    const page = await open('overview', { user: 'accessible' });
+    await settled(page);
+    const links = await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').all();
+    assert.equal(links.length, 10);
+    for (const link of links) {
+      await link.click();
+      await settled(page);
+      await checkAccessibility(page);
+      await page.setViewportSize({ width: 390, height: 844 });
+      const overflow = `(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(document.querySelector('.page-body'))`;
+      await waitUntil(async () => (await page.evaluate(overflow)) === 0, `${page.url()} fits`);
+      await page.setViewportSize({ width: 1440, height: 900 });
+    }
+  },
+  ['secure'],
+);
+
+browserTest(
   'the first load is small',
   async ({ open }) => {
     const page = await open('overview');
     await shows(page, 'Overview');
-    await waitUntil(async () => (await page.getByRole('progressbar').count()) === 0);
+    await settled(page);
     const bytes = await page.evaluate<number>(
       `performance.getEntries().filter((one) => !one.name.includes('/api/')).reduce((sum, one) => sum + (one.encodedBodySize ?? 0), 0)`,
     );

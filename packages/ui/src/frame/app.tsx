@@ -1,6 +1,6 @@
 /** The whole page: the login, or the sidebar and the top bar around the page that the address names. */
 import type { ComponentType, VNode } from 'preact';
-import { useEffect, useErrorBoundary } from 'preact/hooks';
+import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks';
 import { needsLogin } from '../common/calls.js';
 import { useOverviewStream } from '../common/overview.js';
 import { useResource } from '../common/resource.js';
@@ -51,7 +51,7 @@ function Stream(): null {
 function Frame(): VNode {
   const entry = pages().find(({ name }) => name === route.value.page);
   const environment = session.value?.environment?.name;
-  useEffect(() => {
+  useLayoutEffect(() => {
     addEventListener('keydown', pressShortcut);
     return () => {
       removeEventListener('keydown', pressShortcut);

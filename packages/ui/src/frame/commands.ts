@@ -1,10 +1,12 @@
 /** Finds what the palette offers for a text. */
+import { call } from '../common/calls.js';
 import { theme, timeStyle } from '../common/preferences.js';
 import { go, route } from '../common/route.js';
 import { logOut, session } from '../common/session.js';
 import type { IconName } from '../kit/index.js';
 import { overlay } from './overlay.js';
 import { pages } from './pages.js';
+import { addSample } from './sample.js';
 
 export interface Command {
   readonly group: string;
@@ -82,6 +84,33 @@ export function commandsFor(text: string): Command[] {
     hint: `g ${letter}`,
     run: () => go(name),
   }));
-  const all = [...places, ...buttons(), ...settings()];
+  const sample: Command[] = session.value?.offersSample
+    ? [{ group: 'Actions', icon: 'plus', title: 'Add sample data', run: addSample }]
+    : [];
+  const all = [...places, ...buttons(), ...sample, ...settings()];
   return [...travels(text), ...all.filter(({ title }) => words.every((word) => title.toLowerCase().includes(word)))];
+}
+
+const KEYS_MAX = 8;
+
+/** Returns the folders and keys that begin with the text. */
+export async function keysFor(text: string, signal: AbortSignal): Promise<Command[]> {
+  const { children } = await call('keys/children', { prefix: text, separators: ['/'], limit: KEYS_MAX }, signal);
+  const folder = text.slice(0, text.lastIndexOf('/') + 1) || undefined;
+  return children.flatMap((child) => {
+    const isFolder = 'prefix' in child;
+    const title = (isFolder ? child.prefix : child.key).text;
+    if (title === undefined) return [];
+    const run = (): void => go('keys', isFolder ? { prefix: title } : { prefix: folder, key: title });
+    return { group: 'Keys', icon: isFolder ? 'folder' : 'key', title, isKey: true, completion: title, run };
+  });
+}
+
+export function searchFor(text: string): Command {
+  return {
+    group: 'Search',
+    icon: 'search',
+    title: `Search keys and values for “${text}”`,
+    run: () => go('keys', { search: text }),
+  };
 }

@@ -1,14 +1,24 @@
 /** The command palette: one field that finds pages, actions and keys, and goes back in time. */
 import { Fragment, type VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
+import { useResource } from '../common/resource.js';
 import { attempt, Icon, KeyText, Modal } from '../kit/index.js';
-import { type Command, commandsFor } from './commands.js';
+import { type Command, commandsFor, keysFor, searchFor } from './commands.js';
 import { closeOverlay } from './overlay.js';
 
 function choose(command: Command): void {
   closeOverlay();
   // The page is inert until the dialog has closed, which happens with the next rendering.
   setTimeout(() => void attempt(command.run));
+}
+
+function useCommands(text: string): Command[] {
+  const keys = useResource(text === '' ? undefined : (signal) => keysFor(text, signal), [text], {
+    keepsPrevious: true,
+  });
+  if (text === '') return commandsFor(text);
+  // The keys for the previous text stay while they still match, so that the list does not flicker.
+  return [...commandsFor(text), ...(keys.data ?? []).filter(({ title }) => title.startsWith(text)), searchFor(text)];
 }
 
 function Hints(): VNode {
@@ -30,7 +40,7 @@ function Hints(): VNode {
 export function Palette(): VNode {
   const [text, setText] = useState('');
   const [position, setPosition] = useState(0);
-  const commands = commandsFor(text);
+  const commands = useCommands(text);
   const active = Math.min(position, commands.length - 1);
   useLayoutEffect(() => {
     document.getElementById(`command-${active}`)?.scrollIntoView({ block: 'nearest' });

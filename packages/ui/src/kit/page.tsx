@@ -1,7 +1,7 @@
 /** The layout of a page: its heading, its sections, and the panel that shows one row's details. */
 import { type Signal, signal } from '@preact/signals';
 import type { ComponentChildren, VNode } from 'preact';
-import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import { remembered } from '../common/preferences.js';
 import { Button } from './button.js';
 import { Icon } from './icon.js';
@@ -124,7 +124,7 @@ export function Panel(props: {
   readonly children?: ComponentChildren;
 }): VNode {
   const element = useRef<HTMLElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const press = (event: KeyboardEvent): void => {
       if (event.key === 'Escape' && !event.defaultPrevented && !document.querySelector('dialog[open]')) props.onClose();
     };
