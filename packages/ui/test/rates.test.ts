@@ -1,7 +1,7 @@
 /** Tests the rates, percentiles and sentences that the Overview computes. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { percentile, pointOf, windowOf } from '../src/pages/cluster/rates.js';
+import { lagMsOf, percentile, pointOf, windowOf } from '../src/pages/cluster/rates.js';
 import { healthSentence, quorumAfter } from '../src/pages/cluster/sentence.js';
 import type { Health, MemberFigures, MemberView, Overview } from '../src/protocol/cluster.js';
 
@@ -9,7 +9,7 @@ const BOUNDS = [0.001, 0.002, 0.004];
 
 function figuresAt(second: number, changes: Partial<MemberFigures> = {}): MemberFigures {
   const times = { bounds: BOUNDS, cumulative: [0, 100 * second, 100 * second, 100 * second] };
-  const counts = { revision: 100 * second, appliedIndex: 100 * second, reads: 10 * second };
+  const counts = { revision: 100 * second, appliedIndex: 100 * second, commitIndex: 100 * second, reads: 10 * second };
   return {
     run: 1,
     uptimeMs: 1000 * second,
@@ -51,6 +51,14 @@ test('a member that restarts and catches up shows neither as a spike nor as a ne
 
 test('nothing is computed across a gap', () => {
   assert.deepEqual(lastPoint([sampleAt(10), sampleAt(11), sampleAt(60)]), [null, null, null]);
+});
+
+test('a lag in entries is also given as the time since they were committed', () => {
+  const samples = [10, 11, 12, 13].map((second) => ({ ...sampleAt(second), atMs: 1000 * second }));
+  assert.deepEqual(
+    [50, 250, 900].map((lag) => lagMsOf(samples, lag)),
+    [0, 2000, 3000],
+  );
 });
 
 function clusterOf(voters: number, reachable: number, state: Health['state']): Overview {

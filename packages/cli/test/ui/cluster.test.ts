@@ -10,8 +10,8 @@ function rowOf(page: Page, name: string): ReturnType<Page['getByRole']> {
 
 /** Opens a member's panel, presses one of its buttons, and returns the dialog. */
 async function begin(page: Page, name: string, button: string): Promise<ReturnType<Page['getByRole']>> {
-  await rowOf(page, name).click();
-  await page.getByRole('button', { name: button, exact: true }).click();
+  await rowOf(page, name).getByRole('cell').first().click();
+  await page.getByLabel('Details').getByRole('button', { name: button, exact: true }).click();
   return page.getByRole('dialog');
 }
 
@@ -56,7 +56,7 @@ browserTest('leadership is transferred after its cost is named', async ({ site, 
   await waitUntil(async () => {
     if (await dialog.isVisible())
       await dialog.getByRole('button', { name: `Make ${target} the leader` }).click({ timeout: 2000 });
-    return await rowOf(page, target).getByText('Leader').isVisible();
+    return await rowOf(page, target).getByText('Leader', { exact: true }).isVisible();
   }, `${target} leads`);
 });
 
@@ -80,7 +80,7 @@ browserTest(
     const page = await open('overview');
     await page.getByText(`${mode === 'plain' ? html : ''} cannot be reached from node1`).waitFor();
     await rowOf(page, 'Unreachable').click();
-    await page.getByRole('button', { name: 'Promote', exact: true }).click();
+    await page.getByLabel('Details').getByRole('button', { name: 'Promote', exact: true }).click();
     await page
       .getByRole('dialog')
       .getByRole('button', { name: /^Promote / })
@@ -140,7 +140,7 @@ browserTest('a page that is opened without a quorum says what to do', async ({ s
   if (mode === 'secure') await site.token('root');
   await Promise.all(['node2', 'node3'].map((name) => site.cluster.member(name).kill()));
   const page = await open('overview');
-  await page.getByText(/^No quorum\. node1 reaches 1 of 3 voters/).waitFor();
+  await page.getByText(/^No quorum\. Only 1 of 3 voters can be reached from node1/).waitFor();
   await page.getByText(/lost for good, keep node1/).waitFor();
   if (mode === 'secure') await page.getByText('Only a user with the role root can log in now').waitFor();
   await site.mend();

@@ -62,12 +62,12 @@ class PutAnswer implements CommandWaiter {
   }
 }
 
-/** Calls `ended` before it passes the command's result on. */
+/** Calls `ended` unless the command fails. A member without a leader refuses at once, which would look like a low latency. */
 function timed(waiter: CommandWaiter, ended: () => void): CommandWaiter {
   const { long } = waiter;
   return {
     done: (result) => {
-      ended();
+      if (result.ok) ended();
       waiter.done(result);
     },
     long:
@@ -81,7 +81,7 @@ function timed(waiter: CommandWaiter, ended: () => void): CommandWaiter {
 
 function timedRead(done: ReadDone, ended: () => void): ReadDone {
   return (result) => {
-    ended();
+    if (result.ok) ended();
     done(result);
   };
 }

@@ -6,11 +6,12 @@ export interface Problem {
   readonly remedy: string;
 }
 
+export const LOST_MAJORITY_REMEDY =
+  'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/lost-majority.md)';
+
 export const NO_LEADER: Problem = {
   title: 'no leader',
-  remedy:
-    'less than a majority of the members is running, or an election is under way (`quorate status` shows the members). ' +
-    'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/lost-majority.md)',
+  remedy: `less than a majority of the members is running, or an election is under way (\`quorate status\` shows the members). ${LOST_MAJORITY_REMEDY}`,
 };
 
 export const QUOTA_REMEDY =

@@ -7,6 +7,7 @@ export const EVENTS_MAX = 100;
 export const LEADERSHIPS_MAX = 32;
 /** Minimum milliseconds between two recorded slow turns. An overloaded member would otherwise push all other events out. */
 const SLOW_TURN_PAUSE_MS = 60_000;
+const SLOW_TURN_MS_MIN = 200;
 
 /** The events that are kept, and their fields. Every user may see these, so none holds a path, a key or a client's address. */
 const KEPT = {
@@ -92,7 +93,7 @@ export class Journal implements Tracer {
     if (name === 'network.disconnected') return data['channel'] === 'control';
     if (name !== 'slow-turn') return true;
     const nowMs = this.#clock.nowMs();
-    if (nowMs - this.#slowTurnMs < SLOW_TURN_PAUSE_MS) return false;
+    if (Number(data['milliseconds']) < SLOW_TURN_MS_MIN || nowMs - this.#slowTurnMs < SLOW_TURN_PAUSE_MS) return false;
     this.#slowTurnMs = nowMs;
     return true;
   }

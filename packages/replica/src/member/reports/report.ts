@@ -60,7 +60,7 @@ export interface MemberReport {
   /** Resident memory of the member's process. */
   readonly processBytes: number;
   readonly reads: number;
-  /** Durations of the linearizable reads and of the writes that this member received while reports were asked for. */
+  /** Durations of the linearizable reads and of the writes that this member served while reports were asked for. */
   readonly readSeconds: HistogramSnapshot;
   readonly writeSeconds: HistogramSnapshot;
   readonly syncSeconds: HistogramSnapshot;

@@ -35,7 +35,7 @@ function wordsOf(event: Kept, self: string, nameOf: (id: number) => string): Wor
     case 'slow-turn': {
       const { milliseconds, diskMs } = event.data;
       const cause = 2 * diskMs > milliseconds ? ', mostly waiting for the disk' : '';
-      return ['info', `${self} was busy for ${Math.round(milliseconds)} ms on end${cause}`];
+      return ['info', `${self} kept requests waiting for ${Math.round(milliseconds)} ms${cause}`];
     }
     case 'certificates-changed':
       return ['info', `${self} loaded new certificates`];

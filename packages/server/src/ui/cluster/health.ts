@@ -1,9 +1,11 @@
 /** Judges the cluster's health from one round of reports, and names a remedy for each problem. */
-import type { Health, MemberView, Problem } from '@quorate/ui/protocol/cluster';
+import type { Health, MemberView, Overview, Problem } from '@quorate/ui/protocol/cluster';
+import { memberIdText } from '../../common/member-id.js';
 import {
   alarmProblems,
   bestSurvivor,
   givingWayProblems,
+  LOST_MAJORITY_REMEDY,
   NO_LEADER,
   QUOTA_REMEDY,
   quorumOf,
@@ -11,84 +13,104 @@ import {
 } from '../../common/problems.js';
 import type { Round } from './rounds.js';
 
-/** Number of entries from which a member's lag is a problem. A healthy member under full load stays well below. */
-export const LAG_WARNING = 10_000;
+/** Number of entries from which a member's lag is a problem. */
+const LAG_WARNING = 10_000;
 /** The share of the quota from which live data is a problem. History does not count, because the leader compacts it. */
 const QUOTA_WARNING = 0.8;
+/** Milliseconds without a leader after which an election is more than routine. */
+const LEADERLESS_WARNING_MS = 10_000;
+const LIST = new Intl.ListFormat('en-GB');
 
 export interface Verdict {
   readonly health: Health;
   readonly problems: readonly Problem[];
 }
 
-export function judge(round: Round, members: readonly MemberView[], nameOf: (id: number) => string): Verdict {
+export function judge(
+  round: Round,
+  { members, leaderships }: Pick<Overview, 'members' | 'leaderships'>,
+  nameOf: (id: number) => string,
+): Verdict {
   const voters = members.filter(({ isVoter }) => isVoter);
   const counts = {
     voters: voters.length,
     quorum: quorumOf(voters.length),
     reachable: voters.filter(isReachable).length,
   };
-  const reports = round.members.flatMap(({ report }) => report ?? []);
-  const views = reports.map(({ status, server }) => ({ ...status, givesWay: server?.givesWay }));
-  const refusals = [...givingWayProblems(views), ...alarmProblems(views, nameOf)];
-  const warnings = [
-    ...members.flatMap((member) => memberProblem(member, round.status.name) ?? []),
-    ...quotaProblems(round),
-  ];
-  const leader = members.find(({ role }) => role === 'leader');
-  // A leader that this member cannot reach may still have a quorum elsewhere, for as long as the others follow it.
-  const hasQuorum =
-    counts.reachable >= counts.quorum ||
-    (leader !== undefined && leader.contact === 'answering' && leader.name !== round.status.name);
-  const problems = [
-    ...[...(hasQuorum ? [] : [lostQuorum(round)]), ...refusals].map((one) => ({ ...one, level: 'bad' as const })),
-    ...warnings,
-  ];
-  const verdict = (level: Health['level'], state: Health['state']): Verdict => ({
+  const verdict = (level: Health['level'], state: Health['state'], problems: readonly Problem[]): Verdict => ({
     health: { level, state, ...counts },
     problems,
   });
-  if (!hasQuorum) return verdict('bad', 'no-quorum');
-  if (leader === undefined) return verdict('warn', 'electing');
-  if (refusals.length > 0) return verdict('bad', 'refusing');
-  return warnings.length > 0 ? verdict('warn', 'degraded') : verdict('ok', 'healthy');
+  const views = round.members.flatMap(({ report }) =>
+    report ? { ...report.status, givesWay: report.server?.givesWay } : [],
+  );
+  const refusals = [...givingWayProblems(views), ...alarmProblems(views, nameOf)].map((one) => ({
+    ...one,
+    level: 'bad' as const,
+  }));
+  const warnings = [
+    ...unreachableProblems(members, round.status.name),
+    ...members.flatMap((member) => memberProblem(member) ?? []),
+    ...quotaProblems(round),
+  ];
+  const problems = [...refusals, ...warnings];
+  const leader = members.find(({ role }) => role === 'leader');
+  // A leader without a quorum steps down, so another member that answers as the leader reaches voters that this member does not.
+  const isLedElsewhere = leader?.contact === 'answering' && leader.id !== memberIdText(round.status.id);
+  if (counts.reachable < counts.quorum && !isLedElsewhere)
+    return verdict('bad', 'no-quorum', [lostQuorum(round), ...problems]);
+  if (leader === undefined) {
+    const isLong = (leaderships.at(-1)?.toAgoMs ?? 0) >= LEADERLESS_WARNING_MS;
+    return isLong
+      ? verdict('bad', 'electing', [{ ...NO_LEADER, level: 'bad' }, ...problems])
+      : verdict('warn', 'electing', problems);
+  }
+  if (refusals.length > 0) return verdict('bad', 'refusing', problems);
+  return warnings.length > 0 ? verdict('warn', 'degraded', problems) : verdict('ok', 'healthy', problems);
 }
 
 function isReachable({ contact }: MemberView): boolean {
   return contact !== 'unreachable' && contact !== 'silent';
 }
 
-function lostQuorum({ members }: Round): Omit<Problem, 'level'> {
+function lostQuorum({ members }: Round): Problem {
   const running = members.find(({ contact }) => contact !== 'answering' && contact !== 'unreachable');
   const best = bestSurvivor(members.flatMap(({ report }) => report?.status ?? []));
   return {
-    title: 'the majority is missing',
-    remedy: `${NO_LEADER.remedy}\n${survivorRemark(best, running?.info.name)}`,
+    level: 'bad',
+    title: 'writes and linearizable reads fail until a majority is back',
+    remedy: `${LOST_MAJORITY_REMEDY}\n${survivorRemark(best, running?.info.name)}`,
   };
 }
 
-function problem(title: string, remedy: string): Problem {
+function warning(title: string, remedy: string): Problem {
   return { level: 'warn', title, remedy };
 }
 
-function memberProblem(
-  { name, contact, peerAddress, lag = 0, figures }: MemberView,
-  self: string,
-): Problem | undefined {
-  if (contact === 'unreachable') {
-    return problem(
-      `${name} cannot be reached from ${self}`,
-      `start ${name}, or check the network to ${peerAddress}. If its machine is lost for good, replace the member (docs/operating/membership.md)`,
-    );
-  }
+function unreachableProblems(members: readonly MemberView[], self: string): readonly Problem[] {
+  const away = members.filter(({ contact }) => contact === 'unreachable');
+  if (away.length === 0) return [];
+  const [names, addresses] = [
+    LIST.format(away.map(({ name }) => name)),
+    LIST.format(away.map((one) => one.peerAddress)),
+  ];
+  return [
+    warning(
+      `${names} cannot be reached from ${self}`,
+      `check that ${away.length === 1 ? 'it runs' : 'they run'}, and the network to ${addresses}. Replace a member whose machine is lost for good (docs/operating/membership.md)`,
+    ),
+  ];
+}
+
+function memberProblem({ name, contact, lag = 0, figures }: MemberView): Problem | undefined {
   if (contact === 'silent') {
-    return problem(
+    return warning(
       `${name} is connected, but does not answer`,
       'its process is paused or overloaded, or the network drops packets. Look at its machine and its log, and restart it if it hangs',
     );
   }
-  if (lag < LAG_WARNING) return undefined;
-  return problem(
+  if (lag < LAG_WARNING || contact === 'unreachable') return undefined;
+  return warning(
     `${name} is ${lag.toLocaleString('en-US')} entries behind`,
     figures?.isReceivingSnapshot === true
       ? 'it is receiving a snapshot, and will then catch up by itself'
@@ -100,5 +122,5 @@ function quotaProblems({ status: { storeBytes, historyBytes, quotaBytes, alarms 
   const share = (storeBytes - historyBytes) / quotaBytes;
   if (quotaBytes <= 0 || share < QUOTA_WARNING || alarms.length > 0) return [];
   const title = `keys and values take ${Math.floor(100 * share)} % of the quota`;
-  return [{ level: 'warn', title, remedy: `a full store refuses writes: ${QUOTA_REMEDY}` }];
+  return [warning(title, `a full store refuses writes: ${QUOTA_REMEDY}`)];
 }

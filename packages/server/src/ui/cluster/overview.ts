@@ -18,6 +18,7 @@ export function overviewOf(round: Round): Overview {
   const members = round.members
     .map((member) => viewOf(member, round, leaderId))
     .toSorted((left, right) => left.name.localeCompare(right.name, 'en', { numeric: true }));
+  const leaderships = leadershipsOf(round, leaderId);
   return {
     clockMs: Math.round(round.nowMs),
     selfId: memberIdText(status.id),
@@ -26,10 +27,10 @@ export function overviewOf(round: Round): Overview {
     clusterVersion: status.clusterVersion,
     keys: undefined,
     leases: status.leases,
-    ...judge(round, members, namesIn(round)),
+    ...judge(round, { members, leaderships }, namesIn(round)),
     leaderId: leaderId === undefined ? undefined : memberIdText(leaderId),
     members,
-    leaderships: leadershipsOf(round, leaderId),
+    leaderships,
   };
 }
 

@@ -6,7 +6,8 @@ import type UPlot from 'uplot';
 import { formatAge } from '../../common/format.js';
 import { theme } from '../../common/preferences.js';
 
-const HEIGHT = 104;
+const HEIGHT = 112;
+const DARK = matchMedia('(prefers-color-scheme: dark)');
 /** The index under the pointer, in whichever chart that is. All charts have the same times. */
 const pointed = signal<number | undefined>(undefined);
 
@@ -30,8 +31,9 @@ export interface ChartProps {
   readonly empty: string;
 }
 
-/** Returns the first of 1, 2, 4, 10, 20, 40 … units that is at least `max`. Bytes go in powers of two. */
-function topOf(max: number, unit: number): number {
+/** Returns the first of 1, 2, 4, 6, 10, 20 … units that no value exceeds. Bytes go in powers of two. */
+function topOf({ series, unit }: ChartProps): number {
+  const max = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const units = Math.max(1, max / unit);
   if (unit === 1024) return unit * 2 ** Math.ceil(Math.log2(units));
   const decade = 10 ** Math.floor(Math.log10(units));
@@ -43,15 +45,9 @@ function optionsOf(box: HTMLElement, latest: { readonly current: ChartProps }): 
   const color =
     (selector: string, alpha = 1): (() => string) =>
     () => {
-      const value = getComputedStyle(box.parentElement?.querySelector(selector) ?? box).color;
+      const value = getComputedStyle(box.closest('figure')?.querySelector(selector) ?? box).color;
       return alpha === 1 ? value : `color-mix(in srgb, ${value} ${100 * alpha}%, transparent)`;
     };
-  const axis = {
-    stroke: color('figcaption'),
-    font: `11px ${getComputedStyle(box).fontFamily}`,
-    ticks: { show: false },
-    gap: 4,
-  };
   // A value between two gaps has no line, so it gets a dot.
   const points = (selector: string): UPlot.Series.Points => ({
     show: true,
@@ -68,7 +64,7 @@ function optionsOf(box: HTMLElement, latest: { readonly current: ChartProps }): 
   return {
     width: box.clientWidth,
     height: HEIGHT,
-    padding: [8, 12, 0, 0],
+    padding: [1, 0, 1, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false }, sync: { key: 'overview' } },
     hooks: {
@@ -80,24 +76,10 @@ function optionsOf(box: HTMLElement, latest: { readonly current: ChartProps }): 
     },
     scales: {
       x: { time: false, range: () => [-latest.current.spanSeconds, 0] },
-      y: { range: (_, __, max) => [0, topOf(max ?? 0, latest.current.unit)] },
+      y: { range: () => [0, topOf(latest.current)] },
     },
-    axes: [
-      {
-        ...axis,
-        size: 20,
-        grid: { show: false },
-        splits: (_, __, min) => [min, min / 2, 0],
-        values: (_, splits) => splits.map((at) => (at === 0 ? 'now' : `−${formatAge(-1000 * at)}`)),
-      },
-      {
-        ...axis,
-        size: 52,
-        grid: { stroke: color('figcaption', 0.16), width: 1 },
-        splits: (_, __, ___, max) => [0, max / 2, max],
-        values: (_, splits) => splits.map((value) => (value === 0 ? '0' : latest.current.format(value))),
-      },
-    ],
+    // The labels are HTML, so that they follow the theme and take no width from the lines.
+    axes: [{ show: false }, { show: false }],
     series: [
       {},
       { stroke: color('.neutral > i'), width: 1.25, points: points('.neutral > i') },
@@ -122,11 +104,13 @@ export function Chart(props: ChartProps): VNode {
     let made: UPlot | undefined;
     let isGone = false;
     const resizing = new ResizeObserver(() => made?.setSize({ width: element.clientWidth, height: HEIGHT }));
+    const redraw = (): void => made?.redraw();
     import('uplot').then(
       ({ default: Plot }) => {
         if (isGone) return;
         made = new Plot(optionsOf(element, latest), dataOf(latest.current), element);
         resizing.observe(element);
+        DARK.addEventListener('change', redraw);
         setPlot(made);
       },
       () => setFailed(true),
@@ -134,6 +118,7 @@ export function Chart(props: ChartProps): VNode {
     return () => {
       isGone = true;
       resizing.disconnect();
+      DARK.removeEventListener('change', redraw);
       made?.destroy();
       pointed.value = undefined;
     };
@@ -162,7 +147,14 @@ export function Chart(props: ChartProps): VNode {
           );
         })}
       </div>
-      <div class="plot" ref={box} aria-hidden="true" style={{ height: `${HEIGHT}px` }} />
+      <div class="plot" aria-hidden="true">
+        <div ref={box} style={{ height: `${HEIGHT}px` }} />
+        {!isEmpty && <span class="label">{format(topOf(props))}</span>}
+      </div>
+      <div class="times label" aria-hidden="true">
+        <span>{formatAge(1000 * props.spanSeconds)} ago</span>
+        <span>now</span>
+      </div>
       {(isEmpty || hasFailed) && <p class="label">{hasFailed ? 'The chart could not be loaded' : empty}</p>}
     </figure>
   );

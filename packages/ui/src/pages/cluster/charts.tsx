@@ -1,11 +1,11 @@
 /** The Overview's four charts, on one time axis that grows to ten minutes while the page is open. */
 import type { VNode } from 'preact';
 import { formatDuration, formatNumber, formatSize } from '../../common/format.js';
-import { KEPT_MS, type Sample, samples } from '../../common/overview.js';
+import { type Sample, samples } from '../../common/overview.js';
 import { Chart, type Series } from './chart.js';
 import { foremost, isGap, type Point, pointOf, windowOf } from './rates.js';
 
-const SPANS_SECONDS = [30, 60, 120, 240, 360];
+const SPAN_SECONDS_MIN = 10;
 const computed = new WeakMap<Sample, Point>();
 
 function formatRate(value: number): string {
@@ -29,7 +29,7 @@ export function Charts(): VNode {
   const last = samples.value.at(-1);
   const rows = rowsOf(samples.value);
   const times = rows.map(({ atMs }) => (atMs - (last?.atMs ?? 0)) / 1000);
-  const axis = { times, spanSeconds: SPANS_SECONDS.find((span) => span >= -(times[0] ?? 0)) ?? KEPT_MS / 1000 };
+  const axis = { times, spanSeconds: Math.max(SPAN_SECONDS_MIN, -(times[1] ?? 0)) };
   const series = (label: string, name: keyof Point): Series => ({
     label,
     values: rows.map(({ point }) => point?.[name] ?? null),

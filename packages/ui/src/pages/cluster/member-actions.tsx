@@ -1,6 +1,7 @@
 /** The changes that the page Members offers. Each says its cost first, and shows the leader's refusal if there is one. */
+import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { formatCount } from '../../common/format.js';
 import { session } from '../../common/session.js';
@@ -62,43 +63,60 @@ function obstacleOf({ leaderId }: Overview): string | undefined {
   return leaderId === undefined ? 'There is no leader to make the change.' : undefined;
 }
 
-export function MemberActions(props: Props): VNode {
-  const { overview, member } = props;
-  const [kind, setKind] = useState<Kind | undefined>(undefined);
-  const obstacle = obstacleOf(overview);
-  const isAway = member.contact === 'unreachable' || member.contact === 'silent';
-  const unlessAway = obstacle ?? (isAway && `${member.name} does not answer.`);
-  const wording = kind && wordingOf(kind, props);
+/** The change whose dialog is open. The dialog outlives its button, which goes when the member's role changes. */
+const asked = signal<{ readonly kind: Kind; readonly id: string } | undefined>(undefined);
+
+function ask(kind: Kind, { id }: MemberView): void {
+  asked.value = { kind, id };
+}
+
+/** The button that gives a member the next higher role. The leader has none. */
+export function RaiseButton({ overview, member, small }: Props & { readonly small?: boolean }): VNode | null {
+  if (member.role === 'leader') return null;
+  const isAway = member.isVoter && (member.contact === 'unreachable' || member.contact === 'silent');
+  return (
+    <Button
+      icon={member.isVoter ? 'crown' : 'up'}
+      kind={small ? 'quiet' : undefined}
+      small={small}
+      writes
+      disabled={obstacleOf(overview) ?? (isAway && `${member.name} does not answer.`)}
+      onClick={() => ask(member.isVoter ? 'transfer-leadership' : 'promote', member)}
+    >
+      {member.isVoter ? 'Make leader' : 'Promote'}
+    </Button>
+  );
+}
+
+export function MemberActions({ overview, member }: Props): VNode {
   return (
     <>
-      {member.isVoter && member.role !== 'leader' && (
-        <Button icon="crown" writes disabled={unlessAway} onClick={() => setKind('transfer-leadership')}>
-          Make leader
-        </Button>
-      )}
-      {!member.isVoter && (
-        <Button icon="up" writes disabled={obstacle} onClick={() => setKind('promote')}>
-          Promote
-        </Button>
-      )}
+      <RaiseButton overview={overview} member={member} />
       <span class="grow" />
-      <Button kind="danger" icon="trash" writes disabled={obstacle} onClick={() => setKind('remove')}>
+      <Button kind="danger" icon="trash" writes disabled={obstacleOf(overview)} onClick={() => ask('remove', member)}>
         Remove
       </Button>
-      {kind && wording && (
-        <Dialog
-          title={`${wording.action}?`}
-          action={wording.action}
-          danger={kind === 'remove'}
-          onClose={() => setKind(undefined)}
-          onAction={async () => {
-            await call(`members/${kind}`, { id: member.id });
-            toast(wording.done);
-          }}
-        >
-          {wording.cost.map((sentence) => sentence && <p key={sentence}>{sentence}</p>)}
-        </Dialog>
-      )}
     </>
+  );
+}
+
+function close(): void {
+  asked.value = undefined;
+}
+
+export function ChangeDialog({ overview }: { readonly overview: Overview }): VNode | null {
+  useEffect(() => close, []);
+  const member = overview.members.find(({ id }) => id === asked.value?.id);
+  if (member === undefined || asked.value === undefined) return null;
+  const { kind, id } = asked.value;
+  const { action, cost, done } = wordingOf(kind, { overview, member });
+  const change = async (): Promise<void> => {
+    await call(`members/${kind}`, { id });
+    toast(done);
+  };
+  return (
+    <Dialog title={`${action}?`} action={action} danger={kind === 'remove'} onClose={close} onAction={change}>
+      {cost.map((sentence) => sentence && <p key={sentence}>{sentence}</p>)}
+    </Dialog>
   );
 }

@@ -18,7 +18,7 @@ import {
   Table,
 } from '../../kit/index.js';
 import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
-import { MemberActions } from './member-actions.js';
+import { ChangeDialog, MemberActions, RaiseButton } from './member-actions.js';
 import { Lag, MemberName, MemberState, Memory, releaseOf, Unknown, WithOverview } from './parts.js';
 
 function address(text: string): VNode {
@@ -30,7 +30,8 @@ function roundTrip({ figures }: MemberView, to: string): ComponentChildren {
   return ms === undefined ? <Unknown /> : formatDuration(ms);
 }
 
-function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
+function columnsOf(overview: Overview): readonly Column<MemberView>[] {
+  const { selfId } = overview;
   return [
     { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
     { title: 'Role', cell: (member) => <MemberState member={member} /> },
@@ -44,16 +45,20 @@ function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
       needs: 'wide',
       cell: ({ figures }) => (figures ? formatSize(figures.logBytes) : <Unknown />),
     },
-    { title: 'Lag', kind: 'number', width: 112, cell: (member) => <Lag member={member} /> },
+    { title: 'Lag', kind: 'number', width: 144, cell: (member) => <Lag member={member} /> },
+    {
+      title: 'Actions',
+      kind: 'actions',
+      width: 128,
+      needs: 'wide',
+      cell: (member) => <RaiseButton overview={overview} member={member} small />,
+    },
   ];
 }
 
 function RoundTrips({ overview: { members } }: { readonly overview: Overview }): VNode {
   return (
-    <Section
-      title="Round trips"
-      summary="From the row's member to the column's, measured every 4 s, or every 30 s with TLS"
-    >
+    <Section title="Round trips" summary="from row to column">
       <div class="cluster-trips" role="group" aria-label="Round trips" tabIndex={0}>
         <table>
           <thead>
@@ -134,7 +139,7 @@ function MemberPanel({ overview, member }: { readonly overview: Overview; readon
     <Panel
       title={<KeyText value={name} />}
       onClose={() => setParams({ member: undefined })}
-      footer={<MemberActions key={id} overview={overview} member={member} />}
+      footer={<MemberActions overview={overview} member={member} />}
     >
       <Facts
         facts={{
@@ -182,15 +187,10 @@ export function MembersPage(): VNode {
   const overview = latest.value;
   const { params } = route.value;
   const open = overview?.members.find(({ id }) => id === params['member']);
-  const summary = overview && [
-    `${formatCount(overview.health.voters, 'voter')} with a quorum of ${overview.health.quorum}`,
-    overview.clusterVersion !== undefined && `cluster version ${overview.clusterVersion}`,
-    `id ${overview.clusterId}`,
-  ];
   return (
     <Page
       title="Members"
-      summary={summary?.filter(Boolean).join(' · ')}
+      summary={overview && `${formatCount(overview.health.voters, 'voter')} with a quorum of ${overview.health.quorum}`}
       actions={
         <Button icon="plus" onClick={() => setParams({ add: 1 }, { replace: true })}>
           Add a member
@@ -209,7 +209,20 @@ export function MembersPage(): VNode {
               openKey={open?.id}
               onOpen={({ id }) => setParams({ member: id })}
             />
-            {shown.members.length > 1 && <RoundTrips overview={shown} />}
+            <div class="cluster-below">
+              {shown.members.length > 1 && <RoundTrips overview={shown} />}
+              <Section title="Cluster">
+                <Facts
+                  facts={{
+                    Id: <code>{shown.clusterId}</code>,
+                    'Cluster version': shown.clusterVersion,
+                    Term: shown.leaderships.at(-1)?.term,
+                    Revision: formatNumber(shown.revision),
+                  }}
+                />
+              </Section>
+            </div>
+            <ChangeDialog overview={shown} />
           </>
         )}
       </WithOverview>

@@ -74,7 +74,7 @@ function columnsOf({ selfId, members, leaderId }: Overview): readonly Column<Mem
   return [
     { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
     { title: 'Role', cell: (member) => <MemberState member={member} /> },
-    { title: 'Lag', kind: 'number', width: 112, cell: (member) => <Lag member={member} /> },
+    { title: 'Lag', kind: 'number', width: 144, cell: (member) => <Lag member={member} /> },
     {
       title: 'To the leader',
       kind: 'number',

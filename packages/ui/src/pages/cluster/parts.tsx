@@ -1,9 +1,10 @@
 /** What the pages Overview, Members and Watchers share. */
 import type { ComponentChildren, VNode } from 'preact';
 import { formatAge, formatCount, formatSize } from '../../common/format.js';
-import { overview, streamError } from '../../common/overview.js';
+import { overview, samples, streamError } from '../../common/overview.js';
 import { ErrorState, Icon, KeyText, Loading, Meter, Status, type Tone } from '../../kit/index.js';
 import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
+import { lagMsOf } from './rates.js';
 
 /** Shows the latest overview. If the stream fails later, the frame says how old the overview is. */
 export function WithOverview({ children }: { readonly children: (overview: Overview) => ComponentChildren }): VNode {
@@ -54,8 +55,13 @@ export function MemberState({ member }: { readonly member: MemberView }): VNode 
 
 export function Lag({ member: { lag } }: { readonly member: MemberView }): VNode {
   if (lag === undefined) return <Unknown />;
+  if (lag === 0) return <span class="muted">none</span>;
+  const lagMs = lagMsOf(samples.value, lag);
   return (
-    <span class={lag === 0 ? 'muted' : undefined}>{lag === 0 ? 'none' : formatCount(lag, 'entry', 'entries')}</span>
+    <span>
+      {formatCount(lag, 'entry', 'entries')}
+      {lagMs >= 1000 && <span class="cluster-since">, {formatAge(lagMs)}</span>}
+    </span>
   );
 }
 

@@ -110,3 +110,15 @@ export function pointOf(window: readonly Overview[]): Point {
     liveBytes: store === undefined ? null : store.storeBytes - store.historyBytes,
   };
 }
+
+/** Returns for how long the oldest entry that a member lacks has been committed, at least. The page knows this only from its own samples. */
+export function lagMsOf(
+  samples: readonly { readonly atMs: number; readonly overview: Overview }[],
+  lag: number,
+): number {
+  const last = samples.at(-1);
+  if (last === undefined) return 0;
+  const applied = (foremost(last.overview)?.commitIndex ?? 0) - lag;
+  const first = samples.find(({ overview }) => (foremost(overview)?.commitIndex ?? 0) > applied) ?? last;
+  return last.atMs - first.atMs;
+}

@@ -17,7 +17,7 @@ export function healthSentence(overview: Overview): string {
   const { health, leaderId, selfId, leaderships } = overview;
   const { state, voters, quorum, reachable } = health;
   if (state === 'no-quorum') {
-    return `${nameOf(overview, selfId)} reaches ${reachable} of ${formatCount(voters, 'voter')}, and a quorum is ${quorum}. Writes and linearizable reads fail here.`;
+    return `Only ${reachable} of ${formatCount(voters, 'voter')} can be reached from ${nameOf(overview, selfId)}, and a write needs ${quorum}.`;
   }
   if (leaderId === undefined)
     return `${reachable} of ${formatCount(voters, 'voter')} are electing one. Requests wait for the result.`;

@@ -1,9 +1,9 @@
 /** Watchers: who watches which keys, and how far behind, the worst first. */
 import type { VNode } from 'preact';
 import { formatCount, formatNumber } from '../../common/format.js';
-import { watchers } from '../../common/overview.js';
+import { overview as latest, watchers } from '../../common/overview.js';
 import { endpoint } from '../../common/session.js';
-import { type Column, Figures, KeyText, Loading, NothingYet, Notice, Page, Status, Table } from '../../kit/index.js';
+import { type Column, KeyText, Loading, NothingYet, Notice, Page, Status, Table } from '../../kit/index.js';
 import type { Overview, WatcherView } from '../../protocol/cluster.js';
 import { Unknown, WithOverview } from './parts.js';
 import { nameOf } from './sentence.js';
@@ -52,10 +52,15 @@ function columnsOf(overview: Overview, rows: readonly WatcherView[]): readonly C
     },
     { title: 'State', width: 120, cell: (watcher) => <State watcher={watcher} /> },
     {
-      title: 'Revisions behind',
+      title: 'Behind by',
       kind: 'number',
-      width: 124,
-      cell: ({ behind }) => (behind === 0 ? <span class="muted">0</span> : formatNumber(behind)),
+      width: 88,
+      cell: ({ behind }) =>
+        behind === 0 ? (
+          <span class="muted">0</span>
+        ) : (
+          <span title={formatCount(behind, 'revision')}>{formatNumber(behind)}</span>
+        ),
     },
   ];
 }
@@ -71,7 +76,7 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
     );
   }
   const samples = {
-    TypeScript: `import { connect } from 'quorate/client';\n\nconst store = await connect('${endpoint()}');\nfor await (const event of store.watch({ prefix: 'config/' })) console.log(event);`,
+    TypeScript: `import { connect } from 'quorate/client';\n\nconst store = await connect('${endpoint()}');\nconst watch = store.watch({ prefix: 'config/' });\nfor await (const event of watch) console.log(event);`,
     etcdctl: `etcdctl --endpoints ${endpoint()} watch --prefix config/`,
   };
   return (
@@ -86,10 +91,7 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
             A watch reports each change of a key or a prefix as it happens.
           </NothingYet>
         }
-        footer={
-          total > rows.length &&
-          `The first ${rows.length} of ${formatCount(total, 'watcher')}. The waiters of one lock share a row.`
-        }
+        footer={`${total > rows.length ? `The first ${rows.length} of ${formatNumber(total)}. ` : ''}Lag is counted in the store's revisions. The waiters of one lock share a row.`}
       />
       {rows.some(({ isPaused }) => isPaused) && (
         <Notice title="A client that does not read delays nobody">
@@ -101,33 +103,32 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
   );
 }
 
+function countOf({ members }: Overview, name: 'watchers' | 'slowWatchers'): number {
+  return members.reduce((count, { figures }) => count + (figures?.[name] ?? 0), 0);
+}
+
 function Content({ overview }: { readonly overview: Overview }): VNode {
-  const { members } = overview;
-  const sum = (name: 'watchers' | 'slowWatchers'): number =>
-    members.reduce((count, { figures }) => count + (figures?.[name] ?? 0), 0);
-  const missing = members
-    .filter(({ figures, contact }) => figures === undefined && contact !== 'asked')
-    .map(({ name }) => name);
-  const [total, slow] = [sum('watchers'), sum('slowWatchers')];
+  const missing = overview.members.filter(({ figures, contact }) => figures === undefined && contact !== 'asked');
   return (
     <>
-      <Figures
-        figures={[
-          { label: 'Watchers', value: formatNumber(total) },
-          { label: 'Behind', value: formatNumber(slow), tone: slow > 0 ? 'warn' : undefined },
-        ]}
-      />
       {missing.length > 0 && (
-        <Notice tone="warn">There is no report from {missing.join(', ')}, so the watchers there are missing.</Notice>
+        <Notice tone="warn">
+          There is no report from {missing.map(({ name }) => name).join(', ')}, so the watchers there are missing.
+        </Notice>
       )}
-      <List overview={overview} total={total} />
+      <List overview={overview} total={countOf(overview, 'watchers')} />
     </>
   );
 }
 
+function summaryOf(overview: Overview): string {
+  const [total, slow] = [countOf(overview, 'watchers'), countOf(overview, 'slowWatchers')];
+  return `${formatCount(total, 'watcher')}, ${slow === 0 ? 'none' : formatNumber(slow)} behind`;
+}
+
 export function WatchersPage(): VNode {
   return (
-    <Page title="Watchers" summary="Of all members, the furthest behind first">
+    <Page title="Watchers" summary={latest.value && summaryOf(latest.value)}>
       <WithOverview>{(overview) => <Content overview={overview} />}</WithOverview>
     </Page>
   );
