@@ -6,7 +6,7 @@ import type UPlot from 'uplot';
 import { formatAge } from '../../common/format.js';
 import { theme } from '../../common/preferences.js';
 
-const HEIGHT = 112;
+const HEIGHT = 120;
 const DARK = matchMedia('(prefers-color-scheme: dark)');
 /** The index under the pointer, in whichever chart that is. All charts have the same times. */
 const pointed = signal<number | undefined>(undefined);

@@ -6,7 +6,7 @@ import { formatAge, formatCount, formatDuration, formatNumber } from '../../comm
 import { events, HEALTH_WORDS, samples } from '../../common/overview.js';
 import { go } from '../../common/route.js';
 import { session } from '../../common/session.js';
-import { Button, type Column, Notice, Page, Section, Table, Time } from '../../kit/index.js';
+import { Button, type Column, Icon, Page, Section, Table, Time } from '../../kit/index.js';
 import type { MemberView, Overview, Problem } from '../../protocol/cluster.js';
 import { Charts } from './charts.js';
 import { Leaders } from './leaders.js';
@@ -49,18 +49,35 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
 
 /** The remedies are those of `quorate status`, which begin in lower case, and have code between backticks. */
 function prose(text: string, { members }: Overview): ComponentChildren {
-  const isName = members.some(({ name }) => text.startsWith(`${name} `));
+  const isName = members.some(({ name }) => text.startsWith(`${name} `) || text.startsWith(`${name},`));
   const parts = (isName ? text : text.charAt(0).toUpperCase() + text.slice(1)).split('`');
   return parts.map((part, index) => (index % 2 === 1 ? <code>{part}</code> : part));
 }
 
-function ProblemNotice({ problem, overview }: { readonly problem: Problem; readonly overview: Overview }): VNode {
+const LOGINS: Problem = {
+  level: 'warn',
+  title: 'only a user with the role root can log in now',
+  remedy: 'this member checks a login against the users that it last knew. Open logins stay valid until they expire',
+};
+
+function Problems({ overview }: { readonly overview: Overview }): VNode | null {
+  const limitsLogins = overview.health.state === 'no-quorum' && session.value?.isAuthEnabled;
+  const problems = limitsLogins ? [...overview.problems, LOGINS] : overview.problems;
+  if (problems.length === 0) return null;
   return (
-    <Notice tone={problem.level} title={prose(problem.title, overview)}>
-      {problem.remedy.split('\n').map((line) => (
-        <p key={line}>{prose(`${line}.`, overview)}</p>
+    <ul class="cluster-problems" aria-label="Problems">
+      {problems.map(({ level, title, remedy }) => (
+        <li key={title} class={level}>
+          <Icon name="alert" />
+          <strong>{prose(title, overview)}</strong>
+          {remedy.split('\n').map((line) => (
+            <p key={line} class="muted">
+              {prose(`${line}.`, overview)}
+            </p>
+          ))}
+        </li>
       ))}
-    </Notice>
+    </ul>
   );
 }
 
@@ -139,19 +156,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
   return (
     <div class={connection.value.isUp ? 'cluster-overview' : 'cluster-overview stale'}>
       <Headline overview={overview} />
-      {overview.problems.length > 0 && (
-        <div class="stack">
-          {overview.problems.map((problem) => (
-            <ProblemNotice key={problem.title} problem={problem} overview={overview} />
-          ))}
-          {overview.health.state === 'no-quorum' && session.value?.isAuthEnabled && (
-            <Notice title="Only a user with the role root can log in now">
-              This member checks the login against the users that it last knew. Open logins stay valid until they
-              expire.
-            </Notice>
-          )}
-        </div>
-      )}
+      <Problems overview={overview} />
       <Table
         label="Members"
         columns={columnsOf(overview)}

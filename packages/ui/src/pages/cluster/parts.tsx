@@ -83,7 +83,8 @@ export function Memory({ figures }: { readonly figures: MemberFigures }): VNode 
           max={quotaBytes}
           parts={[
             { value: live, tone },
-            { value: historyBytes, tone: 'neutral' },
+            // A part has a minimum width, which would exaggerate a tiny history.
+            { value: historyBytes < quotaBytes / 100 ? 0 : historyBytes, tone: 'neutral' },
           ]}
         />
       )}
