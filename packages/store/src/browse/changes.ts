@@ -68,7 +68,8 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
   const newest = Math.min(query.through, view.revision);
   for (let revision = newest; revision > Math.max(1, view.compactRevision, query.after); revision--) {
     // The bound counts revisions and not work, because the work would reveal the number of changes to hidden keys.
-    if (revisions.length === query.limit || (newest - revision) * LOOKUP_WORK >= query.workMax) {
+    const isOver = (newest - revision) * LOOKUP_WORK >= query.workMax || (view.isLate && revision < newest);
+    if (revisions.length === query.limit || isOver) {
       return { revisions, next: revision };
     }
     if (view.spend(LOOKUP_WORK)) yield;
@@ -130,7 +131,7 @@ export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sli
       if (difference !== undefined) differences.push(difference);
     }
     walk.next();
-    if (view.work >= query.workMax) break;
+    if (view.hasSpent(query.workMax)) break;
   }
   return { differences, next: walk.key };
 }

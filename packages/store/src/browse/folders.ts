@@ -53,7 +53,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
         walk.seek(prefixInterval(folder).end);
       }
     }
-    if (view.work >= query.workMax) break;
+    if (view.hasSpent(query.workMax)) break;
   }
   return { children, next: walk.key };
 }
@@ -109,7 +109,7 @@ export function* measureFolders(view: BrowseView, { prefixes, revision, from, wo
       walk.head !== NO_VERSION;
       walk.next()
     ) {
-      if (hasAdvanced && view.work >= workMax) return { sizes, next: walk.key };
+      if (hasAdvanced && view.hasSpent(workMax)) return { sizes, next: walk.key };
       hasAdvanced = true;
       if (view.spend(1 / 2)) yield;
       const version = view.headAt(walk.head, revision) ?? (yield* view.versionAt(walk.head, revision));

@@ -69,7 +69,7 @@ export function* search(view: BrowseView, query: SearchQuery): Sliced<Hits> {
       if (inKey !== undefined || inValue !== undefined) hits.push({ keyValue: view.keyValue(version), inKey, inValue });
     }
     walk.next();
-    if (hits.length === query.limit || view.work >= query.workMax) break;
+    if (hits.length === query.limit || view.hasSpent(query.workMax)) break;
   }
   return { hits, searched, next: walk.key };
 }

@@ -21,7 +21,7 @@ import type { Author } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { Key, KeyValue } from '../model/types.js';
 
-/** Work in one slice. A unit is the visit of one key, so a slice takes about a tenth of a millisecond. */
+/** Work in one slice. A unit is the visit of one key, so a slice takes a few tenths of a millisecond. */
 const SLICE_WORK = 400;
 /** Work of one search in the tree. */
 export const SEEK_WORK = 16;
@@ -54,6 +54,8 @@ export class BrowseView {
   readonly root: Node;
   /** Whether the store has ended the view, because it held too much memory or a snapshot replaced the store. */
   isAborted = false;
+  /** Set by the caller when its time is up. A call with a finite `workMax` then returns its cursor. */
+  isLate = false;
   /** Work so far. */
   work = 0;
   readonly #rights: Rights;
@@ -94,6 +96,10 @@ export class BrowseView {
     if (this.work < this.#sliceEnd) return false;
     this.#sliceEnd = this.work + SLICE_WORK;
     return true;
+  }
+
+  hasSpent(workMax: number): boolean {
+    return this.work >= workMax || (this.isLate && Number.isFinite(workMax));
   }
 
   /** Returns the parts of the intervals that the view shows, from the key `from` on. The intervals must be sorted and must not overlap. */

@@ -127,6 +127,7 @@ function check(
       const pick = (number: number): number => oldest + (number % (store.revision - oldest + 1));
       const [revision, other] = [isLatest ? store.revision : pick(first), pick(second)];
       const view = world.overtakenView();
+      view.isLate = second % 5 === 0;
       property({ ...given, world, view, revision, other });
       view.release();
       sweepAll(store);

@@ -8,9 +8,12 @@ import { CallError } from '../common/errors.js';
 
 /** Work of one call that returns a cursor: about 100,000 keys. */
 export const WORK_MAX = 100_000;
-/** Milliseconds after a write during which browsing rests for REST_MS after each slice, and so takes a tenth of the thread. */
+/** Milliseconds after a write during which browsing rests for REST_MS after each slice, and so leaves most of the thread to writes. */
 const BUSY_MS = 100;
 const REST_MS = 1;
+/** On a busy member, a call returns its cursor after both these milliseconds and these slices, well before its timeout. */
+const LATE_MS = 1000;
+const LATE_SLICES = 20;
 
 /** Runs `work` on a view with the visitor's permissions. The work ends with the call. */
 export async function browse<Response extends object>(
@@ -23,9 +26,12 @@ export async function browse<Response extends object>(
     let step = slices.next();
     let { revision } = view;
     let busyUntilMs = 0;
+    let count = 0;
+    const lateMs = performance.now() + LATE_MS;
     const advance = (): boolean => {
       signal.throwIfAborted();
       if (view.isAborted) throw new CallError(503, 'busy', 'the member ended this read to free memory; try again');
+      view.isLate = ++count > LATE_SLICES && performance.now() > lateMs;
       step = slices.next();
       if (door.header.revision !== revision) busyUntilMs = performance.now() + BUSY_MS;
       revision = door.header.revision;

@@ -52,14 +52,14 @@ export function useSteady<Row>(
   }: { idOf: (row: Row) => string; scope: string; latest: number; isCovered: (row: Row) => boolean },
 ): Steady<Row> {
   const [shownTimes, setShownTimes] = useState(0);
-  const kept = useRef({ scope: '', rows: fresh, latest });
+  const kept = useRef({ scope: '', rows: fresh, write: 0 });
   const whole = `${shownTimes} ${scope}`;
   const before = kept.current;
-  const hasOwnWrite = before.latest < written.value && written.value <= latest;
+  const write = written.value <= latest ? written.value : before.write;
   const byId = new Map(fresh.map((row) => [idOf(row), row]));
-  const startsAnew = before.scope !== whole || before.rows.length === 0 || hasOwnWrite;
+  const startsAnew = before.scope !== whole || before.rows.length === 0 || write !== before.write;
   const rows = startsAnew ? fresh : before.rows.map((row) => byId.get(idOf(row)) ?? row);
-  kept.current = { scope: whole, rows, latest };
+  kept.current = { scope: whole, rows, write };
   const missing = rows.filter((row) => !byId.has(idOf(row)));
   return {
     rows,

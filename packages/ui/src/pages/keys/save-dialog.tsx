@@ -83,9 +83,11 @@ export function SaveDialog({ name, base, current, value, onSettled, onClose }: P
     onSettled();
     onClose();
   };
+  // The key makes this a new dialog, whose focus is on Cancel: a second Enter must not replace the other change.
   const who = theirs?.user === undefined ? 'Somebody' : <KeyText value={theirs.user} />;
   return (
     <Dialog
+      key="conflict"
       wide
       danger
       title={
