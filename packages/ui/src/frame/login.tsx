@@ -45,7 +45,7 @@ export function Login(): VNode {
         <Button submit kind="primary" disabled={isBusy}>
           Log in
         </Button>
-        <p class="label">You will see and change only what your user's roles allow.</p>
+        <p class="label">Your roles decide what you can see and change.</p>
       </form>
     </main>
   );

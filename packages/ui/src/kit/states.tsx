@@ -1,8 +1,10 @@
 /** What a view shows instead of its data: that there is none, that it is loading, or why loading failed. */
 import type { ComponentChildren, VNode } from 'preact';
-import { CallError, messageOf } from '../common/calls.js';
+import { CallError, isPassing, messageOf } from '../common/calls.js';
 import { connection } from '../common/connection.js';
+import { overview } from '../common/overview.js';
 import type { Resource } from '../common/resource.js';
+import { href } from '../common/route.js';
 import { Button } from './button.js';
 import { CodeSamples, type Samples } from './code.js';
 import { Icon, type IconName } from './icon.js';
@@ -52,6 +54,19 @@ export function AllDone(props: StateProps): VNode {
   return <State icon="check" tone="ok" {...props} />;
 }
 
+/** Says why loading failed. The state of the connection or the cluster explains a failure better than the call's own message. */
+function Reason({ error }: { readonly error: unknown }): ComponentChildren {
+  if (!isPassing(error)) return messageOf(error);
+  if (!connection.value.isUp) return 'The member cannot be reached. The page loads this as soon as the member is back.';
+  if (overview.value === undefined || overview.value.leaderId !== undefined) return messageOf(error);
+  return (
+    <>
+      The cluster has no leader, so no member knows the current data. The <a href={href('overview')}>overview</a> says
+      what to do.
+    </>
+  );
+}
+
 export function ErrorState({
   error,
   onRetry,
@@ -79,7 +94,7 @@ export function ErrorState({
         )
       }
     >
-      {messageOf(error)}
+      <Reason error={error} />
     </State>
   );
 }
@@ -122,7 +137,7 @@ export function Loaded<T>({
             </Button>
           }
         >
-          {messageOf(error)}
+          <Reason error={error} />
         </Notice>
       )}
       {children(data)}
