@@ -9,6 +9,7 @@ export interface Library {
 export const LIBRARIES: readonly Library[] = [
   { name: 'index', module: 'cli/dist/src/library.js' },
   { name: 'testing', module: 'replica/dist/src/test-store.js' },
+  { name: 'ui', module: 'server/dist/src/ui/mount.js' },
   // Browser bundlers use this entry point instead of the Node.js client.
   { name: 'browser', module: 'client/dist/src/browser/index.js' },
   ...['client', 'raft', 'simulator', 'proto', 'grpc'].map((name) => ({ name, module: `${name}/dist/src/index.js` })),

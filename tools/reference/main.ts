@@ -14,6 +14,7 @@ import { commandLineBlock, flagsReport } from './command-line.js';
 import { readCommands } from './commands.js';
 import { etcdFlagBlocks } from './etcd-flags.js';
 import { metricsBlock, metricsReport } from './metrics.js';
+import { pageCallsBlock } from './page-calls.js';
 import { routesReport } from './routes.js';
 import { settingsBlock, variablesReport } from './settings.js';
 
@@ -31,6 +32,7 @@ const blocks = new Map([
   ['command-line', commandLineBlock(commands)],
   ['settings', settingsBlock()],
   ['metrics', metricsBlock()],
+  ['page-calls', pageCallsBlock()],
 ]);
 const files = new Map([
   ...fillBlocks(new Map(filesOf('docs', '.md').map((page) => [page, textOf(page)])), blocks),

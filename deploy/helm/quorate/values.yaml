@@ -53,6 +53,16 @@ auth:
   # Your own Secret in place of the two values, with the keys root-password and join-token.
   existingSecret: ""
 
+# The web page at /ui/ of the clients' port.
+ui:
+  # "on", "read-only" or "off", in quotes. Default: "on" with authentication, else "read-only".
+  mode: ""
+  # The name of the environment, such as production, and its colour: red, amber, green, blue or purple.
+  name: ""
+  color: ""
+  # Origins that may show the page in a frame, such as https://portal.example.org.
+  frameAncestors: []
+
 persistence:
   # Without it a pod that restarts has lost its data and gets it back from the others. If all stop, everything is lost.
   enabled: true

@@ -123,6 +123,7 @@ export const PAGES: readonly Page[] = [
       'express-rate-limit': ['express-rate-limit:RateLimitStore'],
       Keyv: ['keyv:KeyvStore'],
       unstorage: ['unstorage:storageDriver'],
+      'Web page': ['ui:expressPage', 'ui:fastifyPage'],
     },
   },
   {

@@ -103,6 +103,15 @@ spec:
             {{- end }}
             - name: QUORATE_ENDPOINTS
               value: localhost:2379
+            {{- with .Values.ui }}
+            {{- $ancestors := join "," .frameAncestors }}
+            {{- range $setting, $value := dict "QUORATE_UI" .mode "QUORATE_UI_NAME" .name "QUORATE_UI_COLOR" .color "QUORATE_UI_FRAME_ANCESTORS" $ancestors }}
+            {{- with $value }}
+            - name: {{ $setting }}
+              value: {{ . | quote }}
+            {{- end }}
+            {{- end }}
+            {{- end }}
             {{- with include "quorate.serverSecurityEnv" . }}
             {{- . | trim | nindent 12 }}
             {{- end }}

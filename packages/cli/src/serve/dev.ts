@@ -37,7 +37,7 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
       if (mayStandIn) noteDevAddress(dir, address);
       io.out(linesFor(address));
     };
-    await runServer(result.config, load, { onServing });
+    await runServer(result.config, load, { onServing, offersSample: true });
   } finally {
     lock?.release();
     rmSync(dir, { recursive: true, force: true });
@@ -54,6 +54,9 @@ function isFree(port: number): Promise<boolean> {
 
 function linesFor(address: string): string {
   return `Quorate serves at ${address}. Its data is gone when you press Ctrl-C.
+
+In a browser, with sample data at a click:
+  http://${address}/ui/
 
 In a shell:
   etcdctl --endpoints ${address} put greeting hello

@@ -162,3 +162,15 @@ helmTest('a single replica asks nobody else before it bootstraps', async (releas
   await release.install('--set', 'replicaCount=1');
   assert.equal(variableOf(release, 'SERVICE_RAFT_JOIN_ADDR'), 'quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379');
 });
+
+helmTest("the values of the web page become the members' settings", async (release) => {
+  const settings = (): unknown[] =>
+    ['', '_NAME', '_COLOR', '_FRAME_ANCESTORS'].map((end) => variableOf(release, `QUORATE_UI${end}`));
+  await release.install();
+  assert.deepEqual(settings(), [undefined, undefined, undefined, undefined]);
+  await release.install(
+    '--set',
+    'ui.mode=on,ui.name=prod,ui.color=red,ui.frameAncestors={https://a.example,https://b.example}',
+  );
+  assert.deepEqual(settings(), ['on', 'prod', 'red', 'https://a.example,https://b.example']);
+});

@@ -82,6 +82,8 @@ export interface ServerModules {
   readonly log: Log;
   /** Aborts startup: startServer() then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
+  /** Whether the web page offers sample data, as it does for `quorate dev`. @internal */
+  readonly offersSample?: boolean;
 }
 
 export interface RunningServer {
@@ -133,7 +135,7 @@ async function startWith(
   modules: ServerModules,
   etcdOptions: EtcdOptions | undefined,
 ): Promise<RunningServer> {
-  const { log } = modules;
+  const { log, offersSample } = modules;
   const metrics = new Metrics(() => opened.member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
   metrics.addCertificates(tls);
@@ -159,7 +161,7 @@ async function startWith(
   });
   metrics.addCalls(etcd);
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
-  const page = new PageRoute({ config, users, member: () => opened.member, addresses, api, onFault });
+  const page = new PageRoute({ config, users, member: () => opened.member, addresses, api, offersSample, onFault });
   const http = new HttpServer(api, {
     ...httpSettings(config),
     tls: tls.http,

@@ -25,7 +25,7 @@ import { CALLS } from './tables.js';
 
 /** The longest request of a call that needs no login. */
 const OPEN_BODY_BYTES_MAX = 8 * 1024;
-const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
+const DENIED: ReadonlySet<number> = new Set([401, 403]);
 
 /** The host's decision about one request. */
 export interface Access {
@@ -97,7 +97,6 @@ export class MemberCalls {
     const door = directDoor(member.door) as ServedDoor;
     const waitMs = requestLimits?.refuseFor(visitor.credentials, visitor.address);
     if (waitMs !== undefined) {
-      visitor.identify(door);
       throw new CallError(429, 'too-many-requests', 'too many requests', { retryAfterMs: Math.ceil(waitMs) });
     }
     const gate = callers.gateOf(door);

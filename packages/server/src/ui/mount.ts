@@ -76,6 +76,7 @@ export function expressPage<Request extends IncomingMessage = IncomingMessage>(
 /** The part of Fastify's request that the plugin needs. */
 interface FastifyRequest {
   readonly raw: IncomingMessage;
+  readonly headers: IncomingMessage['headers'];
   readonly params: unknown;
 }
 

@@ -7,6 +7,7 @@ import { OwnHosts } from '../listen/own-hosts.js';
 import type { RequestHandler } from '../listen/types.js';
 import { PageHandler } from './http/handler.js';
 import { MemberCalls, type MemberCallsOptions } from './member-calls.js';
+import { sampleCalls } from './sample-call.js';
 
 export interface ServerPageParts {
   readonly config: Config;
@@ -15,6 +16,7 @@ export interface ServerPageParts {
   /** The host:port of each listener for clients. */
   readonly addresses: readonly string[];
   readonly api: Pick<RequestHandler, 'advertisedAddresses'>;
+  readonly offersSample?: boolean | undefined;
   readonly onFault: (error: unknown) => void;
 }
 
@@ -22,7 +24,8 @@ const BY_SETTING = 'this page is read-only: QUORATE_UI is read-only';
 const BY_DEFAULT =
   'this page is read-only, because other machines can reach it without a login: enable authentication, or set QUORATE_UI=on';
 
-export function serverPage({ config, users, member, addresses, api, onFault }: ServerPageParts): PageHandler {
+export function serverPage(parts: ServerPageParts): PageHandler {
+  const { config, users, member, addresses, api, offersSample, onFault } = parts;
   const { ui, uiName, uiColor } = config;
   const isLocal = addresses.every(isLoopback);
   const readOnlyReason = (): string | undefined => {
@@ -32,6 +35,7 @@ export function serverPage({ config, users, member, addresses, api, onFault }: S
   const calls = new MemberCalls({
     ...users,
     member,
+    calls: offersSample === true ? sampleCalls(member) : undefined,
     access: () => ({ readOnlyReason: readOnlyReason() }),
     environment: uiName === undefined ? undefined : { name: uiName, color: uiColor },
   });

@@ -102,7 +102,7 @@ export type Grants = Readonly<Record<string, 'read' | 'write' | 'readwrite'>>;
 
 /** Adds root and the given users, each with PASSWORD and a role of the same name, and enables authentication. */
 export async function addUsers(store: MemberStore, users: Readonly<Record<string, Grants>> = {}): Promise<void> {
-  for (const [user, grants] of Object.entries({ root: {} as Grants, ...users })) {
+  for (const [user, grants] of Object.entries<Grants>({ root: {}, ...users })) {
     const operation = { kind: 'auth', change: 'add-user', user: nameOf(user), passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) => directDoor(store.door).execute({ operation, limits: undefined }, resolve));
     await store.auth.addRole(user);

@@ -12,7 +12,9 @@ import { directDoor, type Member, type OpenOptions, open, restore } from '@quora
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { Doors } from '@quorate/testkit/servers/entrances';
 import { CHEAP_HASH, doorsOf, guard, logIn, PASSWORD, type Tokens } from '@quorate/testkit/servers/guarded-server';
+import { PageClient } from '@quorate/testkit/servers/page-calls';
 import { createLog, parseConfig, type RunningServer, startServer } from '../../../src/index.js';
+import { CALLS } from '../../../src/ui/tables.js';
 import { admittedInError, wrongAnswers } from './verdicts.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
@@ -86,6 +88,19 @@ function clientOf(t: TestContext, { address }: RunningServer, user?: string): Cl
   const client = new Client({ endpoints: [address], ...(user && { auth: { user, password: PASSWORD } }) });
   t.after(() => client.close());
   return client;
+}
+
+/** The calls of the web page that get past the guards. Calls for the status count only with `withStatus`, because they need no leader. */
+async function admittedByPage({ address }: RunningServer, token: string, withStatus: boolean): Promise<string[]> {
+  const page = new PageClient(`http://${address}/ui/`, { authorization: token && `Bearer ${token}` });
+  const calls = [...CALLS].filter(
+    ([, { needs, purpose }]) => needs !== 'nobody' && (withStatus || purpose !== 'status'),
+  );
+  // An admitted call fails for its argument.
+  const verdicts = await Promise.all(
+    calls.map(async ([name]) => [name, await page.outcome(name, { none: 1 })] as const),
+  );
+  return verdicts.filter(([, outcome]) => !/^(?:401|429|503) /.test(outcome)).map(([name]) => name);
 }
 
 const isVoter = ({ member }: RunningServer): boolean => !member.door.isLearner();
@@ -164,8 +179,9 @@ describe('the permission table', () => {
     valve.isShut = true;
     third = await serve('third', { peer: thirdPeer, join });
     assert.equal(third.member.door.rights().auth.isEnabled, false);
+    const byPage = admittedByPage(third, '', true);
     const { admitted } = await admittedWhileShut(t, doorsOf(t, third.address, tokens));
-    assert.deepEqual(admitted, []);
+    assert.deepEqual([...admitted, ...(await byPage)], []);
     await waitUntil(() => isVoter(third), 'the third member votes');
   });
 
@@ -180,7 +196,9 @@ describe('the permission table', () => {
     valve.isShut = true;
     await auth.deleteUser('former');
     const former = new Doors(t, { address: third.address, token });
+    const byPage = admittedByPage(third, token, false);
     const { admitted, hadLeader } = await admittedWhileShut(t, new Map([['former', former]]));
+    assert.deepEqual(await byPage, []);
     // A member without a leader gives a backup on its old permissions, because it may be the survivor of a lost majority.
     const isRecovery = (name: string): boolean => name === 'Snapshot' && !hadLeader;
     assert.deepEqual(
@@ -205,6 +223,7 @@ describe('the permission table', () => {
     await first.member.cluster.remove(id);
     await Promise.all([first.close(), second.close()]);
     const removed = await serve('third', { peer: thirdPeer, electionMs: 200, heartbeatMs: 20 });
-    assert.deepEqual(await admittedInError(doorsOf(t, removed.address, tokens)), []);
+    const byPage = admittedByPage(removed, tokens.root, false);
+    assert.deepEqual([...(await admittedInError(doorsOf(t, removed.address, tokens))), ...(await byPage)], []);
   });
 });

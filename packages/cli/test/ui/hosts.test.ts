@@ -1,0 +1,113 @@
+/** The page as `quorate dev`, `quorate ui` and an application serve it, and what another origin can do with it. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { TestContext } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { openStandalone } from '@quorate/replica';
+import { expressPage } from '@quorate/server/ui/mount';
+import { TestCa, waitUntil } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';
+import express from 'express';
+import { tabTest } from './harness.js';
+
+const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
+
+/** Starts a command, and resolves with the address of the page that it prints. */
+async function pageOf(
+  t: TestContext,
+  ...argv: readonly string[]
+): Promise<{ url: string; stop: () => Promise<unknown> }> {
+  const child = spawn(process.execPath, [BIN, ...argv], { env: {} });
+  const exited = once(child, 'exit');
+  const stop = async (): Promise<unknown> => {
+    child.kill('SIGINT');
+    return (await exited)[0];
+  };
+  t.after(stop);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += String(chunk)));
+  const url = await waitUntil(() => /^ {2}(http:\S+\/)\n/m.exec(output)?.[1], 'the address', {
+    evidence: () => output,
+  });
+  return { url, stop };
+}
+
+async function listen(t: TestContext, listener: RequestListener): Promise<string> {
+  const server = createServer(listener);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+tabTest(
+  'quorate dev prints its page, which has sample data, and stops while the page is open',
+  async ({ t, openUrl }) => {
+    const { url, stop } = await pageOf(t, 'dev', '--port', '0');
+    const client = new PageClient(url);
+    assert.equal((await client.call('session')).offersSample, true);
+    await client.call('sample-data');
+    assert.equal(await client.outcome('sample-data'), '409 conflict');
+    const page = await openUrl(`${new URL(url).origin}/#/queues`);
+    await page.getByText('shop/').first().waitFor();
+    assert.equal(await stop(), 0);
+  },
+);
+
+tabTest('quorate ui shows a cluster with TLS as the user of its certificate', async ({ t, openUrl }) => {
+  const ca = new TestCa(t);
+  const [server, anna] = [ca.issue('member', 'server'), ca.issue('anna', 'client')];
+  const env = {
+    QUORATE_TLS_CERT_FILE: server.certFile,
+    QUORATE_TLS_KEY_FILE: server.keyFile,
+    QUORATE_TLS_CA_FILE: ca.caFile,
+    QUORATE_TLS_CLIENT_CERT_AUTH: 'true',
+  };
+  const { address, store } = await runPage(t, { env, users: { anna: { 'anna/': 'readwrite' } } });
+  for (const name of ['anna/mail', 'bob/mail']) await store.queue(name).add('job');
+  const flags = ['--endpoint', address, '--cacert', ca.caFile, '--cert', anna.certFile, '--key', anna.keyFile];
+  const refused = await quorate(['ui', ...flags, '--user', 'root:wrong']);
+  assert.deepEqual([refused.code, refused.err], [1, 'quorate: the user name or the password is wrong\n']);
+
+  // A browser presents its certificate to a member whichever page has asked.
+  const direct = new PageClient(`https://${address}/ui/`, {}, { ca: ca.pair.cert, cert: anna.cert, key: anna.key });
+  assert.equal((await direct.call('session')).loginBy, 'certificate');
+  assert.equal(await direct.with({ origin: 'https://other.example' }).outcome('session'), '403 foreign-origin');
+
+  const { url, stop } = await pageOf(t, 'ui', ...flags);
+  const page = await openUrl(`${url}#/queues`);
+  await page.getByText('anna/mail').first().waitFor();
+  assert.equal(await page.getByText('bob/mail').count(), 0);
+  assert.equal(await stop(), 0);
+});
+
+tabTest(
+  'an application mounts the page, and a page on another port can neither call nor frame it',
+  async ({ t, openUrl }) => {
+    const store = openStandalone();
+    t.after(() => store.close());
+    await store.queue('mail').add('job');
+    const base = `${await listen(t, express().use('/admin/store', expressPage(store, { authorize: () => true })))}/admin/store`;
+    const page = await openUrl(`${base}#/queues`);
+    await page.getByText('mail').first().waitFor();
+
+    // The harness would count this tab's requests as faults of the page.
+    const context = await page.context().browser()?.newContext();
+    const other = await (context ?? assert.fail()).newPage();
+    await other.goto(await listen(t, (_request, response) => response.setHeader('content-type', 'text/html').end()));
+    const { revision } = store.door.header;
+    const outcomes = await other.evaluate(`(async () => {
+    const pause = (init) => fetch('${base}/api/1/queue/change', { method: 'POST', body: '{"name":"mail","change":"pause"}', ...init });
+    const calls = await Promise.allSettled([pause({ headers: { 'quorate-ui': '1' } }), pause({ mode: 'no-cors' })]);
+    const frame = Object.assign(document.createElement('iframe'), { src: '${base}/' });
+    await new Promise((resolve) => document.body.append(Object.assign(frame, { onload: resolve })));
+    return calls.map(({ status }) => status);
+  })()`);
+    assert.deepEqual(outcomes, ['rejected', 'rejected']);
+    assert.equal(store.door.header.revision, revision);
+    assert.match(other.frames()[1]?.url() ?? '', /^chrome-error:/);
+  },
+);

@@ -1,0 +1,25 @@
+/** The call with which `quorate dev` offers sample data. */
+import type { Member } from '@quorate/replica';
+import { ownerDoor } from '@quorate/replica/member/owner-door';
+import type { SampleCalls } from '@quorate/ui/protocol/session';
+import { type Table, write } from './common/call.js';
+import { DoorStore } from './guards/context.js';
+
+/** The sample's workers outlive the call, so they use the owner's door until the member stops. Only root may start them. */
+export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): Table<SampleCalls> {
+  const start = async (): Promise<Record<string, never>> => {
+    const { startSample } = await import('./work/sample.js');
+    const { door } = member() as Member;
+    const ended = new AbortController();
+    const forget = door.onStop(() => ended.abort());
+    try {
+      await startSample((name) => new DoorStore(ownerDoor(door), name, ended.signal), ended.signal);
+    } catch (error) {
+      forget();
+      ended.abort();
+      throw error;
+    }
+    return {};
+  };
+  return { 'sample-data': write({}, start, { needs: 'root' }) };
+}
