@@ -52,9 +52,9 @@ export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 export interface ServedDoor extends MemberDoor {
   /** Set until the member has caught up once since its start. */
   readonly behind?: Behind | undefined;
-  /** The members' reports on themselves. They include the keys that clients watch, so the calling service must check permissions. */
+  /** The members' reports. They include the keys that clients watch, so the calling service must check permissions. @internal */
   readonly reports?: Reports | undefined;
-  /** The name of the door's user, in the store's encoding. */
+  /** The name of the door's user, in the store's encoding. @internal */
   readonly user?: string | undefined;
   store(): ServedStore;
   /** A large response may go to `long` instead of to `done`. */
@@ -222,10 +222,12 @@ export class UserDoor implements ServedDoor {
     return this.#door.watch(...given);
   }
 
+  /** @internal */
   get reports(): Reports | undefined {
     return this.#door.reports;
   }
 
+  /** @internal */
   get user(): string | undefined {
     return this.#caller?.user;
   }

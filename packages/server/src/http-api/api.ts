@@ -8,6 +8,7 @@ import { directDoor, type Limits, type Member } from '@quorate/replica';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
+import { QUORATE_VERSION } from '../common/version.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
 import { Admission } from './admission.js';
@@ -99,6 +100,7 @@ export class HttpApi implements RequestHandler {
     this.#member = member;
     const { callers, limits } = this.#options;
     const door = directDoor(member.door) as ServedDoor;
+    if (door.reports) door.reports.server = () => ({ release: QUORATE_VERSION, givesWay: this.health.misplaced });
     const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: Note): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
       cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),

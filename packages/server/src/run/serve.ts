@@ -15,9 +15,8 @@ import type {
   ServedDoor,
 } from '@quorate/replica';
 import type { Cofounder } from '@quorate/replica/core/boot/may-bootstrap';
-import { directDoor } from '@quorate/replica/member/arguments/door';
 import { errorFields } from '../common/error-fields.js';
-import { QUORATE_VERSION, VERSION_BODY } from '../common/version.js';
+import { VERSION_BODY } from '../common/version.js';
 import { type Address, formatAddress } from '../config/address.js';
 import { type Config, memberOptions } from '../config/settings.js';
 import { ETCD_DEFAULTS } from '../etcd/common/settings.js';
@@ -216,8 +215,6 @@ function becomeReady(
 ): void {
   const gate = users.callers.gateOf(member.door as ServedDoor);
   api.health.awaitsAuth = () => gate.awaitsAuth;
-  const { reports } = directDoor(member.door) as ServedDoor;
-  if (reports !== undefined) reports.server = () => ({ release: QUORATE_VERSION, givesWay: api.health.misplaced });
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
   const secured = secureStart(member, config, { gate, addresses, requireCertificates }, log);
   void secured.then(() => warnIfPeerPortIsOpen(member, config, tls, log));

@@ -5,6 +5,7 @@ import { connect } from '@quorate/client';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { StreamMessage } from '@quorate/ui/protocol/cluster';
+import { QUORATE_VERSION } from '../../src/common/version.js';
 
 async function firstWithWatchers(page: PageClient): Promise<StreamMessage> {
   const stream = await page.stream('stream', { watchers: true });
@@ -55,7 +56,7 @@ test('an alarm is a problem with the remedy of `quorate status`', async (t) => {
     alarm: 'no-space',
   } as const;
   await store.kv.execute({ operation, limits: undefined });
-  const { health, problems } = (await firstWithWatchers(page)).overview;
-  assert.deepEqual([health.level, health.state], ['bad', 'refusing']);
+  const { health, problems, members } = (await firstWithWatchers(page)).overview;
+  assert.deepEqual([health.level, health.state, members[0]?.figures?.release], ['bad', 'refusing', QUORATE_VERSION]);
   assert.match(`${problems[0]?.title}: ${problems[0]?.remedy}`, /^alarm NOSPACE at \w+: .* raise QUORATE_QUOTA_BYTES/);
 });
