@@ -7,7 +7,7 @@ import { RequestTimes } from '../../src/member/reports/request-times.js';
 import { type Clock, noTrace } from '../../src/seams/index.js';
 
 function clockAt(time: { ms: number }): Clock {
-  return { nowMs: () => time.ms } as Clock;
+  return { nowMs: () => time.ms };
 }
 
 test('the journal keeps a fixed number of events and leaders', () => {

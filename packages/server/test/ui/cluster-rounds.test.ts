@@ -37,9 +37,10 @@ async function startThree(t: TestContext, ofThird: Partial<OpenOptions> = {}): P
     rmSync(root, { recursive: true });
   });
   const [{ cluster }] = members;
-  await waitUntil(
-    async () => cluster.status().role === 'leader' || void (await cluster.transferLeadership(cluster.status().id)),
-  );
+  await waitUntil(async () => {
+    if (cluster.status().role !== 'leader') await cluster.transferLeadership(cluster.status().id);
+    return cluster.status().role === 'leader';
+  });
   return members;
 }
 
@@ -69,7 +70,7 @@ function openPage(t: TestContext, member: MemberStore) {
   return { messages, close, shows };
 }
 
-function column<Name extends keyof MemberView>({ members }: Overview, name: Name): string {
+function column({ members }: Overview, name: keyof MemberView): string {
   return members.map((member) => JSON.stringify(member[name])?.replaceAll('"', '')).join(' ');
 }
 

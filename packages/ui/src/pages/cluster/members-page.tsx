@@ -215,7 +215,7 @@ export function MembersPage(): VNode {
                 <Facts
                   facts={{
                     Id: <code>{shown.clusterId}</code>,
-                    'Cluster version': shown.clusterVersion,
+                    Version: shown.clusterVersion,
                     Term: shown.leaderships.at(-1)?.term,
                     Revision: formatNumber(shown.revision),
                   }}
