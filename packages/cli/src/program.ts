@@ -13,6 +13,7 @@ import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-optio
 import { neighbours } from './connection/endpoints.js';
 import { chooseLoginFirst } from './connection/login.js';
 import { addStoreCommands } from './keys/store-program.js';
+import { addPlayground } from './playground/playground-program.js';
 import { addQueues } from './queue/queue-program.js';
 import { addSchedules } from './schedule/schedule-program.js';
 import type { ServeModules } from './serve/serve.js';
@@ -84,6 +85,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   });
   chooseLoginFirst(program, io);
   addDev(program, io, loadServe);
+  addPlayground(program, io, parsePort);
   addServe(program, io, loadServe);
   addKeys(program, io);
   addCluster(program, io);

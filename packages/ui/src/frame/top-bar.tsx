@@ -22,10 +22,11 @@ const TONES: Readonly<Record<NameColor, Tone>> = {
   purple: 'past',
 };
 
-/** The name of the member that serves the page. */
-const member = computed(
-  () => overview.value?.members.find(({ id }) => id === overview.value?.selfId)?.name ?? location.host,
-);
+/** The name of the member that serves the page. The playground serves its page itself. */
+const member = computed(() => {
+  const self = overview.value?.members.find(({ id }) => id === overview.value?.selfId);
+  return self === undefined || session.value?.isPlayground ? location.host : self.name;
+});
 
 function Path({ page }: { readonly page: PageEntry | undefined }): VNode {
   const steps: readonly Crumb[] = [...(page ? [{ label: page.title, href: href(page.name) }] : []), ...crumbs.value];
@@ -72,7 +73,8 @@ export function TopBar({ page }: { readonly page: PageEntry | undefined }): VNod
       {environment && <Pill tone={TONES[environment.color]}>{environment.name}</Pill>}
       <Path page={page} />
       {session.value?.isReadOnly && <Pill title={session.value.readOnlyReason}>Read-only</Pill>}
-      <State />
+      {/* The playground sees all members. One member's view, perhaps from behind a cut link, would contradict it. */}
+      {page?.name !== 'playground' && <State />}
       <button
         type="button"
         class="find"

@@ -1,0 +1,246 @@
+/** One cluster of the playground, from its bootstrap to its end: members, links, clients, and what the members report. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import type { PlaygroundMember, PlaygroundMessage, PlaygroundState } from '@quorate/ui/protocol/playground';
+import { Clients } from './clients.js';
+import type { Position } from './log-terms.js';
+import { Member, type MemberListener } from './member.js';
+import { lastOf, Narrator, type Tell } from './narrator.js';
+import { Network, type Sent } from './network.js';
+import { MEMBERS_MAX } from './sizes.js';
+import { type ClusterView, leaderOf, lossOf, summaryOf } from './summary.js';
+import type { Workspace } from './workspace.js';
+
+/** Milliseconds between two requests for a member's status. */
+const POLL_MS = 150;
+/** Number of entries at the end of a log that the page gets. */
+const TAIL_ENTRIES = 24;
+const STARTING = {
+  tone: 'plain',
+  text: 'The members are starting.',
+  why: 'Each one is a process of its own.',
+} as const;
+
+export interface ClusterOptions {
+  readonly workspace: Workspace;
+  readonly size: number;
+  readonly electionMs: number;
+  readonly tell: Tell;
+  readonly onMessage: (message: PlaygroundMessage) => void;
+}
+
+export class Cluster {
+  readonly network: Network;
+  readonly clients: Clients;
+  /** Loopback is too fast to watch, so even a normal link delays messages. */
+  readonly delaysMs: PlaygroundState['delaysMs'];
+  readonly #options: ClusterOptions;
+  readonly #narrator: Narrator;
+  #members: readonly Member[] = [];
+  #named = 0;
+  /** The member list as of the highest index that any member has applied. */
+  #listed: Pick<MemberStatus, 'appliedIndex' | 'members'> = { appliedIndex: 0, members: [] };
+  /** The last entry that any member has reported as committed. */
+  #committed: Position = { index: 0, term: 0 };
+  #poller: NodeJS.Timeout | undefined;
+  #isStarted = false;
+  #lastExit = '';
+
+  constructor(options: ClusterOptions) {
+    const { electionMs, tell } = options;
+    this.#options = options;
+    this.#narrator = new Narrator(tell, electionMs);
+    this.delaysMs = { normal: Math.round(electionMs / 15), slow: Math.round(Math.min(electionMs / 3, SLOW_MS_MAX)) };
+    this.network = new Network({
+      delaysMs: this.delaysMs,
+      onSent: (sent) => this.#sent(sent),
+      onDelivered: (sent) => this.#delivered(sent),
+    });
+    this.clients = new Clients({
+      members: () => this.#members,
+      electionMs,
+      onViolation: (evidence, consistency) => {
+        const cause = consistency === 'serializable' ? SERIALIZABLE_CAUSE : LINEARIZABLE_CAUSE;
+        tell('bad', 'The checker has caught a history that is not linearizable.', `${evidence} ${cause}`);
+      },
+    });
+  }
+
+  get members(): readonly Member[] {
+    return this.#members;
+  }
+
+  /** The members as the cluster itself lists them. A new member is missing until it has joined. */
+  get listed(): readonly MemberInfo[] {
+    return this.#listed.members;
+  }
+
+  /** The running members, those that can serve best first. */
+  get running(): readonly Member[] {
+    const leader = leaderOf(this.#members);
+    const rankOf = (one: Member): number => (one === leader ? 0 : one.status?.leaderId === 0 ? 2 : 1);
+    return this.#members.filter(({ process }) => process === 'running').toSorted((a, b) => rankOf(a) - rankOf(b));
+  }
+
+  get state(): PlaygroundState {
+    const members = this.#members;
+    const view: ClusterView = {
+      members,
+      voters: this.listed.filter(({ voter }) => voter),
+      isCut: (one, other) => this.network.stateOf(one, other) === 'cut',
+    };
+    const loss = this.#isStarted ? lossOf(view, this.#committed, this.#narrator.terms) : undefined;
+    const leader = leaderOf(members);
+    return {
+      phase: this.#isStarted ? (loss === undefined ? 'running' : 'lost') : 'starting',
+      summary: this.#isStarted ? (loss ?? summaryOf(view)) : STARTING,
+      ...(leader && { leader: leader.name }),
+      electionMs: this.#options.electionMs,
+      delaysMs: this.delaysMs,
+      membersMax: MEMBERS_MAX,
+      members: members.map((member) => this.#describe(member)),
+      links: members.flatMap(({ name: from }, place) =>
+        members.slice(place + 1).map(({ name: to }) => ({ from, to, state: this.network.stateOf(from, to) })),
+      ),
+      clients: this.clients.state,
+    };
+  }
+
+  /** Resolves once every member follows the first leader. Rejects if a member exits before that. */
+  async bootstrap(signal: AbortSignal): Promise<void> {
+    const { size } = this.#options;
+    while (this.#members.length < size) await this.create();
+    await Member.choosePorts(this.#members);
+    const settings = { ...this.#settings(this.#members), QUORATE_EXPECT: String(size) };
+    for (const member of this.#members) member.start(settings);
+    this.#poller = setInterval(() => {
+      for (const member of this.#members) void member.poll();
+    }, POLL_MS);
+    while (!this.#members.every(({ status }) => status !== undefined && status.leaderId !== 0)) {
+      if (this.#lastExit !== '') throw new Error(this.#lastExit);
+      await sleep(POLL_MS / 3, undefined, { signal });
+    }
+    this.#isStarted = true;
+    this.clients.start();
+  }
+
+  /** Adds a member to the playground, without starting it. */
+  async create(): Promise<Member> {
+    const member = new Member(`node${(this.#named += 1)}`, this.#options.workspace, this.#listener);
+    member.peerAddress = await this.network.open(member.name, () => member.peerPort);
+    this.#members = [...this.#members, member];
+    return member;
+  }
+
+  /** Starts a member after the bootstrap. Without data it can only join, so wiped members never form a second cluster. */
+  async start(member: Member): Promise<void> {
+    await Member.choosePorts([member]);
+    // The member may have been removed meanwhile.
+    if (!this.#members.includes(member)) return;
+    const others = new Set([...this.running, ...this.#members].filter((one) => one !== member));
+    this.#narrator.stopped(member.name);
+    member.start({ ...this.#settings([...others]), SERVICE_RAFT_LEADER: 'false' });
+  }
+
+  /** Ends a member that is no part of the cluster, and deletes its data. */
+  async discard(member: Member): Promise<void> {
+    this.#members = this.#members.filter((one) => one !== member);
+    this.network.close(member.name);
+    this.#narrator.removed(member.name);
+    await member.wipe();
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#poller);
+    this.clients.stop();
+    await Promise.all(this.#members.map((member) => this.discard(member)));
+  }
+
+  #settings(toJoin: readonly Member[]): Readonly<Record<string, string>> {
+    const { electionMs } = this.#options;
+    return {
+      SERVICE_RAFT_JOIN_ADDR: toJoin.map(({ address }) => address).join(','),
+      QUORATE_ELECTION_TIMEOUT: `${electionMs}ms`,
+      QUORATE_HEARTBEAT_INTERVAL: `${Math.floor(electionMs / 6)}ms`,
+      // A wiped member waits this long for a cluster that can admit it.
+      SERVICE_RAFT_TIMEOUT: '1h',
+      // Keys that the person adds must not make the key API refuse the writer.
+      SERVICE_MAX_MAP_SIZE: '1000000000',
+      // The default would let the logs grow for days at the writer's pace.
+      QUORATE_SNAPSHOT_LOG_BYTES: String(1024 * 1024),
+      QUORATE_SEGMENT_BYTES: String(1024 * 1024),
+    };
+  }
+
+  readonly #listener: MemberListener = {
+    logged: ({ name }, line) => this.#narrator.logged(name, line),
+    reported: ({ name }, status, before) => {
+      this.#narrator.reported(name, status, before);
+      const term = this.#narrator.terms.termAt(lastOf(status), status.commitIndex);
+      if (status.commitIndex > this.#committed.index && term !== undefined) {
+        this.#committed = { index: status.commitIndex, term };
+      }
+      if (status.appliedIndex > this.#listed.appliedIndex) this.#list(status);
+    },
+    exited: ({ name }, reason) => {
+      this.#lastExit = `${name} has stopped: ${reason}`;
+      this.#options.tell('warn', `${name} has stopped.`, `The member reports: ${reason}.`);
+    },
+  };
+
+  /** A member can also be removed on the Members page or with the command line, so the list decides who is discarded. */
+  #list(status: MemberStatus): void {
+    const gone = this.#members.filter((member) => has(this.listed, member) && !has(status.members, member));
+    this.#listed = status;
+    this.#narrator.membersChanged(status.members);
+    for (const member of gone) void this.discard(member);
+  }
+
+  #sent(sent: Sent): void {
+    this.#narrator.sent(sent);
+    const { from, to, delayMs, message } = sent;
+    const kind = kindOf(message);
+    if (kind !== undefined) this.#options.onMessage({ from, to, kind, term: message.term, delayMs });
+  }
+
+  #delivered(sent: Sent): void {
+    this.#narrator.delivered(sent);
+    const member = this.#members.find(({ name }) => name === sent.to);
+    const { type } = sent.message;
+    if (member !== undefined && (type === 'append' || type === 'heartbeat')) member.heardAtMs = performance.now();
+  }
+
+  #describe({ name, process, pid, address, status, heardAtMs }: Member): PlaygroundMember {
+    const leader = status?.members.find(({ id }) => id === status.leaderId)?.name;
+    const commitIndex = status?.commitIndex ?? 0;
+    const tail = status === undefined ? [] : this.#narrator.terms.tail(lastOf(status), TAIL_ENTRIES);
+    return {
+      name,
+      process,
+      address,
+      ...(pid !== undefined && { pid }),
+      ...(status && { role: status.role }),
+      ...(leader !== undefined && { leader }),
+      term: status?.term ?? 0,
+      silentMs: Math.round(performance.now() - heardAtMs),
+      commitIndex,
+      log: tail.map(({ index, term }) => ({ index, term, isCommitted: index <= commitIndex })),
+    };
+  }
+}
+
+/** A handshake over a slow link must finish within the members' three seconds. */
+const SLOW_MS_MAX = 1000;
+const SERIALIZABLE_CAUSE =
+  'A serializable read returns the member’s own copy without asking the leader, and that copy can be behind.';
+const LINEARIZABLE_CAUSE = 'Unless you changed the writer’s key yourself, this is a bug in Quorate.';
+
+function has(list: readonly MemberInfo[], { name }: Member): boolean {
+  return list.some((one) => one.name === name);
+}
+
+function kindOf(message: Sent['message']): PlaygroundMessage['kind'] | undefined {
+  if (message.type === 'append') return message.entries.length > 0 ? 'entries' : undefined;
+  if (message.type === 'vote' || message.type === 'pre-vote') return 'vote-request';
+  return 'granted' in message && message.granted ? 'vote' : undefined;
+}

@@ -1,0 +1,139 @@
+/**
+ * Runs the simulator's linearizability checker on the clients' operations, for hours, in bounded memory.
+ *
+ * A history cannot be cut at an arbitrary point, because a write of unknown outcome may take effect at any later time. But keys are
+ * independent. So the clients move to a new key when a key's history is long, and that history is dropped after its last check.
+ */
+import { checkKey, type Operation } from '@quorate/simulator';
+import type { Verdict } from '@quorate/ui/protocol/playground';
+
+/** Number of operations after which the clients leave a key. */
+export const KEY_OPERATIONS_MAX = 200;
+const NO_VERDICT: Verdict = { kind: 'linearizable', operations: 0, violations: 0 };
+
+export interface JudgeOptions {
+  readonly nowMs: () => number;
+  readonly nextKey: () => string;
+  /** Called when a key's history has been dropped. */
+  readonly onDone: (key: string) => void;
+  readonly onFirstViolation: (evidence: string) => void;
+}
+
+export class Judge {
+  readonly #options: JudgeOptions;
+  readonly #histories = new Map<string, Set<Operation>>();
+  #key: string;
+  /** Number of successful operations that were checked and dropped. */
+  #dropped = 0;
+  #verdict = NO_VERDICT;
+
+  constructor(options: JudgeOptions) {
+    this.#options = options;
+    this.#key = options.nextKey();
+  }
+
+  get verdict(): Verdict {
+    return this.#verdict;
+  }
+
+  /** Begins a new verdict. The reads so far belong to the old one; the writes stay, because later reads see them. */
+  restart(): void {
+    this.check();
+    for (const operations of this.#histories.values()) {
+      for (const operation of operations) if (operation.kind === 'get') operations.delete(operation);
+    }
+    this.#dropped = 0;
+    this.#verdict = NO_VERDICT;
+  }
+
+  /** Records the start of a write of `value`, or of a read if `value` is null. The result names the key to use. */
+  begin(via: string, value: string | null): Operation {
+    if ((this.#histories.get(this.#key)?.size ?? 0) >= KEY_OPERATIONS_MAX) this.#key = this.#options.nextKey();
+    const operation: Operation = {
+      client: 0,
+      kind: value === null ? 'get' : 'put',
+      key: this.#key,
+      value,
+      expected: null,
+      invokedMs: this.#options.nowMs(),
+      endedMs: Number.POSITIVE_INFINITY,
+      outcome: 'pending',
+      found: undefined,
+      swapped: false,
+      revision: 0,
+      via,
+    };
+    this.#histories.set(this.#key, (this.#histories.get(this.#key) ?? new Set<Operation>()).add(operation));
+    return operation;
+  }
+
+  /** `found` is the value that a successful read returned, or null if the key did not exist. */
+  end(operation: Operation, outcome: 'ok' | 'rejected' | 'unknown', found?: string | null): void {
+    operation.endedMs = this.#options.nowMs();
+    operation.outcome = outcome;
+    operation.found = found;
+    // The checker ignores these operations. Without them, the clients keep their key during an outage, and read it again afterwards.
+    const hasNoEffect = outcome === 'rejected' || (outcome === 'unknown' && operation.kind === 'get');
+    if (hasNoEffect) this.#histories.get(operation.key)?.delete(operation);
+  }
+
+  /** Updates the verdict. A write that is still pending counts as one of unknown outcome. */
+  check(): void {
+    let kept = 0;
+    for (const [key, operations] of this.#histories) {
+      const isSound = this.#checkKey(operations);
+      const history = [...operations];
+      const successes = history.filter(({ outcome }) => outcome === 'ok').length;
+      const isOver = key !== this.#key && history.every(({ outcome }) => outcome !== 'pending');
+      if (isSound && !isOver) {
+        kept += successes;
+        continue;
+      }
+      this.#dropped += successes;
+      this.#histories.delete(key);
+      if (key === this.#key) this.#key = this.#options.nextKey();
+      this.#options.onDone(key);
+    }
+    this.#verdict = { ...this.#verdict, operations: this.#dropped + kept };
+  }
+
+  /** Reports and drops each read that violates the history, so that the rest can be judged. Returns false if the rest cannot. */
+  #checkKey(operations: Set<Operation>): boolean {
+    for (;;) {
+      const history = [...operations];
+      const result = checkKey(history);
+      if (result.kind === 'linearizable') return true;
+      if (result.kind === 'undecided') {
+        if (this.#verdict.kind === 'linearizable') this.#verdict = { ...this.#verdict, kind: 'undecided' };
+        return false;
+      }
+      const [evidence, violations] = [evidenceOf(result.at, history), this.#verdict.violations + 1];
+      this.#verdict = { ...this.#verdict, kind: 'violation', violations, evidence };
+      if (violations === 1) this.#options.onFirstViolation(evidence);
+      if (result.at.kind !== 'get') return false;
+      operations.delete(result.at);
+      this.#dropped += 1;
+    }
+  }
+}
+
+function valueOf({ kind, value, found }: Operation): string | null | undefined {
+  return kind === 'put' ? value : found;
+}
+
+/** Describes the operation at which the checker failed, with an earlier operation that proves it stale, if there is one. */
+function evidenceOf(at: Operation, history: readonly Operation[]): string {
+  if (at.kind !== 'get') return `No order of the operations explains the write of ${at.value} through ${at.via}.`;
+  const earlier = history.filter((one) => one.outcome === 'ok' && one.endedMs < at.invokedMs);
+  // Values are unique. So a value that shows after the read's value has been in effect has replaced that value for good.
+  const ends = earlier.filter((one) => valueOf(one) === at.found).map(({ endedMs }) => endedMs);
+  const inEffectMs = at.found === null ? -Infinity : Math.min(...ends);
+  const proof = earlier.findLast(
+    (one) => one.invokedMs > inEffectMs && valueOf(one) !== at.found && valueOf(one) !== null,
+  );
+  const read = `A read from ${at.via} ${at.found === null ? 'found no value' : `returned ${at.found}`}`;
+  if (proof === undefined) return `${read}, and no order of the operations explains that.`;
+  const fact =
+    proof.kind === 'put' ? `the write of ${proof.value} had been acknowledged` : `${proof.found} had been read`;
+  return `${read}, although ${fact} ${Math.ceil(at.invokedMs - proof.endedMs)} ms earlier.`;
+}

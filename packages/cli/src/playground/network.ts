@@ -1,0 +1,199 @@
+/**
+ * The links between members. Each member advertises the address of a relay in this process, so all Raft traffic passes through here.
+ *
+ * A connection's hello names its sender, and with that its link. The relay delays or ends the connection as the link's state demands, and
+ * decodes a copy of the messages for the narrator. Queries (tcp/query.ts of replica) name no sender; they carry only addresses, and pass.
+ */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { nodePlatform } from '@quorate/replica/adapters/system/platform';
+import { FrameParser } from '@quorate/replica/adapters/tcp/framing';
+import { decodeHello, HandshakeReader, type Hello } from '@quorate/replica/adapters/tcp/handshake';
+import { TCP_LIMITS } from '@quorate/replica/adapters/tcp/limits';
+import { decodePeerMessage, VERSIONS, type WireMessage } from '@quorate/replica/wire/index';
+import type { LinkState } from '@quorate/ui/protocol/playground';
+
+export const HOST = '127.0.0.1';
+/** A relay stops reading from a connection while it holds this many of its bytes. */
+const HELD_BYTES_MAX = 1024 * 1024;
+
+export interface Sent {
+  readonly from: string;
+  readonly to: string;
+  readonly message: WireMessage;
+  readonly delayMs: number;
+}
+
+export interface NetworkOptions {
+  readonly delaysMs: { readonly normal: number; readonly slow: number };
+  /** Called when a message enters a link. */
+  readonly onSent: (sent: Sent) => void;
+  /** Called when a message is handed to its receiver. */
+  readonly onDelivered: (sent: Sent) => void;
+}
+
+interface Relay {
+  readonly server: Server;
+  readonly address: string;
+  readonly connections: Set<Connection>;
+}
+
+interface Connection {
+  /** The sender's name, once its hello has arrived. */
+  from?: string;
+  /** Ends the connection at once. The bytes on their way are lost. */
+  cut(): void;
+}
+
+export class Network {
+  readonly #options: NetworkOptions;
+  readonly #relays = new Map<string, Relay>();
+  readonly #states = new Map<string, LinkState>();
+
+  constructor(options: NetworkOptions) {
+    this.#options = options;
+  }
+
+  /** Opens a member's relay, and resolves with its address. `port` returns the member's own peer port while it has a process. */
+  async open(name: string, port: () => number | undefined): Promise<string> {
+    const server = createServer({ noDelay: true });
+    await once(server.listen(0, HOST), 'listening');
+    const relay: Relay = {
+      server,
+      address: `${HOST}:${(server.address() as AddressInfo).port}`,
+      connections: new Set(),
+    };
+    server.on('connection', (socket) => this.#accept(name, relay, socket, port()));
+    this.#relays.set(name, relay);
+    return relay.address;
+  }
+
+  close(name: string): void {
+    const relay = this.#relays.get(name);
+    relay?.server.close();
+    for (const connection of relay?.connections ?? []) connection.cut();
+    for (const other of this.#relays.keys()) this.#states.delete(pairOf(name, other));
+    this.#relays.delete(name);
+  }
+
+  stateOf(one: string, other: string): LinkState {
+    return this.#states.get(pairOf(one, other)) ?? 'normal';
+  }
+
+  set(one: string, other: string, state: LinkState): void {
+    this.#states.set(pairOf(one, other), state);
+    if (state !== 'cut') return;
+    this.#disconnect(one, other);
+    this.#disconnect(other, one);
+  }
+
+  #disconnect(from: string, to: string): void {
+    for (const connection of this.#relays.get(to)?.connections ?? []) if (connection.from === from) connection.cut();
+  }
+
+  #accept(to: string, { connections }: Relay, socket: Socket, port: number | undefined): void {
+    socket.on('error', () => {});
+    if (port === undefined) {
+      socket.destroy();
+      return;
+    }
+    const member = connect({ host: HOST, port, noDelay: true });
+    const connection: Connection = {
+      cut: () => {
+        socket.destroy();
+        member.destroy();
+      },
+    };
+    connections.add(connection);
+    member.on('error', () => {}).on('close', () => connections.delete(connection));
+    const tap = new Tap();
+    const delayMs = (): number => {
+      const { from } = connection;
+      return this.#options.delaysMs[from !== undefined && this.stateOf(from, to) === 'slow' ? 'slow' : 'normal'];
+    };
+    forward(member, socket, () => ({ delayMs: delayMs() }));
+    forward(socket, member, (chunk) => {
+      const messages = tap.read(chunk);
+      const from = this.#nameAt(tap.hello?.address);
+      if (from === undefined) return { delayMs: delayMs() };
+      connection.from = from;
+      if (this.stateOf(from, to) === 'cut') connection.cut();
+      const sent = messages.map((message) => ({ from, to, message, delayMs: delayMs() }));
+      for (const one of sent) this.#options.onSent(one);
+      const onWritten = (): void => {
+        for (const one of sent) this.#options.onDelivered(one);
+      };
+      return { delayMs: delayMs(), onWritten };
+    });
+  }
+
+  #nameAt(address: string | undefined): string | undefined {
+    for (const [name, relay] of this.#relays) if (relay.address === address) return name;
+    return undefined;
+  }
+}
+
+function pairOf(one: string, other: string): string {
+  return one < other ? `${one} ${other}` : `${other} ${one}`;
+}
+
+/** Copies chunks in order, each after the delay that `plan` gives it. The target closes after the source's last chunk. */
+function forward(
+  source: Socket,
+  target: Socket,
+  plan: (chunk: Buffer) => { readonly delayMs: number; readonly onWritten?: () => void },
+): void {
+  let heldBytes = 0;
+  let previous: Promise<unknown> = Promise.resolve();
+  source.on('data', (chunk: Buffer) => {
+    let planned: ReturnType<typeof plan>;
+    try {
+      planned = plan(chunk);
+    } catch {
+      // The bytes are not a member's. The member would close the connection too.
+      source.destroy();
+      return;
+    }
+    heldBytes += chunk.length;
+    if (heldBytes > HELD_BYTES_MAX) source.pause();
+    const due = new Promise((resolve) => setTimeout(resolve, planned.delayMs).unref());
+    previous = Promise.all([previous, due]).then(() => {
+      if (!target.writable) return;
+      planned.onWritten?.();
+      target.write(chunk, () => {
+        heldBytes -= chunk.length;
+        if (heldBytes <= HELD_BYTES_MAX) source.resume();
+      });
+    });
+  });
+  source.on('close', () => void previous.then(() => target.destroy()));
+}
+
+/** Decodes what the dialling side of a connection sends. */
+class Tap {
+  hello: Hello | undefined;
+  #handshake: HandshakeReader | undefined = new HandshakeReader(nodePlatform, 'hello', 'query');
+  readonly #frames = new FrameParser(nodePlatform, TCP_LIMITS.frameBytesMax);
+
+  /** Returns the Raft messages that this chunk completes. Throws if the bytes are malformed. */
+  read(chunk: Uint8Array): readonly WireMessage[] {
+    let rest = chunk;
+    if (this.#handshake !== undefined) {
+      const first = this.#handshake.push(chunk);
+      if (first === undefined) return [];
+      this.#handshake = undefined;
+      const hello = first.side === 'hello' ? decodeHello(nodePlatform, first.body, VERSIONS) : undefined;
+      if (hello !== undefined && 'from' in hello) this.hello = hello as Hello;
+      ({ rest } = first);
+    }
+    const { hello } = this;
+    if (hello === undefined) return [];
+    const messages: WireMessage[] = [];
+    this.#frames.push(rest, (frame) => {
+      const decoded = decodePeerMessage(nodePlatform, frame, hello);
+      if (decoded.kind === 'raft') messages.push(decoded.message);
+      return true;
+    });
+    return messages;
+  }
+}

@@ -1,0 +1,73 @@
+/** Says in one sentence how the playground's cluster is doing, and what was lost if it cannot recover. */
+import type { MemberInfo } from '@quorate/replica';
+import type { PlaygroundState } from '@quorate/ui/protocol/playground';
+import type { LogTerms, Position } from './log-terms.js';
+import type { Member } from './member.js';
+import { lastOf } from './narrator.js';
+import { countOf, listOf, majorityOf } from './words.js';
+
+type Summary = PlaygroundState['summary'];
+type Seen = Pick<Member, 'name' | 'process' | 'status'>;
+
+export interface ClusterView {
+  readonly members: readonly Seen[];
+  readonly voters: readonly MemberInfo[];
+  readonly isCut: (one: string, other: string) => boolean;
+}
+
+/** Returns the running member that leads in the highest term. */
+export function leaderOf<One extends Seen>(members: readonly One[]): One | undefined {
+  const leaders = members.filter(({ process, status }) => process === 'running' && status?.role === 'leader');
+  return leaders.toSorted((a, b) => (b.status?.term ?? 0) - (a.status?.term ?? 0))[0];
+}
+
+export function summaryOf(view: ClusterView): Summary {
+  const { members, voters, isCut } = view;
+  const majority = majorityOf(voters.length);
+  const running = withData(view).filter(({ process }) => process === 'running');
+  const reachOf = ({ name }: Seen): number => running.filter((other) => !isCut(name, other.name)).length;
+  const leader = leaderOf(members);
+  const needed = `A write needs ${majority} of the ${voters.length} voters`;
+  if (leader !== undefined && reachOf(leader) >= majority) {
+    const spare = reachOf(leader) - majority;
+    const why = `${needed}, and ${reachOf(leader)} take part: ${spare === 0 ? 'no other' : `${spare} more`} may fail.`;
+    const tone = reachOf(leader) === voters.length ? 'ok' : 'warn';
+    return { tone, text: `${leader.name} leads in term ${leader.status?.term}.`, why };
+  }
+  if (leader !== undefined) {
+    const why = `${needed}, so ${leader.name} can commit nothing.`;
+    return { tone: 'warn', text: `${leader.name} still takes itself for the leader, but has no majority.`, why };
+  }
+  if (running.some((one) => reachOf(one) >= majority)) {
+    const why = 'A majority can still talk. Writes wait until a member’s timeout runs out and it wins an election.';
+    return { tone: 'warn', text: 'There is no leader at the moment.', why };
+  }
+  const largest = Math.max(0, ...running.map(reachOf));
+  const why = `${needed}, and no member reaches more than ${largest}, itself included. The cluster stops rather than risk two histories.`;
+  const text = 'There is no majority: nothing can be written.';
+  return { tone: 'bad', text, why: largest === 0 ? `${needed}, and none is running.` : why };
+}
+
+/** Returns undefined unless so many voters have lost their data that the rest can never form a majority. */
+export function lossOf(view: ClusterView, committed: Position, terms: LogTerms): Summary | undefined {
+  const survivors = withData(view);
+  const { length: voters } = view.voters;
+  if (survivors.length >= majorityOf(voters)) return undefined;
+  const text = `This cluster cannot recover: ${voters - survivors.length} of its ${voters} voters lost their data.`;
+  if (survivors.length === 0) return { tone: 'bad', text, why: 'All writes are gone, the acknowledged ones too.' };
+  const whole = survivors.filter(
+    ({ status }) => status && terms.termAt(lastOf(status), committed.index) === committed.term,
+  );
+  const known = Math.max(...survivors.map(({ status }) => status?.commitIndex ?? 0));
+  const left =
+    whole.length > 0
+      ? `The log up to entry ${committed.index}, the last one seen committed, survives on ${listOf(whole.map(({ name }) => name))}, but no member can know that.`
+      : `Up to ${countOf(committed.index - known, 'committed entry', 'committed entries')} after entry ${known} were seen only on the wiped members. Acknowledged writes among them are lost.`;
+  const why = `${left} Replacing a member needs a majority too. An operator would restore a backup, or let one member continue with --force-new-cluster.`;
+  return { tone: 'bad', text, why };
+}
+
+/** Returns the voters that still have their data directories. A wiped member comes back under another id. */
+function withData({ members, voters }: ClusterView): readonly Seen[] {
+  return members.filter(({ status }) => voters.some(({ id }) => id === status?.id));
+}

@@ -1,0 +1,19 @@
+/** Small pieces of the playground's sentences. */
+
+const LIST = new Intl.ListFormat('en-GB');
+
+export function listOf(names: readonly string[]): string {
+  return LIST.format(names.toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true })));
+}
+
+export function countOf(count: number, one: string, many = `${one}s`): string {
+  return `${count} ${count === 1 ? one : many}`;
+}
+
+export function secondsOf(durationMs: number): string {
+  return `${Number((durationMs / 1000).toFixed(2))} s`;
+}
+
+export function majorityOf(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
