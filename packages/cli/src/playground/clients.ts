@@ -7,6 +7,10 @@ import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/
 import { Judge } from './judge.js';
 import type { Member } from './member.js';
 
+const WRITE_EVERY_MS = 750;
+/** This interval does not divide the writer's, so that reads meet writes at all stages. */
+const READ_EVERY_MS = 230;
+const CHECK_EVERY_MS = 1000;
 const LATEST_WRITES = 48;
 const OUTCOMES = { acknowledged: 'ok', refused: 'rejected', unknown: 'unknown' } as const;
 
@@ -14,7 +18,7 @@ type Write = { readonly value: number; readonly via: string; outcome: WriteOutco
 
 export interface ClientsOptions {
   readonly members: () => readonly Member[];
-  /** The clients' pace and their time limit follow from the election timeout. */
+  /** A client waits for four election timeouts, by which time a member without a leader has given up. */
   readonly electionMs: number;
   readonly onViolation: (evidence: string, consistency: ReadConsistency) => void;
 }
@@ -56,12 +60,10 @@ export class Clients {
   }
 
   start(): void {
-    const { electionMs } = this.#options;
     this.#timers = [
-      setInterval(() => void this.#write(), electionMs / 4),
-      // The readers' interval does not divide the writer's, so that reads meet writes at all stages.
-      setInterval(() => void this.#read(), electionMs / 13),
-      setInterval(() => this.#judge.check(), electionMs / 3),
+      setInterval(() => void this.#write(), WRITE_EVERY_MS),
+      setInterval(() => void this.#read(), READ_EVERY_MS),
+      setInterval(() => this.#judge.check(), CHECK_EVERY_MS),
     ];
   }
 

@@ -15,7 +15,7 @@ export function addPlayground(program: Command, io: CliIo, parsePort: (value: st
     .option('--members <number>', `number of members, from ${MEMBERS_MIN} to ${MEMBERS_MAX}`, parseMembers, 5)
     .option('--port <number>', 'port of the page (default: a free one)', parsePort)
     .addOption(
-      new Option('--election-timeout <duration>', 'from 500ms to 10s; messages and clients keep pace with it')
+      new Option('--election-timeout <duration>', 'from 500ms to 10s; messages between members take a fifteenth of it')
         .argParser(parseElectionMs)
         .default(3000, '3s'),
     )
