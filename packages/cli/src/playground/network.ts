@@ -10,12 +10,14 @@ import { nodePlatform } from '@quorate/replica/adapters/system/platform';
 import { FrameParser } from '@quorate/replica/adapters/tcp/framing';
 import { decodeHello, HandshakeReader, type Hello } from '@quorate/replica/adapters/tcp/handshake';
 import { TCP_LIMITS } from '@quorate/replica/adapters/tcp/limits';
+import { RAFT_CODES } from '@quorate/replica/wire/codes';
 import { decodePeerMessage, VERSIONS, type WireMessage } from '@quorate/replica/wire/index';
 import type { LinkState } from '@quorate/ui/protocol/playground';
 
 export const HOST = '127.0.0.1';
 /** A relay stops reading from a connection while it holds this many of its bytes. */
 const HELD_BYTES_MAX = 1024 * 1024;
+const RAFT_FRAMES: ReadonlySet<number | undefined> = new Set(Object.values(RAFT_CODES));
 
 export interface Sent {
   readonly from: string;
@@ -190,6 +192,8 @@ class Tap {
     if (hello === undefined) return [];
     const messages: WireMessage[] = [];
     this.#frames.push(rest, (frame) => {
+      // Other frames pass unread, so that a kind which this decoder does not know cannot break a link.
+      if (!RAFT_FRAMES.has(frame[0])) return true;
       const decoded = decodePeerMessage(nodePlatform, frame, hello);
       if (decoded.kind === 'raft') messages.push(decoded.message);
       return true;

@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
+import type { Overview } from '@quorate/ui/protocol/cluster';
 import type { PlaygroundState } from '@quorate/ui/protocol/playground';
 import { isWhole, launchPlayground, startPlayground } from './running.js';
 
@@ -76,6 +77,14 @@ test('only the printed address can click, actions must fit, and Ctrl-C ends ever
     assert.match(response.body.error.message, message);
   }
   assert.deepEqual(pids.map(isAlive), [true, true]);
+
+  // The other pages work too. The Overview needs frames of its own to pass the relays.
+  const overviews = await page.stream('stream');
+  await waitUntil(async () => {
+    const { members } = (await overviews.next()).overview as Overview;
+    return members.length === 2 && members.every(({ contact }) => contact === 'answering');
+  });
+  overviews.close();
 
   await page.call('playground/member', { kind: 'pause', member: 'node2' });
   assert.equal(files().length, 1);
