@@ -222,10 +222,12 @@ for (const kind of STORES) {
     });
 
     test('a key with a time to live is deleted, and leaves no lease if it is not written', async () => {
+      await store.kv.put('app/ttl/long', 'x', { ttlMs: 600_000 });
       const before = new Set(await store.leases.list());
-      await store.kv.put('app/ttl/short', 'x', { ttlMs: 1_500 });
-      assert.equal((await store.kv.create('app/ttl/short', 'y', { ttlMs: 60_000 })).created, false);
-      const { lease } = (await store.kv.get('app/ttl/short')) ?? assert.fail();
+      const { revision } = await store.kv.put('app/ttl/short', 'x', { ttlMs: 1_500 });
+      assert.equal((await store.kv.create('app/ttl/long', 'y', { ttlMs: 60_000 })).created, false);
+      // On a busy machine, the key may have expired by now.
+      const { lease } = (await store.kv.get('app/ttl/short', { revision })) ?? assert.fail();
       if (isMovable(store.clock)) await store.clock.advance(2_000);
       await waitUntil(async () => (await store.kv.get('app/ttl/short')) === undefined, 'the key is deleted');
       const left = async (): Promise<readonly bigint[]> =>

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { describe, test } from 'node:test';
 import { op, when } from '@quorate/api';
 import { open } from '@quorate/replica';
-import { QUORATE_ETCD } from '@quorate/testkit';
+import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { z } from 'zod';
 import { MODES, openClients, openMember, testStoreIn } from './stores.js';
 
@@ -329,9 +329,10 @@ for (const mode of MODES) {
       try {
         const name = `app/${'x'.repeat(3_000_000)}`;
         await assert.rejects(store.kv.put('app/a', name), { code: 'request-too-large', outcome: 'invalid' });
-        await assert.rejects(store.lock(name), { code: 'request-too-large' });
+        await assert.rejects(store.lock(name, { ttlMs: 600_000 }), { code: 'request-too-large' });
         await assert.rejects(store.queue('app/q').add(name), { code: 'request-too-large' });
-        assert.deepEqual(await store.leases.list(), []);
+        // A lock that fails waits only briefly for the revocation.
+        await waitUntil(async () => (await store.leases.list()).length === 0, 'no lease is left');
       } finally {
         await opened.close();
       }

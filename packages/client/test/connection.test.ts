@@ -4,8 +4,9 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
 import { FrameType, Setting } from '@quorate/grpc/wire';
 import { SERVICES } from '@quorate/proto';
-import { waitUntil } from '@quorate/testkit';
+import { STEADY_FLAGS, waitUntil } from '@quorate/testkit';
 import { Client, op } from '../src/index.js';
+import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { fakeServer, refuse, succeed } from './fake-server.js';
 import { frame, scene, success, u32 } from './frame-server.js';
@@ -91,8 +92,10 @@ describe('a repeated call', () => {
     await Promise.all([client.close(), server.stop()]);
   });
 
-  test('a call ends in its time at a server that says nothing; one that is no gRPC server is named as such', async () => {
-    const silent = await fakeServer(() => undefined);
+  test('a call ends in its time at a server that says nothing; one that is no gRPC server is named as such', async (t) => {
+    const clock = new TestClock(t);
+    // The deadline passes when the request has arrived.
+    const silent = await fakeServer(() => clock.pass(100));
     const wrong = await fakeServer((stream) => stream.respond({ ':status': 404 }, { endStream: true }));
     const client = new Client({ endpoints: [silent.endpoint] });
     const late = await failure(client.kv.put('a', '1', { deadlineMs: 100 }));
@@ -205,7 +208,7 @@ describe('etcd as it can be set up', { skip: skipOf('etcd') }, () => {
 for (const kind of KINDS) {
   describe(`members of ${kind}`, { skip: skipOf(kind) }, () => {
     test('cluster and maintenance calls', async () => {
-      const servers = await startServers(kind, { members: 3 });
+      const servers = await startServers(kind, { members: 3, flags: STEADY_FLAGS });
       const client = new Client({ endpoints: servers.endpoints });
       try {
         const { members, clusterId } = await client.cluster.members();

@@ -10,6 +10,7 @@ import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientError } from '../src/index.js';
+import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, refuse } from './fake-server.js';
 import { Link } from './link.js';
@@ -89,8 +90,12 @@ describe('connections', () => {
     busy(0, () => statSync(answers).size > 0);
     const { size } = statSync(answers);
     // Block this process past the call's deadline. The call must still succeed, because its response arrived on the socket in the meantime.
+    // The clock stands until the request is written, because a request that is already late is never sent.
+    const nowMs = performance.now();
+    const standing = t.mock.method(performance, 'now', () => nowMs);
     const second = client.kv.put('a', 'b', { deadlineMs: 100 });
     await new Promise(setImmediate);
+    standing.mock.restore();
     busy(200, () => statSync(answers).size > size);
     await second;
     await client.close();
@@ -132,8 +137,10 @@ describe('connections', () => {
     await Promise.all([client.close(), link.close(), server.stop()]);
   });
 
-  test('after a call that got no response, the next one asks somebody else', async () => {
-    const silent = await fakeServer(() => undefined);
+  test('after a call that got no response, the next one asks somebody else', async (t) => {
+    const clock = new TestClock(t);
+    // The deadline passes when the request has arrived.
+    const silent = await fakeServer(() => clock.pass(100));
     const server = await answeringServer(() => ({}));
     const client = new Client({ endpoints: [silent.endpoint, server.endpoint] });
     assert.equal((await failure(client.kv.put('a', 'b', { deadlineMs: 100 }))).grpcName, 'DEADLINE_EXCEEDED');

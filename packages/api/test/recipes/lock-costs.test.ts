@@ -132,6 +132,8 @@ for (const kind of STORES.filter(({ mode, name }) => mode === 'plain' || name.st
       await held.release();
       assert.ok((await next) > held.revision);
       await assert.rejects(store.barrier('app/data', { count: 2, waitMs: 0 }), { kind: 'conflict' });
+      // A call that fails waits only briefly for the deletion of its key.
+      await waitUntil(async () => (await store.kv.range({ prefix: 'app/data/' })).count === 7, 'only the data is left');
       const leaders = store.leader('app/data');
       assert.equal((await leaders.next()).value, undefined);
       await leaders.return();

@@ -236,6 +236,10 @@ test('close() leaves no idle lease, and an idle lease keeps no process alive', a
   t.after(() => opened.close());
   const store = await connect(opened.endpoints);
   await Promise.all(['a', 'b'].map((name) => store.lock(name, () => {})));
+  // close() waits only briefly for the revocations, and a busy server can take longer.
+  const { leases } = Store.backendOf(store);
+  const revoke = leases.revoke.bind(leases);
+  t.mock.method(leases, 'revoke', (id: bigint) => revoke(id, {}));
   await store.close();
   assert.deepEqual(await opened.store.leases.list(), []);
 

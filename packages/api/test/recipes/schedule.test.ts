@@ -363,6 +363,7 @@ for (const kind of STORES) {
     await assert.rejects(schedule.destroy(), { kind: 'conflict' });
     stopping.abort();
     await scheduled;
+    await waitUntil(async () => (await schedule.status())?.processes.length === 0, 'the process has left');
     await schedule.destroy();
     assert.deepEqual([await schedule.status(), await other.schedules({ prefix: 'app/' })], [undefined, []]);
   });

@@ -69,8 +69,8 @@ test('a learner that gives way to a second cluster gives a backup only with --st
     door: (own) => doorWith(own, { isLearner: () => true }),
     isYielding: () => true,
   });
-  const save = ['snapshot', 'save', backupFile(t), '-e', address, '--timeout', '500ms'];
-  const refused = await plainQuorate(save);
+  const save = ['snapshot', 'save', backupFile(t), '-e', address];
+  const refused = await plainQuorate([...save, '--timeout', '500ms']);
   assert.equal(refused.code, 4, refused.err);
   assert.equal((await plainQuorate([...save, '--stale'])).code, 0);
 });

@@ -141,7 +141,7 @@ describe('a migration', () => {
 
   test('copies a lock again if the target loses its lease after the comparison', async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(2);
+    const lease = await source.leases.grant(3);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
     let comparisons = 0;
     const onVerified = async (): Promise<void> => {

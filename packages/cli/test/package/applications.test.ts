@@ -65,7 +65,8 @@ test('testStore() works under the fake timers of Vitest, Sinon and node:test', a
 test("Keyv's official suite passes with the adapter", async (t) => {
   const application = await installApplication(t, 'keyv');
   if (application === undefined) return;
-  assert.match(await application.node(['node_modules/vitest/vitest.mjs', 'run']), /Tests +\d\d passed/);
+  const patient = ['--testTimeout=60000', '--hookTimeout=60000'];
+  assert.match(await application.node(['node_modules/vitest/vitest.mjs', 'run', ...patient]), /Tests +\d\d passed/);
 });
 
 const TOUR = `${QUORATE_VERSION}\n${'cached worked scheduled\n'.repeat(3)}`;

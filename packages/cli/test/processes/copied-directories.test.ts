@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { freePorts, type ProcessCluster, ProcessMember } from '@quorate/testkit';
+import { freePorts, type ProcessCluster, ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { expectStatus, forSeconds, serveCommand, startCluster } from './support.js';
 
 describe('a copy of a data directory', () => {
@@ -12,7 +12,7 @@ describe('a copy of a data directory', () => {
   let copy: string;
 
   before(async () => {
-    cluster = await startCluster({ size: 3 });
+    cluster = await startCluster({ size: 3, env: STEADY_ENV });
     member = cluster.member('node3');
     copy = path.join(cluster.folder, 'copy');
     await put('before');

@@ -3,11 +3,19 @@ import assert from 'node:assert/strict';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { EtcdServers, freePorts, httpCall, ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import {
+  EtcdServers,
+  freePorts,
+  httpCall,
+  ProcessMember,
+  QUORATE_ETCD,
+  STEADY_FLAGS,
+  waitUntil,
+} from '@quorate/testkit';
 import { expectStatus, membersOf, statusOf } from './support.js';
 
 async function withMembers(members: number, scenario: (servers: EtcdServers) => Promise<void>): Promise<void> {
-  const flags = { 'log-format': 'console', 'heartbeat-interval': '50', 'election-timeout': '400' };
+  const flags = { ...STEADY_FLAGS, 'log-format': 'console', 'heartbeat-interval': '50' };
   const servers = await EtcdServers.create({ command: QUORATE_ETCD, members, flags });
   try {
     await scenario(servers);

@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
-import { EtcdServers, freePorts, ProcessMember, QUORATE_ETCD, TestCa, waitUntil } from '@quorate/testkit';
+import { EtcdServers, freePorts, ProcessMember, QUORATE_ETCD, STEADY_FLAGS, TestCa, waitUntil } from '@quorate/testkit';
 import { optionalTool, skipWithout } from '@quorate/testkit/common/tools';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Etcd3 } from 'etcd3';
@@ -38,6 +38,7 @@ test('clients with certificates are served without a failure while the members g
     scheme: 'https',
     peerScheme: 'https',
     flags: {
+      ...STEADY_FLAGS,
       'cert-file': server.certFile,
       'key-file': server.keyFile,
       'trusted-ca-file': ca.caFile,

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Client } from '@quorate/client';
-import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
+import { ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { SteadyWriter } from './steady-writer.js';
 import { shortLivedCommand } from './support.js';
@@ -118,6 +118,7 @@ describe('a cluster that is secure from its first start', () => {
     writeFileSync(path.join(folder, 'password'), `${PASSWORD}\n`);
     // Certificates name no user here, so a caller with a certificate and without a password is anonymous.
     const env = {
+      ...STEADY_ENV,
       QUORATE_TLS_DIR: dir,
       QUORATE_TLS_CLIENT_CERT_AUTH: 'false',
       QUORATE_ROOT_PASSWORD_FILE: path.join(folder, 'password'),

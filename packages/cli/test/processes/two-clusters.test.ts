@@ -54,7 +54,10 @@ describe('three members with TLS and users', () => {
     t.after(() => forced.kill());
     forced.start();
     await expectYielding(forced, /has two leaders/);
-    const put = await quorate(['put', 'a', 'lost', '-e', address, '--timeout', '1s'], login);
+    const put = await cluster.waitFor(async () => {
+      const ran = await quorate(['put', 'a', 'lost', '-e', address, '--timeout', '1s'], login);
+      return !/no response within|before the deadline/.test(ran.err) && ran;
+    }, 'the member responds in time');
     assert.match(put.err, /no leader/);
     const saved = await quorate(['snapshot', 'save', path.join(root, 'forced.db'), '--stale', '-e', address], login);
     assert.equal(saved.code, 0, saved.err);

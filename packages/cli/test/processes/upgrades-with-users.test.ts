@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Client, connect } from '@quorate/client';
 import { VERSIONS } from '@quorate/replica/internal';
-import { type ProcessMember, waitUntil } from '@quorate/testkit';
+import { type ProcessMember, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { Programs } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
 import { expectStatus } from './support.js';
@@ -19,7 +19,7 @@ async function versionAt(member: ProcessMember): Promise<number | undefined> {
 
 it('a cluster of 0.3.0 keeps its users, jobs, expiring keys and writes through a rolling upgrade', async (t) => {
   const programs = new Programs();
-  const env = { QUORATE_JOIN_TOKEN: 'the-token-of-all-members' };
+  const env = { ...STEADY_ENV, QUORATE_JOIN_TOKEN: 'the-token-of-all-members' };
   const cluster = await programs.cluster(['previous', 'previous', 'previous'], env);
   const ends: (() => Promise<unknown>)[] = [];
   t.after(async () => {

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { type ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
+import { type ProcessCluster, type ProcessMember, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { startCluster } from './support.js';
 
 const ROOT_PASSWORD = 'the-password-of-root-7261';
@@ -39,7 +39,8 @@ describe('users of a cluster', () => {
     );
 
   before(async () => {
-    cluster = await startCluster({ size: 3, env: { QUORATE_LOG_LEVEL: 'trace', QUORATE_AUDIT_LOG: 'audit.jsonl' } });
+    const env = { ...STEADY_ENV, QUORATE_LOG_LEVEL: 'trace', QUORATE_AUDIT_LOG: 'audit.jsonl' };
+    cluster = await startCluster({ size: 3, env });
   });
   after(async () => {
     await Promise.all(clients.map((client) => client.close()));

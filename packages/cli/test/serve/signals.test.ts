@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type TestContext, test } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { SAME_REQUEST_MS } from '../../src/common/signals.js';
 
@@ -45,6 +44,12 @@ test('a signal after that moment ends the process at once', { skip: POSIX }, asy
   const program = `
     import { onStopSignals } from ${JSON.stringify(SIGNALS)};
     onStopSignals(['SIGINT', 'SIGTERM'], (signal) => console.error('asked by ' + signal));
+    let nowMs = 0;
+    performance.now = () => nowMs;
+    for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => {
+      console.error('outlived the signal at ' + nowMs);
+      nowMs += ${SAME_REQUEST_MS};
+    });
     setInterval(() => {}, 1000);
     console.error('waits');
   `;
@@ -53,8 +58,7 @@ test('a signal after that moment ends the process at once', { skip: POSIX }, asy
   child.kill('SIGINT');
   await logged(child, 'asked by SIGINT');
   child.kill('SIGTERM');
-  await delay(SAME_REQUEST_MS + 100);
-  assert.equal(child.exitCode, null);
+  await logged(child, `outlived the signal at ${SAME_REQUEST_MS}`);
   child.kill('SIGTERM');
   assert.deepEqual(await once(child, 'exit'), [143, null]);
 });

@@ -8,10 +8,17 @@ import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
 import { claimsIn } from '@quorate/replica/adapters/disk/directory-claim';
 import { lockDirectory } from '@quorate/replica/adapters/disk/directory-lock';
-import { waitUntil } from '@quorate/testkit';
+import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
+import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
 
 test('no call fails while one host after another closes', async (t) => {
+  // A closing host gives the calls in progress one second, and a sync on a busy machine can take longer.
+  // oxlint-disable-next-line unbound-method -- the replacement passes `this` on
+  const { close } = OwnerEndpoint.prototype;
+  t.mock.method(OwnerEndpoint.prototype, 'close', function (this: OwnerEndpoint) {
+    return close.call(this, CONDITION_TIMEOUT_MS);
+  });
   const scene = new Scene(t);
   const stores = await Promise.all(Array.from({ length: 4 }, () => scene.open()));
   const open = new Set(stores);

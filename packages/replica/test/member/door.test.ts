@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { encodeCommand, TXN_OPERATIONS_MAX } from '@quorate/store';
-import { waitUntil } from '@quorate/testkit/common/waiting';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import {
   type Command,
   type Member,
@@ -185,12 +185,9 @@ describe('member.door', () => {
   });
 
   it('informs a member of the next leader', async () => {
-    const first = await openMember({ name: 'a', peer: { listen: '127.0.0.1:0' } });
-    const second = await openMember({
-      name: 'b',
-      peer: { listen: '127.0.0.1:0' },
-      join: (request) => first.cluster.join(request),
-    });
+    const both = { electionMs: STEADY_ELECTION_MS, peer: { listen: '127.0.0.1:0' } };
+    const first = await openMember({ ...both, name: 'a' });
+    const second = await openMember({ ...both, name: 'b', join: (request) => first.cluster.join(request) });
     await waitUntil(() => second.cluster.status().role === 'follower');
     const leaders: number[] = [];
     first.door.onLeaderChange((leader) => leaders.push(leader));
@@ -303,12 +300,15 @@ for (const [name, make] of doors) {
     it('grants leases that delete their keys when they expire', async () => {
       const member = await make();
       const { door } = member;
-      await execute(door, { kind: 'lease-grant', lease: 7n, ttlSeconds: 1, timeMs: 0 });
-      await put(door, 'a', '1', 7n);
-      await put(door, 'b', '2', 7n);
-      const info = door.store().lease(7n);
-      const leftMs = (info?.deadlineMs ?? 0) - door.timeMs();
-      assert.ok(leftMs > 0 && leftMs <= 1_000, `${leftMs} ms are left`);
+      await member.ready();
+      const beforeMs = door.timeMs();
+      // The puts follow the grant without waiting for it, so they precede the expiry however slow the disk is.
+      const granted = execute(door, { kind: 'lease-grant', lease: 7n, ttlSeconds: 1, timeMs: 0 });
+      const written = Promise.all([put(door, 'a', '1', 7n), put(door, 'b', '2', 7n)]);
+      await granted;
+      const grantedMs = (door.store().lease(7n)?.deadlineMs ?? 0) - 1_000;
+      assert.ok(Math.floor(beforeMs) <= grantedMs && grantedMs <= door.timeMs(), `granted at ${grantedMs}`);
+      await written;
       await waitUntil(() => door.store().lease(7n) === undefined);
       assert.equal(door.store().get('a'), undefined);
       assert.equal(door.store().revision, 4);

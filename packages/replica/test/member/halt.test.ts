@@ -4,16 +4,15 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { waitUntil } from '@quorate/testkit/common/waiting';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { directDoor, type Member, type OpenOptions, open, QuorateError } from '../../src/index.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-halt-'));
 after(() => rmSync(root, { recursive: true, force: true }));
 
-const QUICK = { heartbeatMs: 20, electionMs: 1_000, peer: { listen: '127.0.0.1:0' } } as const;
-
-function optionsOf(name: string): OpenOptions {
-  return { ...QUICK, name, dir: mkdtempSync(path.join(root, 'member-')) };
+function optionsOf(name: string, electionMs = STEADY_ELECTION_MS): OpenOptions {
+  const dir = mkdtempSync(path.join(root, 'member-'));
+  return { name, dir, heartbeatMs: 20, electionMs, peer: { listen: '127.0.0.1:0' } };
 }
 
 /** Makes every command fail on this member. */
@@ -83,14 +82,17 @@ describe('an error in a turn', () => {
   it('does not leave a leader that cannot apply: the others elect another one', async () => {
     const first = await open(optionsOf('node1'));
     const join: OpenOptions['join'] = (request) => first.cluster.join(request);
-    const others = [await open({ ...optionsOf('node2'), join }), await open({ ...optionsOf('node3'), join })];
+    const others = [
+      await open({ ...optionsOf('node2', 1_000), join }),
+      await open({ ...optionsOf('node3', 1_000), join }),
+    ];
     for (const member of others) await waitUntil(() => member.cluster.status().role === 'follower');
     breakStore(first);
     await assert.rejects(first.kv.create('a', 'b'), { outcome: 'unknown' });
     assert.ok((await first.stopped) instanceof QuorateError);
     const [second] = others as readonly Member[] as [Member];
     await waitUntil(() => second.door.hasLeader() && second.cluster.status().leaderId !== first.cluster.status().id);
-    await second.kv.put('c', 'd');
+    await waitUntil(() => second.kv.put('c', 'd'), 'the next leader takes writes');
     assert.equal((await second.kv.get('a'))?.value.toString(), 'b');
     await Promise.all(others.map((member) => member.close({ timeoutMs: 1_000 })));
   });

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open, type StaticCluster, staticIds } from '../../src/index.js';
 
@@ -18,7 +19,13 @@ const LISTEN = '127.0.0.1:0';
 
 async function start(options: Partial<OpenOptions>): Promise<Member> {
   const dir = mkdtempSync(path.join(root, 'member-'));
-  const member = await open({ dir, peer: { listen: LISTEN }, heartbeatMs: 20, electionMs: 1_000, ...options });
+  const member = await open({
+    dir,
+    peer: { listen: LISTEN },
+    heartbeatMs: 20,
+    electionMs: STEADY_ELECTION_MS,
+    ...options,
+  });
   opened.push(member);
   return member;
 }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls';
-import { TestCa, waitUntil } from '@quorate/testkit';
+import { STEADY_ELECTION_MS, TestCa, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open, type TlsOptions } from '../../src/index.js';
 import { TlsCredentials } from '../../src/tls.js';
@@ -33,7 +33,7 @@ async function start(options: Partial<OpenOptions>): Promise<Started> {
   const events: Event[] = [];
   const trace = { event: (name: string, data: Event['data']) => void events.push({ name, data }) };
   const dir = mkdtempSync(path.join(root, 'member-'));
-  const all = { dir, heartbeatMs: 20, electionMs: 200, ...options, trace };
+  const all = { dir, heartbeatMs: 20, electionMs: STEADY_ELECTION_MS, ...options, trace };
   const member = await open(all);
   opened.push(member);
   return { member, events, options: all };

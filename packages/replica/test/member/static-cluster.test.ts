@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { waitUntil } from '@quorate/testkit/common/waiting';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { QueryListener } from '../../src/adapters/tcp/query.js';
@@ -55,7 +55,13 @@ class StaticMembers {
 
   async start(
     name: string,
-    options: { state?: 'existing'; force?: boolean; list?: StaticMember[]; electionMs?: number } = {},
+    options: {
+      state?: 'existing';
+      force?: boolean;
+      list?: StaticMember[];
+      heartbeatMs?: number;
+      electionMs?: number;
+    } = {},
   ): Promise<Member> {
     const members = options.list ?? this.#members;
     const self = members.find((one) => one.name === name) as StaticMember;
@@ -68,9 +74,8 @@ class StaticMembers {
       clientAddress: `${name}:2379`,
       cluster: { token: 'a token', members, state: options.state ?? 'new' },
       forceNewCluster: options.force ?? false,
-      heartbeatMs: 20,
-      electionMs: options.electionMs ?? 100,
-      requestTimeoutMs: 5_000,
+      heartbeatMs: options.heartbeatMs ?? 20,
+      electionMs: options.electionMs ?? STEADY_ELECTION_MS,
       trace: { event: (event) => void this.events.add(`${name} ${event}`) },
     });
     this.#open.set(name, member);
@@ -199,7 +204,8 @@ describe('a static cluster', () => {
 
   it('elects its first leader without waiting for an election timeout', () =>
     StaticMembers.use(3, async (cluster) => {
-      const options = { electionMs: 60_000 };
+      // The members campaign one heartbeat apart. If a slow sync took longer than that, they could split their votes.
+      const options = { heartbeatMs: 500, electionMs: 60_000 };
       const members = await Promise.all(cluster.list.map(({ name }) => cluster.start(name, options)));
       await waitUntil(() => members.every((member) => member.cluster.status().leaderId !== 0), 'all know a leader');
     }));
@@ -377,7 +383,8 @@ describe('a static cluster', () => {
         assert.equal(again.cluster.status().clusterId, clusterId);
         assert.equal(again.cluster.status().members.length, 1);
       }
-      const former = await cluster.start('node2');
+      // A removed member waits for sixty election timeouts before it believes a minority.
+      const former = await cluster.start('node2', { electionMs: 100 });
       const reason = await former.stopped;
       assert.equal(reason instanceof QuorateError && reason.code, 'removed');
     }));

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
+import { STEADY_FLAGS } from '@quorate/testkit';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { comparable, etcdctl, type Printed, RunningCommand } from './support/etcdctl.js';
 import { ForeignSystem } from './support/systems.js';
@@ -71,8 +72,8 @@ describe('etcdctl', () => {
   before(async () => {
     if (findTool('etcd') === undefined || findTool('etcdctl') === undefined) return;
     systems = await Promise.all([
-      ForeignSystem.start('etcd', { size: 3 }),
-      ForeignSystem.start('quorate', { size: 3 }),
+      ForeignSystem.start('etcd', { size: 3, flags: STEADY_FLAGS }),
+      ForeignSystem.start('quorate', { size: 3, flags: STEADY_FLAGS }),
     ]);
   });
   after(() => Promise.all(systems.map((system) => system.stop())));

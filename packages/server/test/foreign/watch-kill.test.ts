@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { type Event, SERVICES } from '@quorate/proto';
+import { waitUntil } from '@quorate/testkit';
 import { GrpcClient } from './support/grpc-client.js';
 import { type ForeignMember, ForeignSystem } from './support/systems.js';
 import { until } from './support/until.js';
@@ -120,9 +121,11 @@ describe('a watch across kill -9', () => {
         await system.leader();
       }
       const client = new GrpcClient(first.endpoint);
-      const { reply } = await client.call(KV.Range, { key: PREFIX, rangeEnd: PREFIX_END, sortTarget: 'MOD' });
+      const range = { key: PREFIX, rangeEnd: PREFIX_END, sortTarget: 'MOD' } as const;
+      // The leader may change again at any moment, because the election timeout is short.
+      const reply = await waitUntil(async () => (await client.call(KV.Range, range)).reply, 'all keys are read');
       client.close();
-      assert.equal(reply?.count, 2 * KILLS * WRITES_BETWEEN);
+      assert.equal(reply.count, 2 * KILLS * WRITES_BETWEEN);
       const expected = reply.kvs
         .toSorted((one, other) => one.modRevision - other.modRevision)
         .map((kv) => lineOf({ type: 'PUT', kv, prevKv: undefined }));

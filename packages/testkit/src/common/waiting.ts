@@ -7,6 +7,11 @@ import { sleep } from '@quorate/replica/adapters/system/timeouts';
 
 /** Default timeout. It is generous, because a busy machine can slow a test down many times over. */
 export const CONDITION_TIMEOUT_MS = 30_000;
+/**
+ * Election timeout for clusters that are to keep their leader. On a busy machine a process or a sync can stall for over a second, which
+ * would depose the leader, or fail the requests that wait for a handover. A start and a handover do not wait for this timeout.
+ */
+export const STEADY_ELECTION_MS = 3_000;
 const POLL_MS_MIN = 5;
 const POLL_MS_MAX = 100;
 /** The pause between two checks of a condition is this fraction of the time waited so far. */

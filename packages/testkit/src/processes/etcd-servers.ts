@@ -7,7 +7,7 @@ import { get as getPlain } from 'node:http';
 import { get as getSecure } from 'node:https';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { waitUntil } from '../common/waiting.js';
+import { STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
 import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './process-member.js';
 
@@ -18,6 +18,9 @@ const ANY_PROCESSOR = { ETCD_UNSUPPORTED_ARCH: process.arch };
 
 /** Flag values by flag name, without the leading dashes. */
 export type EtcdFlags = Readonly<Record<string, string>>;
+
+/** Flags of a cluster that is to keep its leader. */
+export const STEADY_FLAGS: EtcdFlags = { 'election-timeout': String(STEADY_ELECTION_MS) };
 
 export interface EtcdServersOptions {
   /** The program and any arguments that precede etcd's flags. */

@@ -1,10 +1,16 @@
 /** Clusters of real processes, and clients for them. */
-export { CONDITION_TIMEOUT_MS, type ConditionOptions, ConditionTimeout, waitUntil } from '../common/waiting.js';
-export { type EtcdFlags, EtcdServers, type EtcdServersOptions } from './etcd-servers.js';
+export {
+  CONDITION_TIMEOUT_MS,
+  type ConditionOptions,
+  ConditionTimeout,
+  STEADY_ELECTION_MS,
+  waitUntil,
+} from '../common/waiting.js';
+export { type EtcdFlags, EtcdServers, type EtcdServersOptions, STEADY_FLAGS } from './etcd-servers.js';
 export { freePorts } from './free-ports.js';
 export { hasWritten, historyLines, type Operation, type OperationKind, type OperationOutcome } from './history.js';
 export { type HttpCall, type HttpResult, httpCall } from './http-call.js';
-export { type AddMemberOptions, ProcessCluster, type ProcessClusterOptions } from './process-cluster.js';
+export { type AddMemberOptions, ProcessCluster, type ProcessClusterOptions, STEADY_ENV } from './process-cluster.js';
 export { type ProcessExit, ProcessMember, type ProcessMemberOptions } from './process-member.js';
 export { QUORATE_ETCD, SHORT_LIVED_NODE, shortLived, skipWithoutEtcd } from './programs.js';
 export { type HistoryJudge, Workload, type WorkloadOptions } from './workload.js';

@@ -17,7 +17,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { MemberStatus } from '@quorate/replica/member/interface/api';
-import { CONDITION_TIMEOUT_MS, waitUntil } from '../common/waiting.js';
+import { CONDITION_TIMEOUT_MS, STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
 import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './process-member.js';
 
@@ -48,6 +48,9 @@ const HARNESS_ENV: Readonly<Record<string, string>> = {
   SERVICE_MAX_MAP_SIZE: '10000000',
   QUORATE_LOG_FORMAT: 'text',
 };
+
+/** Settings of a cluster that is to keep its leader. */
+export const STEADY_ENV: Readonly<Record<string, string>> = { QUORATE_ELECTION_TIMEOUT: `${STEADY_ELECTION_MS}ms` };
 
 export class ProcessCluster {
   readonly members: ProcessMember[] = [];

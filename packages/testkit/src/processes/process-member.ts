@@ -27,7 +27,7 @@ export interface ProcessExit {
 
 /** Number of log lines that are kept. */
 const LOG_LINES_MAX = 2000;
-const STATUS_TIMEOUT_MS = 2000;
+const STATUS_TIMEOUT_MS = 5000;
 
 /** Child processes to kill and directories to remove when this process exits. */
 const running = new Set<ChildProcess>();

@@ -92,7 +92,7 @@ test('a link with a full socket notices that its peer is silent', async (t) => {
     for (const socket of stalled.sockets) socket.destroy();
     stalled.server.close();
   });
-  const one = await start(t, 1, plainTransport, { ...QUICK, handshakeTimeoutMs: TCP_LIMITS.handshakeTimeoutMs });
+  const one = await start(t, 1, plainTransport, QUICK);
   one.network.setPeers([{ id: 2, address: stalled.address }]);
   sendFrames(one, BACKLOG_FRAMES);
   const lost = await waitUntil(() =>

@@ -99,6 +99,8 @@ describe('a member’s port', () => {
   });
 
   test('closes a connection without a hello in time, though it goes on sending', async () => {
+    await member.network.close();
+    member = await TestMember.start(1, { limits: { ...QUICK, handshakeTimeoutMs: 150 } });
     const silent = await knock(member.port);
     const slow = await knock(member.port);
     const bytes = helloBytes({ to: 1 });
@@ -109,7 +111,10 @@ describe('a member’s port', () => {
     await waitUntil(() => silent.closed() && slow.closed(), 'both are closed');
     clearInterval(timer);
     await closesBecause('no hello in time');
-    await stillServes();
+    // A member dials again if a stall makes its own hello late.
+    const peer = await other(2);
+    peer.network.setPeers([member]);
+    await waitUntil(() => member.log.introduced.length > 0, 'the member serves');
   });
 
   test('[N4] refuses other clusters, wrong addressees and removed members, each with its reason', async () => {

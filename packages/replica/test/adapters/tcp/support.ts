@@ -133,10 +133,9 @@ export async function stalledMember(id: number): Promise<{ server: Server; addre
   return { server, address: `127.0.0.1:${bound.port}`, sockets };
 }
 
-/** Short timeouts, so that a silent peer is detected after a tenth of a second. */
+/** Short timeouts, so that a silent peer is detected after a tenth of a second. They count sweeps, so a stall cannot use them up. */
 export const QUICK: Partial<TcpLimits> = {
   keepaliveMs: 20,
   silenceMs: 100,
-  handshakeTimeoutMs: 150,
   snapshotIdleMs: 60,
 };
