@@ -31,5 +31,5 @@ export async function logOut(): Promise<void> {
 
 /** The address at which programs reach the cluster, for samples of code. */
 export function endpoint(): string {
-  return location.origin;
+  return session.value?.endpoint ?? location.origin;
 }
