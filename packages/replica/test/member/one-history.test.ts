@@ -30,7 +30,7 @@ class Machines {
   async start(name: Name, options: Partial<OpenOptions> = {}): Promise<Member> {
     const trace = { event: (event: string): void => void this.events.add(`${name} ${event}`) };
     const place = { dir: path.join(this.#root, name), name, peer: { listen: this.#address(name) } };
-    const member = await open({ ...place, heartbeatMs: 20, electionMs: 200, trace, ...options });
+    const member = await open({ ...place, heartbeatMs: 20, electionMs: 1_000, trace, ...options });
     this.#running.set(name, member);
     return member;
   }

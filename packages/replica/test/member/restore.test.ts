@@ -14,7 +14,7 @@ import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore
 import { type DiskDone, DiskError } from '../../src/seams/index.js';
 
 const folders: string[] = [];
-const QUICK = { heartbeatMs: 20, electionMs: 100 };
+const QUICK = { heartbeatMs: 20, electionMs: 1_000 };
 
 function folder(): string {
   const made = mkdtempSync(path.join(tmpdir(), 'quorate-restore-'));
