@@ -39,7 +39,12 @@ export class Sessions<Session extends StoredSession> {
   async set(id: string, session: Session): Promise<void> {
     // A repetition may come seconds later, so it creates no session: the user may have logged out meanwhile.
     const repeat = async (store: Store): Promise<void> => {
-      if ((await this.#attempt(store, id, () => session)) === 'declined') throw new Error('the session does not exist');
+      for (;;) {
+        const outcome = await this.#attempt(store, id, () => session);
+        if (outcome === 'declined') throw new Error('the session does not exist');
+        // The write that has overtaken this one may be a touch(), which stores the old data again.
+        if (outcome === 'written') return;
+      }
     };
     await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session), repeat);
   }

@@ -44,6 +44,22 @@ test('a repeated write does not bring back a session that was destroyed after th
   assert.deepEqual([await store.kv.get('sessions/a'), error], [undefined, LOST]);
 });
 
+test('a repeated write is stored although another request prolongs the session meanwhile', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  const sessions = new SessionStore(store);
+  await store.kv.put('sessions/a', JSON.stringify({ ...SESSION, user: 'anna' }));
+  const get = store.kv.get.bind(store.kv);
+  const overtaken: typeof get = async (key) => {
+    const found = await get(key);
+    await promisify(sessions.touch.bind(sessions))('a', SESSION);
+    return found;
+  };
+  t.mock.method(store.kv, 'put', lose, { times: 1 });
+  t.mock.method(store.kv, 'get', overtaken, { times: 1 });
+  await promisify(sessions.set.bind(sessions))('a', SESSION);
+  assert.equal((await get('sessions/a'))?.value.toString(), JSON.stringify(SESSION));
+});
+
 test('a request is counted although the first attempt is lost', async (t) => {
   const store = storeForUser(t, 'rate-limit/');
   t.mock.method(store, 'txn', lose, { times: 1 });
