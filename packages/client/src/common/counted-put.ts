@@ -17,6 +17,8 @@ export function countedPutOf({
   if (success?.length !== 2 || compare?.length !== 0 || failure?.length !== 0) return undefined;
   const [count, put] = [success[0]?.requestRange, success[1]?.requestPut];
   if (count?.countOnly !== true || put === undefined || count.key !== put.key) return undefined;
+  // etcd 3.4 checks every key of the lease for a Put request, which would make filling one lease take quadratic time.
+  if (put.lease !== undefined && put.ignoreLease !== true) return undefined;
   const isPlain = Object.keys(count).length === 2 && put.prevKv !== true && put.change === undefined;
   return isPlain && (put.value?.length ?? 0) <= VALUE_BYTES_MAX ? { ...put, prevKv: true } : undefined;
 }
