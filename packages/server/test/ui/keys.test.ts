@@ -215,3 +215,24 @@ test('browsing lets writes pass between its slices, and frees its view once the 
   await assert.rejects(endless, /gone/);
   assert.equal(views(), 0);
 });
+
+test('long keys make a page shorter, so that a response stays small', async (t) => {
+  const { page, store } = await runPage(t);
+  const keys = Array.from({ length: 10 }, (_, at) => String(at).repeat(150_000));
+  for (const key of keys) await fill(store, [key]);
+  for (let count = 0; count < 10; count += 1) await fill(store, keys.slice(0, 1));
+  const lists: [string, object, string][] = [
+    ['keys/children', { prefix: '', separators: [] }, 'children'],
+    ['keys/search', { prefix: '', text: 'secret', in: 'values' }, 'hits'],
+    ['keys/changes', { prefix: '' }, 'changes'],
+    ['keys/changes', { key: keys[0] }, 'changes'],
+    ['keys/compare', { prefix: '', before: 1, after: 11 }, 'differences'],
+    ['keys/restore-preview', { prefix: '', revision: 1 }, 'differences'],
+  ];
+  for (const [name, request, field] of lists) {
+    const response = await page.call(name, request);
+    assert.equal(response[field].length, 7, name);
+    if (name === 'keys/restore-preview') assert.equal(response.counts.deleted, 10);
+    else assert.ok(name === 'keys/changes' ? response.next > 1 : response.next.text === keys[7], name);
+  }
+});

@@ -3,7 +3,7 @@ import { compareBytes } from '../bytes/bytes.js';
 import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
-import { type Bounds, type BrowseView, BYTES_PER_WORK, type Sliced } from './view.js';
+import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
 
 /** Number of keys that a ChangedRevision names. */
 const NAMED_KEYS_MAX = 5;
@@ -52,7 +52,8 @@ export function* changesOfKey(view: BrowseView, key: Key, { through, after, limi
     if (revision <= after) break;
     // A transaction can change a key twice, and only its last change can be read.
     if (revision > through || revision === revisions.at(-1)?.revision) continue;
-    if (revisions.length === limit) return { revisions, next: revision };
+    const isFull = revisions.length === limit || revisions.length * key.length >= RESULT_KEY_BYTES_MAX;
+    if (isFull) return { revisions, next: revision };
     revisions.push(changedRevision(view, revision, 1, [changedKey(view, version)]));
   }
   return { revisions, next: undefined };
@@ -66,10 +67,11 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
   const shown = new KeyRanges(view.shown([interval]).map(keyRangeOf));
   const revisions: ChangedRevision[] = [];
   const newest = Math.min(query.through, view.revision);
+  let keyBytes = 0;
   for (let revision = newest; revision > Math.max(1, view.compactRevision, query.after); revision--) {
     // The bound counts revisions and not work, because the work would reveal the number of changes to hidden keys.
     const isOver = (newest - revision) * LOOKUP_WORK >= query.workMax || (view.isLate && revision < newest);
-    if (revisions.length === query.limit || isOver) {
+    if (revisions.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || isOver) {
       return { revisions, next: revision };
     }
     if (view.spend(LOOKUP_WORK)) yield;
@@ -81,6 +83,7 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
       if (isShown && ++count <= NAMED_KEYS_MAX) keys.push(changedKey(view, version));
       if (view.spend(1)) yield;
     }
+    for (const { key } of keys) keyBytes += key.length;
     if (count > 0) revisions.push(changedRevision(view, revision, count, keys));
   }
   return { revisions, next: undefined };
@@ -122,6 +125,7 @@ export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sli
   const { versions } = view.keyspace;
   const older = Math.min(query.left, query.right);
   const differences: Difference[] = [];
+  let keyBytes = 0;
   const walk = view.walk(view.shown(query.intervals, query.from), older);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1 / 4)) yield;
@@ -129,9 +133,10 @@ export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sli
       const difference = yield* differenceOf(view, walk.head, query);
       if (difference !== undefined && differences.length === query.limit) break;
       if (difference !== undefined) differences.push(difference);
+      keyBytes += difference?.key.length ?? 0;
     }
     walk.next();
-    if (view.hasSpent(query.workMax)) break;
+    if (keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax)) break;
   }
   return { differences, next: walk.key };
 }

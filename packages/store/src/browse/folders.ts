@@ -3,7 +3,7 @@ import { keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
-import { type Bounds, type BrowseView, BYTES_PER_WORK, SEEK_WORK, type Sliced } from './view.js';
+import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, SEEK_WORK, type Sliced } from './view.js';
 
 export interface Folder {
   readonly prefix: Key;
@@ -30,6 +30,7 @@ export interface Children {
 export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Children> {
   const { prefix, revision } = query;
   const children: (Folder | KeyValue)[] = [];
+  let keyBytes = 0;
   const walk = view.walk(view.shown([prefixInterval(prefix)], query.from), revision);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1)) yield;
@@ -42,6 +43,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
       const keyValue = view.keyValue(version);
       view.work += SEEK_WORK + keyValue.key.length / BYTES_PER_WORK;
       const folder = folderOf(keyValue.key, query);
+      keyBytes += (folder ?? keyValue.key).length;
       if (folder === undefined) {
         children.push(keyValue);
         walk.next();
@@ -53,7 +55,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
         walk.seek(prefixInterval(folder).end);
       }
     }
-    if (view.hasSpent(query.workMax)) break;
+    if (keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax)) break;
   }
   return { children, next: walk.key };
 }

@@ -2,7 +2,7 @@
 import { prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
-import { type Bounds, type BrowseView, BYTES_PER_WORK, type Sliced } from './view.js';
+import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
 
 /** Bytes of a long key or value that are searched at once. A text of 256 bytes that nearly matches everywhere then takes a millisecond. */
 const WINDOW_BYTES = 4096;
@@ -44,7 +44,7 @@ export function* search(view: BrowseView, query: SearchQuery): Sliced<Hits> {
   const { record, versions } = view.keyspace;
   const finder = new Finder(view, query.text);
   const hits: Hit[] = [];
-  let searched = 0;
+  let [searched, keyBytes] = [0, 0];
   const walk = view.walk(view.shown([prefixInterval(prefix)], query.from), revision);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1)) yield;
@@ -66,10 +66,14 @@ export function* search(view: BrowseView, query: SearchQuery): Sliced<Hits> {
             : yield* finder.findInLong(record.value(version), 0);
       }
       searched++;
-      if (inKey !== undefined || inValue !== undefined) hits.push({ keyValue: view.keyValue(version), inKey, inValue });
+      if (inKey !== undefined || inValue !== undefined) {
+        const keyValue = view.keyValue(version);
+        hits.push({ keyValue, inKey, inValue });
+        keyBytes += keyValue.key.length;
+      }
     }
     walk.next();
-    if (hits.length === query.limit || view.hasSpent(query.workMax)) break;
+    if (hits.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax)) break;
   }
   return { hits, searched, next: walk.key };
 }

@@ -30,6 +30,12 @@ export const BYTES_PER_WORK = 128;
 /** Number of a key's versions that count as one unit of work. */
 const VERSIONS_PER_WORK = 8;
 
+/**
+ * Bytes of keys after which a call returns its cursor, however few results it has. A key can have a megabyte, and is copied to the heap for
+ * each result that names it.
+ */
+export const RESULT_KEY_BYTES_MAX: number = 1024 * 1024;
+
 export type Sliced<Result> = Generator<void, Result, void>;
 
 /** The bounds of one call. */

@@ -7,7 +7,7 @@
  */
 import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { compareRevisions, type Difference } from '@quorate/store/browse/changes';
-import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { read, type Table, write } from '../common/call.js';
@@ -73,14 +73,17 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
       browse(context, function* (view) {
         const counts = { created: 0, changed: 0, deleted: 0 };
         const shown: Difference[] = [];
-        let [leaseGone, steps] = [0, 0];
+        let [leaseGone, steps, keyBytes] = [0, 0, 0];
         let next: Key | undefined = '';
         for (let counted = 0; next !== undefined && counted < COUNTED_STEPS_MAX; counted++) {
           const step: Step = yield* nextStep(view, given, given.seenRevision ?? view.revision, next);
           for (const { left, right } of step.changes)
             counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
           leaseGone += step.differences.filter((one) => isLeaseGone(view, one)).length;
-          shown.push(...step.differences.slice(0, LIMIT_DEFAULT - shown.length));
+          for (const one of step.differences) {
+            if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
+            keyBytes += one.key.length;
+          }
           if (step.changes.length > 0) steps++;
           next = step.next;
         }
