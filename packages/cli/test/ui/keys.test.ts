@@ -185,3 +185,37 @@ browserTest('a binary key is created and deleted, and a value of 1 MB is edited'
   await button(page.getByRole('dialog'), 'Delete 2 keys').click();
   await holds(store, 'large/text', undefined);
 });
+
+browserTest(
+  'a cancelled restore stops and says how far it has come, and Undo takes back only the own write',
+  async ({ store, open }) => {
+    const large = 'x'.repeat(600_000);
+    const lease = await store.leases.grant(600);
+    for (const key of ['steps/a', 'steps/b']) await store.kv.put(key, large);
+    const { revision } = await store.kv.put('steps/c', large, { lease: lease.id });
+    for (const key of ['steps/a', 'steps/b']) await store.kv.delete(key);
+    await lease.revoke();
+    const view = `keys?prefix=steps/&revision=${revision}`;
+    const page = await open(view);
+    let meanwhile = (): Promise<unknown> => button(page, 'Cancel').click();
+    await page.route('**/keys/restore', async (route) => {
+      const response = await route.fetch();
+      await meanwhile();
+      await route.fulfill({ response });
+    });
+    await button(page, 'Put back…').click();
+    await button(page, 'Put back 2 keys').click();
+    await page.getByText('The restore stopped after 1 key had been put back').waitFor();
+    assert.equal(await store.kv.get('steps/b'), undefined);
+
+    // The last step has only the key whose lease has ended.
+    meanwhile = () => store.kv.put('steps/other', 'kept');
+    await button(page, 'Put back…').click();
+    await button(page, 'Put back 1 key').click();
+    await button(page, 'Undo').click();
+    await page.getByText('Undone.').waitFor();
+    await holds(store, 'steps/b', undefined);
+    await holds(store, 'steps/other', 'kept');
+  },
+  ['plain'],
+);

@@ -5,6 +5,7 @@ import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../common/calls.js';
 import { Button } from './button.js';
 import { Notice } from './status.js';
+import { toast } from './toast.js';
 
 /** The bare dialog. It is open for as long as it is rendered. */
 export function Modal(props: {
@@ -74,6 +75,8 @@ export function Dialog(props: DialogProps): VNode {
       await onAction?.();
       onClose();
     } catch (failure) {
+      // The user may have closed the dialog while its action ran.
+      if (form.current === null) toast(messageOf(failure), { isError: true });
       setError(messageOf(failure));
       setBusy(false);
     }

@@ -10,32 +10,51 @@ import { wrote } from './live.js';
 const NAMED_MAX = 8;
 
 export interface Restored {
+  /** The revision of the last step that changed a key, or 0. */
   readonly revision: number;
   readonly restored: number;
   readonly skipped: number;
   readonly steps: number;
 }
 
-/** Makes all steps of a restore. An error after the first step says how far the restore has come. */
+/** Number of restores that run. The page makes their steps, so closing the tab would end them halfway. */
+let restoring = 0;
+
+addEventListener('beforeunload', (event) => {
+  if (restoring > 0) event.preventDefault();
+});
+
+/** Makes the steps of a restore until it is complete or `stop` is aborted. An error says how far the restore has come. */
 export async function restore(
   request: Scope & { revision: number; seenRevision: number; dropsLeases?: boolean },
   onStep?: (restored: number) => void,
+  stop?: AbortSignal,
 ): Promise<Restored> {
   const total = { revision: 0, restored: 0, skipped: 0, steps: 0 };
-  for (let from: JsonBytes | undefined; total.revision === 0 || from !== undefined; ) {
-    const step = await call('keys/restore', { ...request, from: from && sent(from) }).catch((error: Error) => {
-      if (total.restored > 0)
-        error.message = `${formatCount(total.restored, 'key')} had been put back when the next step failed: ${error.message}`;
-      throw error;
-    });
-    total.revision = step.revision;
-    total.restored += step.restored;
-    total.skipped += step.skipped;
-    if (step.restored > 0) total.steps += 1;
-    onStep?.(total.restored);
-    from = step.next;
+  let from: JsonBytes | undefined;
+  restoring += 1;
+  try {
+    do {
+      if (stop?.aborted) throw new Error('you closed the dialog');
+      const step = await call('keys/restore', { ...request, from: from && sent(from) });
+      total.restored += step.restored;
+      total.skipped += step.skipped;
+      // A step that changes nothing returns the latest revision, which may be somebody else's write.
+      if (step.restored > 0) {
+        total.revision = step.revision;
+        total.steps += 1;
+      }
+      onStep?.(total.restored);
+      from = step.next;
+    } while (from !== undefined);
+  } catch (error) {
+    if (error instanceof Error && (total.restored > 0 || stop?.aborted))
+      error.message = `The restore stopped after ${formatCount(total.restored, 'key')} had been put back: ${error.message}`;
+    throw error;
+  } finally {
+    restoring -= 1;
+    if (total.steps > 0) wrote(total.revision);
   }
-  wrote(total.revision);
   return total;
 }
 

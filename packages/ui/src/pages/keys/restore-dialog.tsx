@@ -1,6 +1,6 @@
 /** Shows what putting a key or a prefix back would change, and then does it. */
 import type { VNode } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { CallError, call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { useResource } from '../../common/resource.js';
@@ -32,7 +32,7 @@ function Steps({ steps, isMore }: RestorePreview): VNode {
     <Notice tone="warn" title="This is too large for one transaction.">
       It takes {isMore ? 'more than ' : ''}
       {formatNumber(steps)} transactions, and clients see the keys come back step by step. Keep this tab open. If a step
-      fails, the earlier steps stay.
+      fails or you cancel, the earlier steps stay.
     </Notice>
   );
 }
@@ -60,6 +60,8 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
   const { place, revision, seenRevision, onClose } = props;
   const [dropsLeases, setDropsLeases] = useState(false);
   const [progress, setProgress] = useState<number | undefined>(undefined);
+  const [closing] = useState(() => new AbortController());
+  useEffect(() => () => closing.abort(), []);
   const scope = scopeOf(place);
   const request = { ...scope, revision, seenRevision, dropsLeases };
   const resource = useResource((abort) => call('keys/restore-preview', request, abort), [dropsLeases], {
@@ -70,7 +72,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
   const seen = seenRevision ?? preview?.latest ?? 0;
   const run = async (): Promise<void> => {
     try {
-      const result = await restore({ ...request, seenRevision: seen }, setProgress);
+      const result = await restore({ ...request, seenRevision: seen }, setProgress, closing.signal);
       const text = `Put back ${formatCount(result.restored, 'key')}.`;
       if (result.steps === 1) done(text, scope, result.revision);
       else toast(text);
