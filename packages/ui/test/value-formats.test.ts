@@ -1,7 +1,8 @@
 /** Showing a value as JSON or hex must never change it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bytesOfHex, compactJson, formatsOf, hexError, hexOf, indentJson } from '../src/pages/keys/formats.js';
+import { bytesOfHex, compactJson, formatsOf, hexError, hexOf, indentJson, show } from '../src/pages/keys/formats.js';
+import { problemOf } from '../src/pages/work/job-value.js';
 
 test('JSON keeps its numbers, escapes, order and repeated members when it is indented and compacted', () => {
   const compact = '{"2":1e400,"1":[-0.10,9007199254740993,{},[]],"1":"\\u00e4 \\" , {\\\\"}';
@@ -37,4 +38,14 @@ test('hex gives back every byte, and refuses half a byte', () => {
 test('a value opens in the format that shows it best', () => {
   const best = ['{"a":1}', '12', '{"a"', 'a\tb\n', 'a\0'].map((text) => formatsOf({ base64: '', text })[0]);
   assert.deepEqual(best, ['json', 'text', 'text', 'text', 'hex']);
+});
+
+test('JSON of several lines is shown with its own line ends and indentation', () => {
+  for (const text of ['{\r\n\t"a": 1\r\n}\r\n', '{"a":1}\n']) assert.equal(show({ base64: '', text }, 'json'), text);
+  assert.equal(show({ base64: '', text: '{"a":1}' }, 'json'), '{\n  "a": 1\n}');
+});
+
+test('a job may have no number that the queue would round', () => {
+  for (const json of ['{"id":9007199254740993}', '[-1e999]']) assert.match(problemOf(json) ?? '', /lose digits/);
+  assert.equal(problemOf('[9007199254740991, 0.1, "9007199254740993"]'), undefined);
 });

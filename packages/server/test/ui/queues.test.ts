@@ -94,7 +94,8 @@ test('keys that no recipe has written disturb no list', async (t) => {
   assert.deepEqual([job.id, job.error, other], ['deep', undefined, undefined]);
   let after: string | undefined;
   let calls = 0;
-  do ({ next: after } = await page.call('jobs/change-failed', { queue: 'q', change: 'remove', after }));
+  const seenRevision = store.door.header.revision;
+  do ({ next: after } = await page.call('jobs/change-failed', { queue: 'q', change: 'remove', seenRevision, after }));
   while (after !== undefined && ++calls < 10);
   assert.deepEqual([after, await store.kv.get('q/failed/deep')], [undefined, undefined]);
 });
@@ -104,14 +105,32 @@ test('all failed jobs are retried once, in several calls', async (t) => {
   await putAll(store, 'q/failed/', idsTo(600), { value: 0, failures: 5, error: 'no' });
   await store.kv.put('q/failed/00000 is no job', 'text');
   const steps: number[] = [];
+  const seenRevision = store.door.header.revision;
   let after: string | undefined;
   do {
-    const { changed, next } = await page.call('jobs/change-failed', { queue: 'q', change: 'retry', after });
+    const { changed, next } = await page.call('jobs/change-failed', {
+      queue: 'q',
+      change: 'retry',
+      seenRevision,
+      after,
+    });
     steps.push(changed);
     after = next;
   } while (after !== undefined);
   assert.ok(steps.length > 1);
   assert.deepEqual([steps.reduce((sum, count) => sum + count), (await store.queue('q').counts()).waiting], [600, 600]);
+});
+
+test('removing all failed jobs spares those that failed after they were counted', async (t) => {
+  const { store, page } = await runPage(t);
+  const job = { value: 0, failures: 5, error: 'no' };
+  await putAll(store, 'q/failed/', ['again', 'seen'], job);
+  const { revision: seenRevision } = await page.call('queue', { name: 'q' });
+  await putAll(store, 'q/failed/', ['again', 'unseen'], job);
+  assert.deepEqual(await page.call('jobs/change-failed', { queue: 'q', change: 'remove', seenRevision }), {
+    changed: 1,
+  });
+  assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'failed' }, 'id'), ['again', 'unseen']);
 });
 
 test('queues come in pages, and a filter finds them', async (t) => {

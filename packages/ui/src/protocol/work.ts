@@ -117,16 +117,17 @@ export interface Lease extends LeaseTimes {
 
 export type WorkCalls = {
   queues: { request: NamesRequest; response: Paged<QueueRow> };
-  queue: { request: { name: string }; response: { queue: QueueRow; workers: readonly Worker[] } };
+  /** The counts are of `revision` or later. */
+  queue: { request: { name: string }; response: { queue: QueueRow; workers: readonly Worker[]; revision: number } };
   'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: Nothing };
   /** `order` is `id` if the jobs are too many to sort. A page may be short, or even empty, although it has a `next`. */
   jobs: {
     request: { queue: string; state: JobState; after?: string | undefined };
     response: Paged<Job> & { order: 'turn' | 'id' };
   };
-  /** Changes some of the failed jobs. The caller repeats the call for as long as it returns a `next`. */
+  /** Changes some of the jobs that had failed by `seenRevision`. The caller repeats the call for as long as it returns a `next`. */
   'jobs/change-failed': {
-    request: { queue: string; change: 'retry' | 'remove'; after?: string | undefined };
+    request: { queue: string; change: 'retry' | 'remove'; seenRevision: number; after?: string | undefined };
     response: { changed: number; next?: string | undefined };
   };
   /** `job` is absent if the job is done or removed. `lease` belongs to the claim of a running job. */

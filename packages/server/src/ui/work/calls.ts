@@ -43,7 +43,10 @@ export const WORK_CALLS: Table<WorkCalls> = {
     done(store.queue(given.name)[given.change]({ signal })),
   ),
   jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES), after }, listJobs),
-  'jobs/change-failed': write({ queue: name, change: checks.oneOf('retry', 'remove'), after }, changeFailed),
+  'jobs/change-failed': write(
+    { queue: name, change: checks.oneOf('retry', 'remove'), seenRevision: checks.integer(1), after },
+    changeFailed,
+  ),
   job: read({ queue: name, id: name }, showJob),
   'job/change': write({ queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove') }, (given, context) =>
     done(changeJob(given, context)),

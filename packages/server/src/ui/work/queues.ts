@@ -1,6 +1,6 @@
 /** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { QueuedJob } from '@quorate/api';
+import { op, type QueuedJob, when } from '@quorate/api';
 import { idsOf } from '@quorate/api/recipes/queue/inspection';
 import { QueueKeys } from '@quorate/api/recipes/queue/keys';
 import { PREFIX, queuesIn } from '@quorate/api/recipes/queue/registry';
@@ -57,10 +57,12 @@ export async function listQueues(request: NamesRequest, context: CallContext): P
 
 export async function showQueue({ name }: RequestOf<'queue'>, context: CallContext): Promise<ResponseOf<'queue'>> {
   const { store, signal } = context;
+  const { revision } = context.door.header;
   const queue = await rowOf(name, context);
   const workers = (await store.queue(name).workers({ signal })).slice(0, WORKERS_MAX);
   return {
     queue,
+    revision,
     workers: workers.map(({ process, startedAt, parallel, attempts }) => ({ process, startedAt, parallel, attempts })),
   };
 }
@@ -187,11 +189,23 @@ export async function changeFailed(
   { store, signal }: CallContext,
 ): Promise<ResponseOf<'jobs/change-failed'>> {
   const [queue, keys] = [store.queue(request.queue), new QueueKeys(request.queue)];
+  // Queue.remove() would also delete a job that somebody has retried meanwhile.
+  const remove = async (id: string, revision: number): Promise<boolean> => {
+    const key = keys.of('failed', id);
+    const isSeen = [when.createRevision(key, '=', revision), when.modRevision(key, '<', request.seenRevision + 1)];
+    const deletions = [key, keys.mark('alone', id), keys.mark('shared', id)].map((one) => op.delete(one));
+    const txn = store.txn().when(...isSeen);
+    return (await txn.do(...deletions).commit({ signal })).succeeded;
+  };
   const endMs = store.clock.nowMs() + CHANGING_MS;
   let [after, changed, seen] = [request.after, 0, 0];
   do {
     const { jobs, next } = await windowOf(store, keys, { state: 'failed', after, keysMax: CHANGED_TOGETHER, signal });
-    const results = await Promise.all(jobs.map(({ id }) => queue[request.change](id, { signal })));
+    const results = await Promise.all(
+      jobs
+        .filter(({ revision }) => revision <= request.seenRevision)
+        .map(({ id, revision }) => (request.change === 'remove' ? remove(id, revision) : queue.retry(id, { signal }))),
+    );
     changed += results.filter(Boolean).length;
     seen += jobs.length;
     after = next;

@@ -75,7 +75,9 @@ export function formatsOf({ text }: JsonBytes): readonly [Format, ...Format[]] {
 
 export function show(value: JsonBytes, format: Format): string {
   if (format === 'hex' || value.text === undefined) return hexOf(fromBase64(value.base64));
-  return format === 'json' && jsonError(value.text) === undefined ? indentJson(value.text) : value.text;
+  // JSON of several lines keeps its own layout, which an edit would otherwise replace unseen.
+  const indents = format === 'json' && !/[\r\n]/.test(value.text) && jsonError(value.text) === undefined;
+  return indents ? indentJson(value.text) : value.text;
 }
 
 export function errorIn(text: string, format: Format): string | undefined {

@@ -5,6 +5,7 @@ import { call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
 import { Button, confirm, Dialog, Field, toast } from '../../kit/index.js';
+import { problemOf } from './job-value.js';
 
 const CHANGES = {
   retry: {
@@ -18,9 +19,11 @@ const CHANGES = {
 export function FailedActions(props: {
   readonly queue: string;
   readonly count: number;
+  /** The revision of the count. Jobs that fail later are left alone, because the user has not agreed to them. */
+  readonly seenRevision: number;
   readonly onChange: () => Promise<unknown>;
 }): VNode | null {
-  const { queue, count, onChange } = props;
+  const { queue, count, seenRevision, onChange } = props;
   const [progress, setProgress] = useState<string | undefined>(undefined);
   const isStopped = useRef(false);
   const stop = (): void => {
@@ -38,7 +41,7 @@ export function FailedActions(props: {
     try {
       do {
         setProgress(`${done} ${formatNumber(changed)} of ${formatNumber(count)}`);
-        const step = await call('jobs/change-failed', { queue, change, after });
+        const step = await call('jobs/change-failed', { queue, change, seenRevision, after });
         changed += step.changed;
         after = step.next;
       } while (after !== undefined && !isStopped.current);
@@ -67,15 +70,6 @@ export function FailedActions(props: {
       </Button>
     </div>
   );
-}
-
-function problemOf(json: string): string | undefined {
-  try {
-    JSON.parse(json);
-    return undefined;
-  } catch (error) {
-    return `This is not JSON: ${(error as Error).message}`;
-  }
 }
 
 export function AddJob(props: {

@@ -182,14 +182,16 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   return (
     <Page title={<KeyText value={name} />} path={path} summary={summary} actions={actions} panel={panel}>
       <Loaded resource={details}>
-        {({ queue: counts, workers }) =>
+        {({ queue: counts, workers, revision }) =>
           state && (
             <>
               <Problems queue={counts} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
                 <FindJob />
-                {state === 'failed' && <FailedActions queue={name} count={counts.failed} onChange={reload} />}
+                {state === 'failed' && (
+                  <FailedActions queue={name} count={counts.failed} seenRevision={revision} onChange={reload} />
+                )}
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
               {workers.length > 0 && <Workers workers={workers} count={counts.workers} />}
