@@ -1,6 +1,7 @@
 /** The guards below the calls: a careless call can neither write, nor see more than its visitor, nor escape the audit log or a bound. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { connect } from 'node:net';
 import { test } from 'node:test';
 import { op, when } from '@quorate/api';
 import { directDoor, type ServedDoor } from '@quorate/replica';
@@ -199,6 +200,20 @@ test('one visitor gets only a share of the streams, and a closed tab frees its s
   assert.equal(await (await (await page.logIn('root')).stream('test/idle')).next(), 'open');
   streams[0]?.close();
   await waitUntil(async () => (await anna.open('POST', 'api/1/test/idle')).resume().statusCode === 200, 'a free slot');
+});
+
+test('pipelined calls end with their connection', async (t) => {
+  const signals: AbortSignal[] = [];
+  const idle = stream({}, async (_, { signal }: CallContext) => {
+    signals.push(signal);
+    await ended(signal);
+  });
+  const { address } = await serveCalls(t, { 'test/idle': idle });
+  const socket = connect(Number(address.split(':')[1]), '127.0.0.1');
+  socket.write('POST /ui/api/1/test/idle HTTP/1.1\r\nhost: localhost\r\nquorate-ui: 1\r\n\r\n'.repeat(3));
+  await waitUntil(() => signals.length === 3, 'three streams');
+  socket.destroy();
+  await waitUntil(() => signals.every(({ aborted }) => aborted), 'the end of all streams');
 });
 
 test('slow calls run one at a time, and other calls do not wait for them', async (t) => {

@@ -62,13 +62,14 @@ export class Exchange {
     socket.once('end', left);
     this.closed = new Promise((resolve) => {
       const close = (): void => {
-        socket.off('end', left);
+        socket.off('end', left).off('close', close);
         clearTimeout(this.#deadline);
         this.#over.abort(OVER);
         resolve();
       };
+      // A response that waits behind another on its connection gets no event when that connection closes.
       if (socket.destroyed) close();
-      else outgoing.once('close', close);
+      else for (const closing of [outgoing, socket]) closing.once('close', close);
     });
   }
 
