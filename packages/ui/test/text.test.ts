@@ -34,3 +34,10 @@ test('a megabyte survives base64', () => {
 test('a word for a shell is quoted if a shell would act on it', () => {
   assert.deepEqual(['a/b', '', '$(x)', "it's"].map(shellWord), ['a/b', "''", "'$(x)'", "'it'\\''s'"]);
 });
+
+test('a word for a shell has no character that a terminal would act on', () => {
+  // Ctrl-U erases the line so far, including the opening quote.
+  assert.equal(shellWord('a\x15id\n'), String.raw`'a'$'\x15''id'$'\x0a'''`);
+  assert.equal(shellWord('\u202e'), String.raw`''$'\xe2\x80\xae'''`);
+  assert.equal(shellWord('a\\'), String.raw`'a'\\''`);
+});

@@ -57,7 +57,16 @@ export function visibleText(shown: Shown): string {
     .join('');
 }
 
-/** Quotes a word for a POSIX shell, unless it needs no quotes. */
+/**
+ * Quotes a word for a POSIX shell, unless it needs no quotes. A terminal acts on a pasted control character even within quotes, so such
+ * characters become escapes. A backslash stays outside the quotes, because fish reads it as an escape inside them.
+ */
 export function shellWord(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  if (/^[\w@%+=:,./-]+$/.test(word)) return word;
+  return `'${word.replace(/['\\\p{C}]/gu, outsideQuotes)}'`;
+}
+
+function outsideQuotes(character: string): string {
+  if (character === "'" || character === '\\') return `'\\${character}'`;
+  return `'$'${Array.from(new TextEncoder().encode(character), byteEscape).join('')}''`;
 }

@@ -76,7 +76,8 @@ export function samplesOf(
   return {
     TypeScript: `import { connect } from 'quorate/client';\nconst store = await connect({ endpoints: ['${endpoint()}'] });\nawait store.kv.${call};`,
     curl: `curl ${endpoint()}/v3/kv/${isPut ? 'put' : 'range'} -d ${shellWord(body)}`,
-    ...(key.text !== undefined && {
+    // No argument of a program can contain a zero byte.
+    ...(key.text?.includes('\0') === false && {
       etcdctl: `etcdctl --endpoints ${endpoint()} ${words.map((word = '') => shellWord(word)).join(' ')}`,
     }),
   };
