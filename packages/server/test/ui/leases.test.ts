@@ -119,3 +119,16 @@ test('a user sees only locks and leases whose keys the user may read', async (t)
   assert.deepEqual(await Promise.all(revocations), ['404 not-found', '403 permission-denied', '200']);
   assert.equal((await (await page.logIn('root')).call('leases')).total, 5);
 });
+
+test('long keys make a page of leases or locks shorter', async (t) => {
+  const { page, store } = await runPage(t);
+  for (let at = 0; at < 8; at += 1) {
+    const { id } = await store.leases.grant(600);
+    await store.kv.put(`${String(at).repeat(150_000)}/${id.toString(16)}`, '', { lease: id });
+  }
+  for (const name of ['leases', 'locks']) {
+    const first = await page.call(name);
+    const second = await page.call(name, { after: first.next });
+    assert.deepEqual([first.rows.length, second.rows.length, second.next], [7, 1, undefined], name);
+  }
+});

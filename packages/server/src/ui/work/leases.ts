@@ -3,7 +3,7 @@
  * the user who asked for it.
  */
 import type { Key, LeaseId } from '@quorate/store';
-import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonKey } from '../common/bytes.js';
 import type { CallContext } from '../common/call.js';
@@ -69,17 +69,19 @@ export function listLeases({ filter = '', after }: NamesRequest, context: CallCo
   return inSlices(context, function* (view) {
     const all = view.keyspace.leases.freeze();
     const rows: Lease[] = [];
-    let count = 0;
+    let [count, bytes] = [0, 0];
     for (const { lease: id } of all) {
       if (view.spend(seesAll ? 1 : 2)) yield;
       if (filter !== '' && !matches(id.toString(16)) && !(yield* hasKey(id, matches, view))) continue;
       if (!isShown(id, view, context)) continue;
       count += 1;
       if (count <= from) continue;
-      if (rows.length === PAGE_ROWS) {
-        return { rows, next: String(from + PAGE_ROWS), total: seesAll && filter === '' ? all.size : undefined };
+      if (rows.length === PAGE_ROWS || bytes >= RESULT_KEY_BYTES_MAX) {
+        return { rows, next: String(from + rows.length), total: seesAll && filter === '' ? all.size : undefined };
       }
-      rows.push(leaseOf(id, 1, view, context));
+      const row = leaseOf(id, 1, view, context);
+      rows.push(row);
+      bytes += Buffer.byteLength(row.keys[0]?.base64 ?? '', 'base64');
     }
     return { rows, total: count };
   });

@@ -4,7 +4,7 @@
  */
 import { participantIn } from '@quorate/api/recipes/participant';
 import type { Key, KeyValue, LeaseId } from '@quorate/store';
-import type { BrowseView, Sliced } from '@quorate/store/browse/view';
+import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Interval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { Lock, NamesRequest, Paged, Place } from '@quorate/ui/protocol/work';
@@ -113,8 +113,10 @@ export function listLocks({ filter = '', after }: NamesRequest, context: CallCon
       }
       lines.get(name)?.add(place);
     });
-    const rows = names.slice(0, PAGE_ROWS).flatMap((name) => lockOf(name, lines.get(name) as Line, context) ?? []);
-    const next = names.length > PAGE_ROWS ? names[PAGE_ROWS - 1] : undefined;
+    let bytes = 0;
+    const listed = names.slice(0, PAGE_ROWS).filter(({ length }) => (bytes += length) - length < RESULT_KEY_BYTES_MAX);
+    const rows = listed.flatMap((name) => lockOf(name, lines.get(name) as Line, context) ?? []);
+    const next = names.length > listed.length ? listed.at(-1) : undefined;
     return { rows, next, total: (next ?? after) === undefined ? rows.length : undefined };
   });
 }
