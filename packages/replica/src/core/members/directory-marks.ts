@@ -18,7 +18,8 @@
  * A restored cluster also has a mark for its backup (BACKUP_ID), which the first leader records too.
  *
  * A history can also fork later, through `--force-new-cluster`, and a log from before release 0.5.0 may lack the record. isForked() compares
- * the member lists for these cases.
+ * the member lists for these cases. A forced cluster also has a mark of its own (FORCED_ID), because the lists show no fork if the old
+ * cluster has replaced the same members that the force has removed.
  *
  * The network compares marks before it delivers a frame (tcp/network.ts).
  */
@@ -30,6 +31,8 @@ import { type Traced, unappliedPublications } from './peer-view.js';
 export const RESTORED_PREFIX = 'restored-';
 /** Id under which the backup of a restored cluster has a mark, so that members restored from different backups refuse each other. */
 const BACKUP_ID = 0;
+/** Id under which a member has a mark once it has applied a forced removal. No member draws this id. */
+const FORCED_ID = Number.MAX_SAFE_INTEGER;
 
 /** Builds a restored data directory's instance id from two hexadecimal numbers: a digest that names the backup, and a random one. */
 export function restoredInstance(backup: string, random: string): string {
@@ -128,7 +131,9 @@ export class DirectoryMarks implements HistoryJudge {
     const { directory, appliedIndex } = this.#knowledge.state;
     const listed = theirs.filter(({ listedAt }) => listedAt !== undefined);
     const isAhead = listed.some(({ id }) => !directory.isRemoved(id) && (directory.get(id)?.instance ?? '') === '');
-    return isAhead && listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || directory.isRemoved(id));
+    if (!isAhead) return false;
+    if (directory.isSevered && !theirs.some(({ id }) => id === FORCED_ID)) return true;
+    return listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || directory.isRemoved(id));
   }
 
   /** Whether a received snapshot belongs to another history than the entries that this member has stored in the meantime. */
@@ -146,6 +151,7 @@ export class DirectoryMarks implements HistoryJudge {
     const sources = [
       { id: this.#self, mark: this.#own },
       { id: BACKUP_ID, mark: this.#backup },
+      { id: FORCED_ID, mark: state.directory.isSevered ? 0 : undefined },
       ...state.directory.firstVoters,
       ...unapplied.flatMap(({ firstVoters = [] }) => firstVoters),
       ...unapplied.map(({ id, instance }) => ({ id, mark: markOf(instance) })).toReversed(),

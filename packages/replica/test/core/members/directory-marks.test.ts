@@ -3,7 +3,12 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { EMPTY_CONFIG, type Entry } from '@quorate/raft';
 import { recordOf } from '../../../src/core/boot/bootstrap.js';
-import { Directory, decodePublication, encodePublication } from '../../../src/core/members/directory.js';
+import {
+  Directory,
+  decodePublication,
+  encodePublication,
+  SEVERED_CONTEXT,
+} from '../../../src/core/members/directory.js';
 import { DirectoryMarks, isOtherHistory } from '../../../src/core/members/directory-marks.js';
 
 const record = (id: number): ReturnType<typeof recordOf> =>
@@ -63,6 +68,13 @@ class Node {
     return this.#applied();
   }
 
+  force(voter: number): this {
+    this.state.config = { ...EMPTY_CONFIG, voters: [voter] };
+    const change = { changes: [], transition: 'auto', context: SEVERED_CONTEXT } as const;
+    this.state.directory.applyConfigChange(change, this.state.config);
+    return this.#applied();
+  }
+
   /** Every step passes through a snapshot, which must keep what the member knows. */
   #applied(): this {
     this.state.directory = Directory.decode(this.state.directory.encode());
@@ -119,6 +131,18 @@ it('[M9] member lists that cannot follow from each other are a fork, and a laggi
       assert.equal(lagging.judge.isForked(ahead.judge.marks), false);
       assert.equal(ahead.judge.isForked(lagging.judge.marks), false);
     }
+  }
+});
+
+it('[M9] a forced member refuses the old cluster, even if that has replaced the same members and has applied more', () => {
+  const forced = common(3).force(3).setVoters(3, 6);
+  const rest = common(4).setVoters(3, 4, 5).publish(4, 5, 4, 5);
+  assert.equal(forced.judge.isForked(rest.judge.marks), true);
+  const ahead = common(6).force(3).setVoters(3, 6).publish(6).setVoters(3, 6, 7).publish(7);
+  for (const lagging of [forced, common(7), new Node(7, 'joined')]) {
+    assert.equal(differ(lagging, ahead), false);
+    assert.equal(lagging.judge.isForked(ahead.judge.marks), false);
+    assert.equal(ahead.judge.isForked(lagging.judge.marks), false);
   }
 });
 
