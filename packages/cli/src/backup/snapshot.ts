@@ -79,8 +79,9 @@ function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
 function isStandardOutput(file: string): boolean {
   if (file === '-') return true;
   if (!/^\/(?:dev|proc)\//.test(path.resolve(file))) return false;
-  const named = statSync(file, { throwIfNoEntry: false });
-  const output = fstatSync(1);
+  // `bigint` keeps the stat of a pipe from disturbing import(), as in the server's log-output.ts.
+  const named = statSync(file, { throwIfNoEntry: false, bigint: true });
+  const output = fstatSync(1, { bigint: true });
   return named?.dev === output.dev && named.ino === output.ino;
 }
 

@@ -9,7 +9,7 @@ const SECRET_BYTES_MAX = 64 * 1024;
 /** Opens the file at once, so that a wrong name is reported before the command connects. */
 export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
   try {
-    if (statSync(file).isDirectory()) throw new Error('it is a directory');
+    if (statSync(file, { bigint: true }).isDirectory()) throw new Error('it is a directory');
     return createReadStream(file, { fd: openSync(file, 'r') });
   } catch (cause) {
     throw unreadable(file, cause);

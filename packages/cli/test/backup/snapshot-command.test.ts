@@ -198,7 +198,7 @@ function suite(mode: Mode): void {
       promisify(execFile)('cat', [pipe], { encoding: 'buffer' }),
       save(pipe, '--overwrite'),
     ]);
-    assert.ok(statSync(pipe).isFIFO());
+    assert.ok(statSync(pipe, { bigint: true }).isFIFO());
     assert.deepEqual(stdout.subarray(-32), createHash('sha256').update(stdout.subarray(0, -32)).digest());
     const refused = await quorate('snapshot', 'status', pipe);
     assert.deepEqual([refused.code, refused.out], [1, '']);

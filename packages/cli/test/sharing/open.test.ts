@@ -56,7 +56,7 @@ test('only the owner can enter the folder of the socket, whatever the umask and 
     process.umask(umask);
   }
   assert.equal(statSync(folder).mode & 0o777, 0o700);
-  assert.ok(statSync(path.join(folder, 'socket')).isSocket());
+  assert.ok(statSync(path.join(folder, 'socket'), { bigint: true }).isSocket());
 });
 
 test('a foreign file in the folder of the socket is kept, and open() fails', async (t) => {

@@ -171,7 +171,9 @@ export function standardError(): LineTarget {
 }
 
 function isPipeOrSocket(): boolean {
-  const stats = fstatSync(STANDARD_ERROR);
+  // Node.js stops resolving symbolic links in import() after a plain stat of a pipe or socket, and may then load a module twice. A stat
+  // with `bigint` has no such effect.
+  const stats = fstatSync(STANDARD_ERROR, { bigint: true });
   return stats.isFIFO() || stats.isSocket();
 }
 
