@@ -94,10 +94,10 @@ debian_chromium() {
   # shellcheck disable=SC2086
   private_apt apt-get download $wanted $lacking || return
   for package in ./*.deb; do dpkg -x "$package" "$tools/chromium" || return; done
-  cat >"$tools/chromium/fonts.conf" <<'EOF'
+  cat >"$tools/chromium/fonts.conf" <<EOF
 <fontconfig>
   <dir prefix="relative">usr/share/fonts</dir>
-  <cachedir prefix="relative">font-cache</cachedir>
+  <cachedir>$tools/chromium/font-cache</cachedir>
 </fontconfig>
 EOF
   cat >"$scratch/chromium" <<EOF
