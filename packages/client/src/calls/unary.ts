@@ -31,6 +31,7 @@ export function exchange<Response>(
     call.send(frame);
     call.halfClose();
     request.limits.interruptWith(call);
+    connection.flushIfMany();
   });
 }
 

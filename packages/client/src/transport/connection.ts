@@ -35,6 +35,11 @@ export class Connection {
     return (this.#session as Session).start(request, owner);
   }
 
+  /** See Session.flushIfMany(). The caller's own call must be ready to end. */
+  flushIfMany(): void {
+    this.#session?.flushIfMany();
+  }
+
   /** Ends all requests. Resolves when the sockets are closed. */
   async close(): Promise<void> {
     this.#isClosed = true;

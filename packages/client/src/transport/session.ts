@@ -37,6 +37,8 @@ const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 const SESSION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
 /** Milliseconds without a write after which the session reads its socket before it sends a request. */
 const STALE_MS = 100;
+/** Number of new calls that are written without waiting for the end of the turn. */
+const BATCH_CALLS = 32;
 
 const POOL = new OutputPool();
 const SETTINGS = settingsPayload([
@@ -76,6 +78,9 @@ export class Session implements Carrier {
   #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
   #callCount = 0;
   #callsLeft: number;
+  /** Number of calls started since the last #flush(). */
+  #newCalls = 0;
+  #isFlushing = false;
   #bytesRead = 0;
   /** Time of the last #flush(), in milliseconds of performance.now(). */
   #flushedMs = 0;
@@ -155,6 +160,7 @@ export class Session implements Carrier {
     const call = new GrpcCall(this, request, owner, this.#owner.settings.messageBytesMax);
     this.#sender.queued.add(call);
     this.#output.schedule();
+    this.#newCalls += 1;
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#state = 'retired';
     this.#callCount += 1;
@@ -163,6 +169,12 @@ export class Session implements Carrier {
       this.#heartbeat.start();
     }
     return call;
+  }
+
+  /** Writes the new calls now if there are many, so that the server works on them while this process prepares the next ones. */
+  flushIfMany(): void {
+    if (this.#newCalls < BATCH_CALLS || this.#isFlushing || this.#state !== 'open') return;
+    if (performance.now() - this.#flushedMs <= STALE_MS) this.#flush();
   }
 
   /** Closes the session and ends its calls. */
@@ -243,12 +255,15 @@ export class Session implements Carrier {
   readonly #flush = (): void => {
     this.#flushedMs = performance.now();
     this.#isWoken = false;
+    this.#newCalls = 0;
+    this.#isFlushing = true;
     // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
     if (this.#socket.writableLength === 0) {
       // After the process was busy or paused, a lease may have expired although its timer has not fired.
       this.#owner.leaseClock.endExpired();
       this.#sender.fill();
     }
+    this.#isFlushing = false;
     this.#output.flush();
     if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
     else if (this.#isWoken) this.#resume();
