@@ -55,6 +55,17 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       }
     });
 
+    test('a call with a signal does not leave in the turn that aborts it, however many calls follow', async () => {
+      await client.kv.get('warm');
+      const aborter = new AbortController();
+      const guarded = failure(client.kv.put('guarded', 'x', { signal: aborter.signal }));
+      const others = Array.from({ length: 100 }, () => client.kv.get('warm'));
+      aborter.abort();
+      assert.equal((await guarded).outcome, 'rejected');
+      await Promise.all(others);
+      assert.equal(await client.kv.get('guarded'), undefined);
+    });
+
     test('a result that the program keeps holds no more memory than twice its size', async () => {
       await client.kv.put('kept/1', 'x'.repeat(100));
       await client.kv.put('kept/2', 'y'.repeat(100));

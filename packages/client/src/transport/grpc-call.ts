@@ -29,6 +29,7 @@ export interface Interruptible {
 export interface CallLimits {
   /** Time of the deadline, in milliseconds of performance.now(). Infinity if there is none. */
   readonly deadlineMs: number;
+  readonly signal: AbortSignal | undefined;
   /** Sets the work that is canceled when a limit is reached. */
   interruptWith(work: Interruptible): void;
   /** Cancels that work now if the signal is aborted or the deadline has passed. */

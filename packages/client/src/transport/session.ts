@@ -78,11 +78,13 @@ export class Session implements Carrier {
   #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
   #callCount = 0;
   #callsLeft: number;
-  /** Number of calls started since the last #flush(). */
+  /** Number of calls started since the last write. */
   #newCalls = 0;
+  /** Whether one of those calls has a signal. It waits for the end of the turn, because a chain of abort listeners may be under way. */
+  #hasNewSignal = false;
   #isFlushing = false;
   #bytesRead = 0;
-  /** Time of the last #flush(), in milliseconds of performance.now(). */
+  /** Time of the last flush at the end of a turn, in milliseconds of performance.now(). */
   #flushedMs = 0;
   /** Whether a call has queued something while a write was being filled, which an abort listener can cause. */
   #isWoken = false;
@@ -161,6 +163,7 @@ export class Session implements Carrier {
     this.#sender.queued.add(call);
     this.#output.schedule();
     this.#newCalls += 1;
+    this.#hasNewSignal ||= request.limits.signal !== undefined;
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#state = 'retired';
     this.#callCount += 1;
@@ -173,8 +176,8 @@ export class Session implements Carrier {
 
   /** Writes the new calls now if there are many, so that the server works on them while this process prepares the next ones. */
   flushIfMany(): void {
-    if (this.#newCalls < BATCH_CALLS || this.#isFlushing || this.#state !== 'open') return;
-    if (performance.now() - this.#flushedMs <= STALE_MS) this.#flush();
+    if (this.#newCalls < BATCH_CALLS || this.#hasNewSignal || this.#isFlushing || this.#state !== 'open') return;
+    if (performance.now() - this.#flushedMs <= STALE_MS) this.#write();
   }
 
   /** Closes the session and ends its calls. */
@@ -254,8 +257,13 @@ export class Session implements Carrier {
 
   readonly #flush = (): void => {
     this.#flushedMs = performance.now();
+    this.#write();
+  };
+
+  #write(): void {
     this.#isWoken = false;
     this.#newCalls = 0;
+    this.#hasNewSignal = false;
     this.#isFlushing = true;
     // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
     if (this.#socket.writableLength === 0) {
@@ -267,7 +275,7 @@ export class Session implements Carrier {
     this.#output.flush();
     if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
     else if (this.#isWoken) this.#resume();
-  };
+  }
 
   #goneAway(lastStreamId: number, reason: string): void {
     this.#state = 'retired';
