@@ -9,7 +9,11 @@ import { lagMsOf } from './rates.js';
 /** Shows the latest overview. If the stream fails later, the frame says how old the overview is. */
 export function WithOverview({ children }: { readonly children: (overview: Overview) => ComponentChildren }): VNode {
   const latest = overview.value;
-  if (latest !== undefined) return <>{children(latest)}</>;
+  return latest === undefined ? <AwaitingStream /> : <>{children(latest)}</>;
+}
+
+/** Stands for something that the stream has not sent yet. */
+export function AwaitingStream(): VNode {
   return streamError.value === undefined ? <Loading /> : <ErrorState error={streamError.value} />;
 }
 

@@ -3,9 +3,9 @@ import type { VNode } from 'preact';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { overview as latest, watchers } from '../../common/overview.js';
 import { endpoint } from '../../common/session.js';
-import { type Column, KeyText, Loading, NothingYet, Notice, Page, Status, Table } from '../../kit/index.js';
+import { type Column, KeyText, NothingYet, Notice, Page, Status, Table } from '../../kit/index.js';
 import type { Overview, WatcherView } from '../../protocol/cluster.js';
-import { Unknown, WithOverview } from './parts.js';
+import { AwaitingStream, Unknown, WithOverview } from './parts.js';
 import { nameOf } from './sentence.js';
 
 function Keys({ watcher: { range, key, rangeEnd, isCut } }: { readonly watcher: WatcherView }): VNode {
@@ -67,7 +67,7 @@ function columnsOf(overview: Overview, rows: readonly WatcherView[]): readonly C
 
 function List({ overview, total }: { readonly overview: Overview; readonly total: number }): VNode {
   const rows = watchers.value;
-  if (rows === undefined) return <Loading />;
+  if (rows === undefined) return <AwaitingStream />;
   if (rows === 'denied') {
     return (
       <NothingYet icon="lock" title="Only a user with the role root sees the list">
