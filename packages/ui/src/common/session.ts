@@ -1,4 +1,4 @@
-/** Who uses the page, and what the server offers to that user. */
+/** The session: the page's user, and the features that the server offers to that user. */
 import { batch, type ReadonlySignal, signal } from '@preact/signals';
 import { call, needsLogin, type ResponseOf, token } from './calls.js';
 

@@ -1,4 +1,4 @@
-/** What a view shows instead of its data: that there is none, that it is loading, or why loading failed. */
+/** The states that a view shows instead of its data: empty, loading and failed. */
 import type { ComponentChildren, VNode } from 'preact';
 import { CallError, isPassing, messageOf } from '../common/calls.js';
 import { connection } from '../common/connection.js';

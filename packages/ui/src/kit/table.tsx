@@ -43,7 +43,7 @@ export interface TableProps<Row> {
   readonly sort?: Sort | undefined;
   readonly selection?: Selection | undefined;
   readonly canSelect?: ((row: Row) => boolean) | undefined;
-  /** What takes the table's place while there is no row. */
+  /** Content that replaces the table while there is no row. */
   readonly empty?: ComponentChildren;
   /** A line below the rows, such as a count and a button that loads more. */
   readonly footer?: ComponentChildren;

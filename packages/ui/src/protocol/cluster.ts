@@ -12,7 +12,7 @@ export interface Histogram {
 }
 
 /**
- * What the member that serves the page knows of a member:
+ * The serving member's contact with a member:
  * - `answering`: its report is current;
  * - `asked`: it is connected, and its first report is on the way;
  * - `older`: it is connected, and its release gives no reports;
@@ -21,7 +21,7 @@ export interface Histogram {
  */
 export type Contact = 'answering' | 'asked' | 'older' | 'silent' | 'unreachable';
 
-/** What a member reports about itself. */
+/** The details that a member reports about itself. */
 export interface MemberFigures {
   /** A number that changes with each start. Counters and histograms can be compared only within one run. */
   readonly run: number;
@@ -129,7 +129,7 @@ export interface ClusterEvent {
 export interface WatcherView {
   readonly memberId: string;
   readonly key: JsonBytes;
-  /** What the watcher covers: one key, a prefix, all keys, every key from `key` on, or the keys before `rangeEnd`. */
+  /** The watched keys: one key, a prefix, all keys, every key from `key` on, or the keys before `rangeEnd`. */
   readonly range: 'key' | 'prefix' | 'all' | 'from' | 'between';
   readonly rangeEnd: JsonBytes | undefined;
   /** Whether long keys were cut. */

@@ -45,7 +45,7 @@ export interface Hit extends KeyRow {
   readonly inValue?: readonly [before: JsonBytes, match: JsonBytes, after: JsonBytes] | undefined;
 }
 
-/** Who made a change and when. A field is missing if the member does not know. */
+/** The author and time of a change. A field is missing if the member does not know. */
 export interface Origin {
   readonly user?: JsonBytes | undefined;
   readonly dateMs?: number | undefined;

@@ -1,4 +1,4 @@
-/** What the pages Overview, Members and Watchers share. */
+/** Components and helpers that the pages Overview, Members and Watchers share. */
 import type { ComponentChildren, VNode } from 'preact';
 import { formatAge, formatCount, formatSize } from '../../common/format.js';
 import { overview, samples, streamError } from '../../common/overview.js';

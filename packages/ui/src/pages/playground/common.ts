@@ -1,4 +1,4 @@
-/** What the parts of the playground's page share. */
+/** Definitions that the parts of the playground's page share. */
 import type { Tone } from '../../kit/index.js';
 import type { LinkState, PlaygroundMember, PlaygroundState } from '../../protocol/playground.js';
 
