@@ -1,0 +1,89 @@
+/** Reads and prints the moment of `--at`. A time that could mean two moments is refused, because a restore must not guess. */
+import { parseDurationMs } from '@quorate/server/config/duration';
+import { InvalidArgumentError, Option } from 'commander';
+
+const DAY_MS = 86_400_000;
+const MINUTE_MS = 60_000;
+
+const FORMS = 'Write 14:03, "yesterday 14:03", "2026-03-01 14:03:20", 2026-03-01T13:03:20Z or "10m ago".';
+
+export const TIME_HELP = `
+A time is 14:03 or 14:03:20 (today), "yesterday 14:03", "2026-03-01 14:03", or "10m ago" (s, m, h, d).
+It is in this machine's time zone, unless it ends with Z, UTC or an offset such as +01:00.`;
+
+const AGO = /^(?:(?<days>\d{1,5})d)?(?<rest>[\d.][\w.]*)? ?ago$/;
+const DAY = String.raw`(?:(?<date>\d{4}-\d\d-\d\d)[t ]|(?<yesterday>yesterday) |today )?`;
+const CLOCK = String.raw`(?<clock>\d\d?:\d\d)(?<seconds>:\d\d)?(?<fraction>(?<=:\d\d:\d\d)[.,]\d{1,9})?`;
+const ZONE = String.raw`(?: ?(?<zone>z|utc|[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?))?`;
+const ABSOLUTE = new RegExp(`^${DAY}${CLOCK}${ZONE}$`);
+
+/** The option `--at`. Its value is in milliseconds since 1970. */
+export function atOption(description: string): Option {
+  return new Option('--at <time>', description).argParser((text) => parseMoment(text));
+}
+
+/** Returns a past moment in milliseconds since 1970. */
+export function parseMoment(text: string, nowMs: number = Date.now()): number {
+  const plain = text.trim().toLowerCase().replace(/\s+/g, ' ');
+  const dateMs = relative(plain, nowMs) ?? absolute(plain, nowMs);
+  if (dateMs === undefined || dateMs < 0) throw new InvalidArgumentError(FORMS);
+  if (dateMs > nowMs) {
+    throw new InvalidArgumentError(`${momentOf(dateMs)} is in the future: it is now ${momentOf(nowMs, 'seconds')}.`);
+  }
+  return dateMs;
+}
+
+/** The moment in this machine's zone, in a form that parseMoment() reads. Milliseconds appear unless they are 0. */
+export function momentOf(dateMs: number, precision: 'seconds' | 'milliseconds' = 'milliseconds'): string {
+  const offsetMs = localOffsetMs(dateMs);
+  const local = new Date(dateMs + offsetMs).toISOString().slice(0, precision === 'seconds' ? 19 : 23);
+  return `${local.replace(/\.000$/, '')}${zoneOf(offsetMs)}`;
+}
+
+function relative(text: string, nowMs: number): number | undefined {
+  const { days, rest } = AGO.exec(text)?.groups ?? {};
+  if (days === undefined && rest === undefined) return undefined;
+  const restMs = parseDurationMs(rest ?? '0');
+  return restMs === undefined ? undefined : Math.floor(nowMs - Number(days ?? 0) * DAY_MS - restMs);
+}
+
+function absolute(text: string, nowMs: number): number | undefined {
+  const { date, yesterday, clock, seconds = ':00', fraction = '.', zone } = ABSOLUTE.exec(text)?.groups ?? {};
+  if (clock === undefined) return undefined;
+  const offsetMs = zone === undefined ? undefined : offsetOfZone(zone);
+  const dayMs = nowMs + (offsetMs ?? localOffsetMs(nowMs)) - (yesterday === undefined ? 0 : DAY_MS);
+  const day = date ?? new Date(dayMs).toISOString().slice(0, 10);
+  const wall = `${day}T${clock.padStart(5, '0')}${seconds}.${fraction.slice(1, 4).padEnd(3, '0')}Z`;
+  const wallMs = Date.parse(wall);
+  // Date.parse() turns February 30 into a day of March.
+  if (Number.isNaN(wallMs) || new Date(wallMs).toISOString() !== wall) {
+    throw new InvalidArgumentError('There is no such date or time.');
+  }
+  return wallMs - (offsetMs ?? offsetOfWallClock(wallMs));
+}
+
+/** The offset of this machine's zone when its clocks showed `wallMs`. */
+function offsetOfWallClock(wallMs: number): number {
+  const nearby = new Set([localOffsetMs(wallMs - DAY_MS), localOffsetMs(wallMs + DAY_MS)]);
+  const [offsetMs, otherMs] = [...nearby].filter((candidate) => localOffsetMs(wallMs - candidate) === candidate);
+  if (offsetMs === undefined) throw new InvalidArgumentError('The clocks of this time zone skipped that time.');
+  if (otherMs === undefined) return offsetMs;
+  throw new InvalidArgumentError(
+    `The clocks of this time zone showed that time twice: add ${zoneOf(offsetMs)} or ${zoneOf(otherMs)}.`,
+  );
+}
+
+function localOffsetMs(dateMs: number): number {
+  return -Math.round(new Date(dateMs).getTimezoneOffset()) * MINUTE_MS;
+}
+
+function offsetOfZone(zone: string): number {
+  if (zone === 'z' || zone === 'utc') return 0;
+  const minutes = 60 * Number(zone.slice(1, 3)) + Number(zone.slice(3).replace(':', ''));
+  return (zone.startsWith('-') ? -minutes : minutes) * MINUTE_MS;
+}
+
+function zoneOf(offsetMs: number): string {
+  if (offsetMs === 0) return 'Z';
+  return `${offsetMs < 0 ? '-' : '+'}${new Date(Math.abs(offsetMs)).toISOString().slice(11, 16)}`;
+}
