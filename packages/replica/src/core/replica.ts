@@ -19,25 +19,24 @@ import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
 import { WatchHub } from '@quorate/store';
 import type { Channel, DiskError, NetworkInput, PeerAddress, PeerRefusal } from '../seams/index.js';
-import type { SnapshotFile } from '../wal/snapshot-file.js';
 import type { Wal } from '../wal/wal.js';
 import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
-import { FORWARD_ID_BOUND, LEARNERS_MAX, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
+import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
 import { type ReplicaOptions, resultsMaxOf } from './common/options.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { ClusterTime } from './maintenance/cluster-time.js';
 import { EarlyCommands } from './maintenance/early-commands.js';
-import { LeaderDuties } from './maintenance/leader-duties.js';
+import type { LeaderDuties } from './maintenance/leader-duties.js';
 import { LogWindow } from './maintenance/log-window.js';
 import { Publishing } from './maintenance/publishing.js';
 import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/stop-conditions.js';
-import { StoreDuties } from './maintenance/store-duties.js';
+import type { StoreDuties } from './maintenance/store-duties.js';
 import { Departure } from './members/departure.js';
 import { DirectoryMarks } from './members/directory-marks.js';
-import { type PeerView, peerViewOf, provesStart, tracesIn } from './members/peer-view.js';
+import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
 import { openMemberRaft } from './open-raft.js';
 import { Outbox } from './outbox.js';
@@ -45,10 +44,10 @@ import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import { Persistence } from './persistence.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
 import { type ReadDone, Reads } from './requests/reads.js';
-import { RequestRouter } from './requests/request-router.js';
+import type { RequestRouter } from './requests/request-router.js';
 import { type CommandWaiter, Requests } from './requests/requests.js';
 import type { ArrivedSnapshot } from './snapshots/snapshot-receiver.js';
-import { Snapshots } from './snapshots/snapshots.js';
+import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
@@ -56,6 +55,7 @@ import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { Leaderless } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
+import { makeRequestPath, makeSnapshots, type Parts } from './wiring.js';
 
 export class Replica implements NetworkInput {
   readonly #options: ReplicaOptions;
@@ -142,7 +142,6 @@ export class Replica implements NetworkInput {
       release: (data, waiter) => this.#submitNow(data, waiter),
     });
     this.#firstElection = new FirstElection(options, (id) => this.#peers.met.has(id), recovered.initial);
-    this.#snapshots = this.#makeSnapshots(recovered.snapshot);
     this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
     const resultsMax = resultsMaxOf(options);
     this.watches = new WatchHub(() => this.#state.store, owner, { eventsPerRevisionMax: resultsMax });
@@ -159,14 +158,37 @@ export class Replica implements NetworkInput {
       applyConfig: (entry) => this.#applyConfig(entry),
       published: () => this.#updatePeers(),
     });
-    this.#storeDuties = this.#makeStoreDuties();
-    this.#duties = this.#makeDuties();
-    this.#router = this.#makeRouter();
+    const parts = this.#parts();
+    this.#snapshots = makeSnapshots(parts, recovered.snapshot);
+    ({ storeDuties: this.#storeDuties, duties: this.#duties, router: this.#router } = makeRequestPath(parts));
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
     this.#updatePeers();
     // A sole voter campaigns immediately, because no other member can be the leader.
     if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
     this.#owner.requestTurn();
+  }
+
+  #parts(): Parts {
+    return {
+      options: this.#options,
+      seams: this.#seams,
+      owner: this.#owner,
+      raft: this.#raft,
+      wal: this.#wal,
+      requests: this.#requests,
+      peers: this.#peers,
+      outbox: this.#outbox,
+      time: this.time,
+      work: this.#work,
+      watches: this.watches,
+      directories: this.directories,
+      state: () => this.#state,
+      nowTick: () => this.#nowTick,
+      deadlineTick: () => this.#deadline(),
+      refusal: () => this.#refusal(),
+      administer: (operation, done) => this.administer(operation, done),
+      halt: (reason) => this.#halt(reason),
+    };
   }
 
   get state(): StateMachine {
@@ -570,81 +592,5 @@ export class Replica implements NetworkInput {
     this.#failAll();
     this.#owner.halted(reason);
     this.#departure.end();
-  }
-
-  // ---- construction ----------------------------------------------------------------------------------------------
-
-  #makeSnapshots(newest: SnapshotFile | undefined): Snapshots {
-    return new Snapshots(this.#options, newest, {
-      ...this.#seams,
-      took: (work, milliseconds) => this.#owner.work?.took(work, milliseconds),
-      raft: this.#raft,
-      wal: this.#wal,
-      state: () => this.#state,
-      isOtherHistory: (state) => this.directories.contradicts(state),
-      sendPeer: (to, message) => this.#outbox.sendPeer(to, message),
-      failed: (error) => this.#halt(error),
-      requestTurn: () => this.#owner.requestTurn(),
-    });
-  }
-
-  #makeRouter(): RequestRouter {
-    return new RequestRouter({
-      raft: this.#raft,
-      requests: this.#requests,
-      peers: this.#peers,
-      platform: this.#seams.platform,
-      electionTicks: this.#options.electionTicks,
-      refusal: () => this.#refusal(),
-      isRemoved: (member) => this.#state.directory.isRemoved(member),
-      appliedIndex: () => this.#state.appliedIndex,
-      nowTick: () => this.#nowTick,
-      deadlineTick: () => this.#deadline(),
-      send: (to, message) => this.#outbox.sendPeer(to, message),
-      sendCommitNotice: (to) => this.#outbox.notices.sendTo(to),
-      perform: (request) => this.#duties.perform(request),
-      stampMs: (data) => this.#storeDuties.stampMs(data),
-      isHolding: () => this.#storeDuties.overdue.isHolding,
-      checkQuota: (data) => this.#storeDuties.checkQuota(data),
-      requestTurn: () => this.#owner.requestTurn(),
-      faulted: (error) => this.#owner.faulted(error),
-    });
-  }
-
-  #makeStoreDuties(): StoreDuties {
-    return new StoreDuties(this.#options, {
-      ...this.#seams,
-      raft: this.#raft,
-      requests: this.#requests,
-      time: this.time,
-      work: this.#work,
-      store: () => this.#state.store,
-      appliedTerm: () => this.#state.appliedTerm,
-      send: (to, message) => this.#outbox.sendPeer(to, message),
-      submitWaiting: () => this.#router.submitWaiting(),
-      neededRevisions: () => this.watches.neededRevisions,
-      administer: (operation, done) => this.administer(operation, done),
-      versionOf: (member) => this.#peers.versionOf(member),
-      hasStarted: (member) => this.#peers.met.has(member) || provesStart(this.#state.directory.get(member) ?? {}),
-      nameOf: (member) => this.#state.directory.get(member)?.name ?? String(member),
-      requestTurn: () => this.#owner.requestTurn(),
-    });
-  }
-
-  #makeDuties(): LeaderDuties {
-    return new LeaderDuties(
-      { ...this.#options, learnersMax: this.#options.learnersMax ?? LEARNERS_MAX },
-      {
-        raft: this.#raft,
-        state: () => this.#state,
-        requests: this.#requests,
-        peers: this.#peers,
-        identifiers: this.#seams.random.stream('member-ids'),
-        trace: this.#seams.trace,
-        keepRevisions: (member, needed) => this.#storeDuties.keepRevisions(member, needed),
-        resubmit: (request) => this.#router.submit(request),
-        requestTurn: () => this.#owner.requestTurn(),
-      },
-    );
   }
 }
