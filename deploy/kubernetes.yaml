@@ -7,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 spec:
   podSelector:
     matchLabels:
@@ -38,9 +38,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 spec:
   maxUnavailable: 1
   selector:
@@ -58,9 +58,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 automountServiceAccountToken: false
 ---
 # Source: quorate/templates/scripts.yaml
@@ -71,9 +71,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 data:
   leave.mjs: |
     // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves the cluster first:
@@ -198,9 +198,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 rules:
   # To see how many pods there are to be.
   - apiGroups: [apps]
@@ -216,9 +216,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -238,9 +238,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
     app.kubernetes.io/component: client
 spec:
   type: ClusterIP
@@ -262,9 +262,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -287,9 +287,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.5.0
+    helm.sh/chart: quorate-0.6.0
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -307,9 +307,9 @@ spec:
       labels:
         app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: quorate
-        app.kubernetes.io/version: "0.5.0"
+        app.kubernetes.io/version: "0.6.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.5.0
+        helm.sh/chart: quorate-0.6.0
         app.kubernetes.io/component: member
     spec:
       serviceAccountName: quorate
@@ -342,7 +342,7 @@ spec:
               app.kubernetes.io/component: member
       containers:
         - name: quorate
-          image: quorate:0.5.0
+          image: quorate:0.6.0
           imagePullPolicy: IfNotPresent
           args:
             - serve

@@ -10,7 +10,15 @@ export {
   encodeCommand,
   withAuthor,
 } from './codec/command.js';
-export { carriesTime, FIFTH_VERSION, isRenewal, putsWithTtl, stampTime, TIME_MS_MAX } from './codec/control.js';
+export {
+  carriesTime,
+  FIFTH_VERSION,
+  isRenewal,
+  putsWithTtl,
+  SIXTH_VERSION,
+  stampTime,
+  TIME_MS_MAX,
+} from './codec/control.js';
 export { PLAIN_PUT_HEAD, PlainPutReader } from './codec/plain-put.js';
 export { decodeResponse, encodeResponse } from './codec/response.js';
 export type { HeldHistory } from './history/held-history.js';

@@ -11,6 +11,7 @@
  *     4   release 0.4.0: changes of membership name their caller, hellos prove the join token, and leases have an owner
  *     5   release 0.5.0: the TTL of a key runs while no member does, the store checks rate limits, a frame updates a hello's marks,
  *         and members exchange reports
+ *     6   release 0.6.0: backups have a timeline, revisions have dates, and members compare their states
  *
  * To add a message, command or snapshot format that the previous release cannot read:
  * 1. Raise `highest` and the release's minor version together, and keep supporting the previous version.
@@ -25,7 +26,7 @@ export interface Versions {
 }
 
 /** Versions that this program supports. */
-export const VERSIONS: Versions = { lowest: 1, highest: 5 };
+export const VERSIONS: Versions = { lowest: 1, highest: 6 };
 
 /**
  * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version

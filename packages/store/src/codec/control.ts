@@ -31,6 +31,8 @@ const KIND_DATED_EXPIRE = 13;
 export const THIRD_VERSION = 3;
 /** The format version that added dates (DateMark) and puts that take a slot of a rate limit. */
 export const FIFTH_VERSION = 5;
+/** The cluster version that added the timeline of backups, the dates of revisions and the checks between members. */
+export const SIXTH_VERSION = 6;
 /** Flag in a command: write limits are present. */
 export const LIMITS = 1;
 /** Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL. */
