@@ -1,12 +1,15 @@
 /** `quorate snapshot save`, `status` and `restore`. */
 import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
+import type { SnapshotPiece } from '@quorate/client';
 import { restore, type SnapshotSummary } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
 import { askStatus } from '../cluster/status.js';
 import { backupWarning } from '../cluster/survivor.js';
+import { sizeOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
+import { type Progress, withProgress } from '../common/progress.js';
 import { clientFailure } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
 import { chooseSource, isNoLeader, type Proof, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
@@ -35,11 +38,13 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
     throw new CliFailure(EXIT.unavailable, `${address}: ${problem}: try again, or name a member as the endpoint`);
   };
   try {
-    const pieces = client.maintenance.snapshot({ deadlineMs: timeoutMs });
     const isOutput = isStandardOutput(file);
-    const summary = isOutput
-      ? await passOn(pieces, 'standard output', (piece) => outputOf(io)(piece), check)
-      : await saveStream(pieces, file, { overwrite, check });
+    const summary = await withProgress(io, { label: 'saving', unit: 'bytes' }, (progress) => {
+      const pieces = counted(client.maintenance.snapshotPieces({ deadlineMs: timeoutMs }), progress);
+      return isOutput
+        ? passOn(pieces, 'standard output', (piece) => outputOf(io)(piece), check)
+        : saveStream(pieces, file, { overwrite, check });
+    });
     const text = json ? `${JSON.stringify({ path: file, ...summary })}\n` : `saved ${file}\n${summaryTable(summary)}`;
     // Print the summary to standard error if standard output carries the backup.
     if (isOutput) io.err(text);
@@ -53,6 +58,16 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   } finally {
     await client.close();
   }
+}
+
+async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress): AsyncGenerator<Buffer> {
+  let done = 0;
+  for await (const { bytes, remainingBytes } of pieces) {
+    done += bytes.length;
+    progress.set(done, done + remainingBytes);
+    yield bytes;
+  }
+  progress.begin({ label: 'checking the backup' });
 }
 
 /** A proxy at the endpoint may send the proof and the backup to different members, even of different clusters. */
@@ -104,8 +119,10 @@ export async function snapshotRestore(io: CliIo, file: string, options: RestoreO
   await refuseForeign(file);
   const plan = planRestore(options, await understood(file, readPosition(file)));
   const { dataDir: dir, skipHashCheck } = options;
-  const source = readFileStream(file);
-  const result = await understood(file, restore({ source, dir, requireDigest: !skipHashCheck, ...plan }));
+  const result = await withProgress(io, { label: 'restoring', unit: 'bytes', total: sizeOfFile(file) }, (progress) => {
+    const source = progress.counting(readFileStream(file));
+    return understood(file, restore({ source, dir, requireDigest: !skipHashCheck, ...plan }));
+  });
   const { clusterId, memberId, revision, keys } = result;
   const text = `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
   io.out(options.json ? `${JSON.stringify({ dataDir: dir, name: plan.name, ...result })}\n` : text);

@@ -16,6 +16,16 @@ export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
   }
 }
 
+/** Returns undefined for a pipe or a device, and for a file that cannot be read, which the reader then reports. */
+export function sizeOfFile(file: string): number | undefined {
+  try {
+    const stats = statSync(file, { bigint: true });
+    return stats.isFile() ? Number(stats.size) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Resolves with the file's lines, each ended by a line feed. The caller adds the file's name to an error. */
 export async function textOfFile(file: string): Promise<string> {
   let text = '';

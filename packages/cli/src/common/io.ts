@@ -7,6 +7,8 @@ export interface CliIo {
   err(text: string): void;
   /** Writes raw bytes to standard output. Resolves once the bytes are written, and rejects if the write fails. */
   readonly outBytes?: (bytes: Uint8Array) => Promise<void>;
+  /** Shows one line of progress in place of the last; '' erases it. Undefined unless standard error is a terminal. See progress.ts. */
+  readonly status?: (text: string) => void;
   /** Standard input, or undefined if it is not redirected. */
   input?(): AsyncIterable<Uint8Array> | undefined;
 }

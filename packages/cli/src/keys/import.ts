@@ -1,8 +1,9 @@
 /** `quorate import`: writes the keys of a file or of standard input. */
 import { printable } from '@quorate/server/common/printable';
 import { decodeLines, TextFileError } from '@quorate/server/config/text-file';
-import { streamOfFile } from '../common/input.js';
+import { sizeOfFile, streamOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
 import { Batches } from './batches.js';
@@ -16,11 +17,17 @@ export async function importKeys(io: CliIo, file: string | undefined, options: C
     const batches = new Batches(store);
     const omissions: Omissions = { leased: 0, flagged: 0 };
     let isBegun = false;
+    const step = { label: 'importing', unit: 'bytes', total: isPiped ? undefined : sizeOfFile(file) };
     try {
-      for await (const entry of entriesOf(decodeLines(input), omissions)) {
-        isBegun = true;
-        await batches.add(entry);
-      }
+      await withProgress(io, step, async (progress) => {
+        let keys = 0;
+        for await (const entry of entriesOf(decodeLines(progress.counting(input)), omissions)) {
+          isBegun = true;
+          await batches.add(entry);
+          keys += 1;
+          if (progress.isShown) progress.rename(`importing key ${keys}`);
+        }
+      });
     } catch (cause) {
       if (!(cause instanceof TextFileError)) throw cause;
       const outcome = isBegun ? 'keys before it may have been imported' : 'nothing was imported';

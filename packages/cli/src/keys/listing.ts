@@ -3,6 +3,7 @@ import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
 import type { Entry } from './batches.js';
@@ -59,9 +60,14 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 export async function exportKeys(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
   await withStore(io, options, async (store) => {
     const found = store.kv.scan({ prefix: bytesOfArgument(prefix) });
-    const count = await printLines(io, withExpiry(store, found), ({ key, value, ttlMs, lease }) =>
-      JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString() }),
-    );
+    const count = await withProgress(io, { label: 'exporting', unit: 'keys' }, async (progress) => {
+      if (progress.isShown)
+        progress.set(0, (await store.kv.range({ prefix: bytesOfArgument(prefix), countOnly: true })).count);
+      return await printLines(io, withExpiry(store, found), ({ key, value, ttlMs, lease }) => {
+        progress.add(1);
+        return JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString() });
+      });
+    });
     io.err(`exported ${count} keys\n`);
   });
 }

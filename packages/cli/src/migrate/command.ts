@@ -9,6 +9,7 @@ import { Client } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import type { ClientResponse } from '@quorate/server/http-api/client';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { type Progress as Display, type Step, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { clientFailure, settingsOf } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
@@ -35,6 +36,11 @@ export interface MigrateOptions {
 }
 
 const REPORT_MS = 1_000;
+const STEPS: Readonly<Record<Progress['phase'], Step>> = {
+  copy: { label: 'copying', unit: 'keys' },
+  follow: { label: 'following', unit: 'changes' },
+  verify: { label: 'comparing source and target' },
+};
 /** A target has no HTTP API if it responds this many times over gRPC, and never over HTTP. Fewer could be a restart between the two. */
 const SILENCES_MAX = 3;
 /** Statuses of a target that can raise its revision, but does not. */
@@ -56,7 +62,6 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
   try {
     const users = usersFile === undefined ? {} : userSteps(io, source, target, usersFile);
-    const onProgress = reporter(io);
     const onReplace = ({ deleted, targetKeys }: Replacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
     const raise = raiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
@@ -69,8 +74,11 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
       io.err(`${problem}: ${RESTART}\n`);
       return false;
     };
-    const callbacks = { ...users, onProgress, onReplace, raiseRevision };
-    const result = await Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
+    const result = await withProgress(io, { label: 'listing the keys' }, (display) => {
+      const onProgress = display.isShown ? displayOn(display) : reporter(io);
+      const callbacks = { ...users, onProgress, onReplace, raiseRevision };
+      return Migration.run({ source, target, cutOver: cutOver.signal, ...callbacks, ...settings });
+    });
     const { keys, leases, sourceRevision, targetRevision, hash, writtenSince } = result;
     const text = `migrated: ${keys} keys, ${leases} leases, equal on both sides (SHA-256 ${hash}); source revision ${sourceRevision}, target revision ${targetRevision}\n`;
     io.out(json ? `${JSON.stringify(result)}\n` : text);
@@ -175,6 +183,24 @@ function raiser(target: Client, reach: Reach): (above: number) => Promise<string
   };
 }
 
+function displayOn(display: Display): (progress: Progress) => void {
+  let shown: Progress['phase'] | undefined;
+  let changesBefore = 0;
+  let changesSoFar = 0;
+  return ({ phase, revision, sourceRevision, changes, keysLeft }) => {
+    if (phase !== shown) {
+      display.begin(STEPS[phase]);
+      shown = phase;
+      changesBefore = changesSoFar;
+    }
+    changesSoFar = changes;
+    const done = changes - changesBefore;
+    if (phase === 'follow') display.rename(`following, lag ${Math.max(0, sourceRevision - revision)} revisions`);
+    display.set(done, phase === 'copy' ? done + keysLeft : undefined);
+  };
+}
+
+/** Without a terminal, progress is a line each REPORT_MS, for a log. */
 function reporter(io: CliIo): (progress: Progress) => void {
   let saidMs = -Infinity;
   return ({ phase, revision, sourceRevision, changes, keysLeft, leases }) => {

@@ -4,6 +4,7 @@ import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
 import { programArguments } from '../common/argument-bytes.js';
 import { type CliIo, EXIT } from '../common/io.js';
+import { withStatusLine } from '../common/status-line.js';
 import { loadMemberModules } from './open-member.js';
 import type { ServeModules } from './serve.js';
 
@@ -17,7 +18,7 @@ export async function runProgram(
   // Ignore stream errors here. Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
   process.stdout.on('error', () => {});
   process.stderr.on('error', () => {});
-  const io: CliIo = {
+  const plain: CliIo = {
     env: process.env,
     out: (text) => void process.stdout.write(text),
     outBytes: promisify((bytes: Uint8Array, done: (error?: Error | null) => void) => {
@@ -26,6 +27,8 @@ export async function runProgram(
     err: (text) => void process.stderr.write(text),
     input: () => (isatty(0) ? undefined : process.stdin),
   };
+  const isTerminal = isatty(2) && process.env['TERM'] !== 'dumb';
+  const io = isTerminal ? withStatusLine(plain, () => process.stderr.columns) : plain;
   const exitCode = await command(programArguments(), io, loadMemberModules);
   // Exit after all output is written, even if a stopped server left handles open.
   process.stdout.write('', () => {

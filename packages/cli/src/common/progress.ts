@@ -1,0 +1,130 @@
+/** The progress of a long command: amount, rate and time left. It is shown only on a terminal, so scripts and logs see nothing of it. */
+import type { CliIo } from './io.js';
+
+export interface Step {
+  /** The activity, such as `saving`. */
+  readonly label: string;
+  /** `bytes`, or a plural such as `keys`. A step without a unit shows only its label and its duration. */
+  readonly unit?: string;
+  /** The expected amount, if it is known. An estimate will do. */
+  readonly total?: number | undefined;
+}
+
+/** A command that is done sooner shows no progress. */
+const DELAY_MS = 500;
+const DRAW_MS = 200;
+/** The rate is the average of this last period, so that a stall shows. */
+const RATE_MS = 5_000;
+const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
+
+/** Runs `work` with a progress line, and erases the line when `work` ends or fails. Other output may be printed meanwhile. */
+export async function withProgress<T>(io: CliIo, step: Step, work: (progress: Progress) => Promise<T>): Promise<T> {
+  const progress = new Progress(io, step);
+  const timer = progress.isShown ? setInterval(() => progress.add(0), DRAW_MS).unref() : undefined;
+  try {
+    return await work(progress);
+  } finally {
+    clearInterval(timer);
+    progress.end();
+  }
+}
+
+interface Sample {
+  readonly atMs: number;
+  readonly done: number;
+}
+
+export class Progress {
+  #show: CliIo['status'];
+  readonly #nowMs: () => number;
+  #step: Step;
+  #done = 0;
+  #begunAtMs: number;
+  #drawAtMs: number;
+  /** Amounts of the last RATE_MS, oldest first. */
+  #samples: Sample[];
+
+  constructor(io: CliIo, step: Step, nowMs: () => number = () => performance.now()) {
+    this.#show = io.status;
+    this.#nowMs = nowMs;
+    this.#step = step;
+    this.#begunAtMs = nowMs();
+    this.#drawAtMs = this.#begunAtMs + DELAY_MS;
+    this.#samples = [{ atMs: this.#begunAtMs, done: 0 }];
+  }
+
+  /** False without a terminal. A command can then skip the work of finding the total. */
+  get isShown(): boolean {
+    return this.#show !== undefined;
+  }
+
+  /** Begins the command's next step, at the amount 0. */
+  begin(step: Step): void {
+    this.#step = step;
+    this.#done = 0;
+    this.#begunAtMs = this.#nowMs();
+    this.#samples = [{ atMs: this.#begunAtMs, done: 0 }];
+  }
+
+  /** Changes the label of the current step. */
+  rename(label: string): void {
+    this.#step = { ...this.#step, label };
+  }
+
+  add(amount: number): void {
+    this.set(this.#done + amount);
+  }
+
+  /** Sets the amount that is done, and the total if one is given. It also draws, because busy work can keep timers from running. */
+  set(done: number, total?: number): void {
+    this.#done = done;
+    if (total !== undefined) this.#step = { ...this.#step, total };
+    if (this.#show === undefined) return;
+    const nowMs = this.#nowMs();
+    if (nowMs < this.#drawAtMs) return;
+    this.#drawAtMs = nowMs + DRAW_MS / 2;
+    this.#samples.push({ atMs: nowMs, done });
+    while ((this.#samples[1]?.atMs ?? nowMs) <= nowMs - RATE_MS) this.#samples.shift();
+    this.#show(this.#line(nowMs));
+  }
+
+  /** Passes `pieces` on, and adds the length of each. */
+  async *counting<Piece extends Uint8Array>(pieces: AsyncIterable<Piece>): AsyncGenerator<Piece> {
+    for await (const piece of pieces) {
+      this.add(piece.length);
+      yield piece;
+    }
+  }
+
+  end(): void {
+    this.#show?.('');
+    this.#show = undefined;
+  }
+
+  #line(nowMs: number): string {
+    const { label, unit, total } = this.#step;
+    if (unit === undefined) return `${label}: ${roughDuration(nowMs - this.#begunAtMs)}`;
+    const done = this.#done;
+    const [first = { atMs: nowMs, done }] = this.#samples;
+    const perMs = nowMs > first.atMs ? Math.max(0, done - first.done) / (nowMs - first.atMs) : 0;
+    const rate = `${amountOf(1_000 * perMs, unit)}/s`;
+    // An estimate that the work has passed says nothing about the rest.
+    if (total === undefined || total === 0 || total < done) return `${label}: ${amountOf(done, unit)}, ${rate}`;
+    const share = `${Math.floor((100 * done) / total)}% of ${amountOf(total, unit)}`;
+    const left = perMs > 0 && done < total ? `, ${roughDuration((total - done) / perMs)} left` : '';
+    return `${label}: ${amountOf(done, unit)}, ${share}, ${rate}${left}`;
+  }
+}
+
+function amountOf(amount: number, unit: string): string {
+  if (unit !== 'bytes') return `${Math.round(amount)} ${unit}`;
+  const power = Math.min(BYTE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, amount)) / 10));
+  return `${(amount / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${BYTE_UNITS[power]}`;
+}
+
+function roughDuration(durationMs: number): string {
+  const seconds = Math.ceil(durationMs / 1_000);
+  if (seconds < 60) return `${seconds}s`;
+  const minutes = Math.floor(seconds / 60);
+  return minutes < 60 ? `${minutes}m ${seconds % 60}s` : `${Math.floor(minutes / 60)}h ${minutes % 60}m`;
+}

@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { CliIo } from '../src/common/io.js';
+import { Progress, type Step, withProgress } from '../src/common/progress.js';
+import { withStatusLine } from '../src/common/status-line.js';
+
+const MIB = 1024 * 1024;
+const SILENT: CliIo = { env: {}, out: () => {}, err: () => {} };
+
+/** `after` lets time pass, adds an amount, and returns the line on display. */
+function displayOf(step: Step): { progress: Progress; after: (ms: number, amount: number) => string } {
+  let nowMs = 0;
+  let line = '';
+  const status = (text: string): void => {
+    line = text;
+  };
+  const progress = new Progress({ ...SILENT, status }, step, () => nowMs);
+  const after = (ms: number, amount: number): string => {
+    nowMs += ms;
+    progress.add(amount);
+    return line;
+  };
+  return { progress, after };
+}
+
+test('progress shows the amount, the recent rate and the time left, but nothing of a short command', () => {
+  const { after } = displayOf({ label: 'saving', unit: 'bytes', total: 1024 * MIB });
+  assert.equal(after(100, MIB), '');
+  assert.equal(after(900, 9 * MIB), 'saving: 10.0 MiB, 0% of 1.0 GiB, 10.0 MiB/s, 1m 42s left');
+  assert.equal(after(6_000, 0), 'saving: 10.0 MiB, 0% of 1.0 GiB, 0 B/s');
+  assert.equal(after(5_000, 502 * MIB), 'saving: 512.0 MiB, 50% of 1.0 GiB, 100.4 MiB/s, 6s left');
+  assert.equal(after(5_000, 1024 * MIB), 'saving: 1.5 GiB, 204.8 MiB/s');
+});
+
+test('each step counts from zero, and an ended display stays erased', () => {
+  const { progress, after } = displayOf({ label: 'exporting', unit: 'keys' });
+  assert.equal(after(2_000, 500), 'exporting: 500 keys, 250 keys/s');
+  progress.begin({ label: 'comparing' });
+  assert.equal(after(3_000, 0), 'comparing: 3s');
+  progress.end();
+  assert.equal(after(3_000, 1), '');
+});
+
+test('the status line fits the terminal, and gives way to output and to a failure', async () => {
+  let screen = '';
+  const write = (text: string): void => {
+    screen += text;
+  };
+  const io = withStatusLine({ env: {}, out: write, err: write }, () => 6);
+  const failing = withProgress(io, { label: 'any' }, () => {
+    io.status?.('0123456789');
+    io.out('one\n');
+    io.err('two\n');
+    io.status?.('again');
+    return Promise.reject(new Error('broken'));
+  });
+  await assert.rejects(failing, /broken/);
+  assert.equal(screen.replaceAll('\u001B[K', '~'), '\r01234~\r~one\ntwo\n\ragain~\r~');
+});
