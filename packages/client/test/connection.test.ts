@@ -107,6 +107,23 @@ describe('a repeated call', () => {
     await Promise.all([client.close(), silent.stop(), wrong.stop()]);
   });
 
+  test('a call whose deadline passes while it connects again fails with the error of its last attempt', async (t) => {
+    const clock = new TestClock(t);
+    const down = await fakeServer((stream) => refuse(stream, 14, 'etcdserver: no leader'));
+    const mute = createServer((socket) => {
+      t.after(() => socket.destroy());
+      clock.pass(10);
+    });
+    await new Promise<void>((resolve) => {
+      mute.listen(0, '127.0.0.1', resolve);
+    });
+    const client = new Client({ endpoints: [down.endpoint, `127.0.0.1:${(mute.address() as AddressInfo).port}`] });
+    const late = await failure(client.kv.get('a', { deadlineMs: 10 }));
+    await Promise.all([client.close(), down.stop()]);
+    mute.close();
+    assert.deepEqual([late.grpcName, late.etcdName], ['UNAVAILABLE', 'NoLeader']);
+  });
+
   test('the client does not wait for a server that accepts connections and never answers: it asks the next one', async () => {
     const sockets: Socket[] = [];
     const mute = createServer((socket) => sockets.push(socket));

@@ -159,6 +159,8 @@ export class Calls {
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
     if ((mayWorkElsewhere || timedOut) && connection !== undefined) this.#endpoints.avoid(connection);
+    // A deadline that passes before the next attempt is sent says less than the attempt before, as it does during a pause.
+    if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
     const mayRepeat = isRenewed || (mayWorkElsewhere && (isRepeatable || isUnbegun(failure, clientFailure)));
     if (!mayRepeat) throw clientFailure;
     call.backoff ??= this.backoff();

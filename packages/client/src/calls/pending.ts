@@ -24,6 +24,8 @@ export class PendingCall implements CallLimits {
   /** State of the retries, from the first failure on. */
   backoff: Backoff | undefined;
   tokenRenewals = 0;
+  /** The error of the last attempt that was followed by another. */
+  lastError: Error | undefined;
   readonly #timeoutMs: number;
   #work: Interruptible | undefined;
 
@@ -63,6 +65,7 @@ export class PendingCall implements CallLimits {
 
   /** Resolves after the delay. Rejects with `lastError` as soon as the call is interrupted. */
   pause(pauseMs: number, lastError: Error): Promise<void> {
+    this.lastError = lastError;
     return new Promise((resolve, reject) => {
       const timer = pauseMs > 0 ? setTimeout(resolve, pauseMs) : undefined;
       this.interruptWith({
