@@ -9,8 +9,17 @@
 import { unreachable } from '../bytes/bytes.js';
 import { KeyRanges } from '../keyspace/key-ranges.js';
 import { slotRange } from '../keyspace/slots.js';
-import { type AuthErrorCode, type Author, type AuthState, ROOT, SYSTEM, type User } from '../model/auth-types.js';
+import {
+  type AuthErrorCode,
+  type Author,
+  type AuthState,
+  type Permission,
+  ROOT,
+  SYSTEM,
+  type User,
+} from '../model/auth-types.js';
 import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
+import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
 import { hasOnlyMarkers, mayHaveMarkers, mirrorsAt, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -18,6 +27,7 @@ export type OtherDemand =
   /** Requires an authenticated user, but no particular permission. */
   | { readonly kind: 'user' }
   | { readonly kind: 'root' }
+  | { readonly kind: ClusterPermission }
   | ({ readonly kind: 'watch' } & KeyRange)
   /** A request to list the keys attached to a lease. */
   | { readonly kind: 'lease-keys'; readonly lease: LeaseId }
@@ -69,6 +79,10 @@ export class Judge {
     if (!state.isEnabled || author === SYSTEM || demand.kind === 'lease-expire') return undefined;
     if (author === undefined || author.user === '') return 'user-empty';
     const user = state.users.get(author.user);
+    if (demand.kind === 'backup' || demand.kind === 'monitor') {
+      const isGranted = user && this.#permissionsOf(user).some((one) => clusterPermissionOf(one) === demand.kind);
+      return isGranted ? undefined : refusalOfRoot(user);
+    }
     if (FOR_ROOT.has(demand.kind)) {
       const isOwn =
         (demand.kind === 'show-user' && author.user === demand.user) ||
@@ -118,6 +132,8 @@ export class Judge {
       case 'alarm':
       case 'auth':
       case 'root':
+      case 'backup':
+      case 'monitor':
       case 'show-user':
       case 'show-role':
       case 'lease-expire':
@@ -215,10 +231,14 @@ export class Judge {
     return true;
   }
 
+  #permissionsOf({ roles }: User): readonly Permission[] {
+    return roles.flatMap((role) => this.#state.roles.get(role)?.permissions ?? []);
+  }
+
   #rangesOf(user: User): Ranges {
     const known = this.#ranges.get(user.name);
     if (known !== undefined) return known;
-    const permissions = user.roles.flatMap((role) => this.#state.roles.get(role)?.permissions ?? []);
+    const permissions = this.#permissionsOf(user).filter((permission) => clusterPermissionOf(permission) === undefined);
     const ranges = {
       read: new KeyRanges(permissions.filter(({ type }) => type !== 'write')),
       write: new KeyRanges(permissions.filter(({ type }) => type !== 'read')),

@@ -4,6 +4,14 @@
  */
 import { type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
+import {
+  areSlowRequests,
+  isLoad,
+  isLoadRequest,
+  type Load,
+  type LoadRequest,
+  type SlowRequest,
+} from './traffic-report.js';
 
 export interface ReportRequest {
   /** The `run` of the latest report that the asker has. */
@@ -11,6 +19,8 @@ export interface ReportRequest {
   /** Number of the latest event that the asker has of that run. */
   readonly eventNumber: number;
   readonly withWatchers: boolean;
+  readonly withSlowRequests?: boolean | undefined;
+  readonly load?: LoadRequest | undefined;
 }
 
 export interface JournalEvent {
@@ -48,6 +58,17 @@ export interface ServerReport {
   readonly release: string;
   /** The reason why the member gives way to a second cluster, if it does. */
   readonly givesWay?: string | undefined;
+  /** The latest slow requests, the oldest first, if they were asked for. */
+  readonly slowRequests?: readonly SlowRequest[] | undefined;
+  /** The result of the measurement that the request has ended. */
+  readonly load?: Load | undefined;
+}
+
+/** An operation on the data directory that has taken longer than `diskTimeoutMs`, and has not ended. */
+export interface DiskHang {
+  /** Such as `write` or `sync`. */
+  readonly operation: string;
+  readonly milliseconds: number;
 }
 
 export type ReportedStatus = Omit<MemberStatus, 'members' | 'reachedAt'>;
@@ -64,6 +85,7 @@ export interface MemberReport {
   readonly readSeconds: HistogramSnapshot;
   readonly writeSeconds: HistogramSnapshot;
   readonly syncSeconds: HistogramSnapshot;
+  readonly diskHang?: DiskHang | undefined;
   readonly isReceivingSnapshot: boolean;
   /** The latest round-trip time to each other member, by member id. */
   readonly roundTripMs: Readonly<Record<number, number>>;
@@ -123,6 +145,7 @@ const REPORT: Shape<MemberReport> = {
   readSeconds: HISTOGRAM,
   writeSeconds: HISTOGRAM,
   syncSeconds: HISTOGRAM,
+  diskHang: [(value) => hasShape<DiskHang>(value, { operation: isText, milliseconds: isNumber })],
   isReceivingSnapshot: isFlag,
   roundTripMs: areNumbers,
   watchers: isInteger,
@@ -140,7 +163,15 @@ const REPORT: Shape<MemberReport> = {
   ],
   leaderships: listOf<Leadership>({ term: isInteger, leaderId: isNumber, fromAgoMs: isNumber, toAgoMs: [isNumber] }),
   events: listOf<JournalEvent>({ number: isInteger, agoMs: isNumber, name: isText, data: isObject }),
-  server: [(value) => hasShape<ServerReport>(value, { release: isText, givesWay: [isText] })],
+  server: [
+    (value) =>
+      hasShape<ServerReport>(value, {
+        release: isText,
+        givesWay: [isText],
+        slowRequests: [areSlowRequests],
+        load: [isLoad],
+      }),
+  ],
 };
 
 /** Returns undefined if the JSON is malformed. */
@@ -150,5 +181,11 @@ export function decodeReport(json: Uint8Array): MemberReport | undefined {
 
 /** Returns undefined if the JSON is malformed. */
 export function decodeReportRequest(json: Uint8Array): ReportRequest | undefined {
-  return shaped<ReportRequest>(json, { run: isNumber, eventNumber: isInteger, withWatchers: isFlag });
+  return shaped<ReportRequest>(json, {
+    run: isNumber,
+    eventNumber: isInteger,
+    withWatchers: isFlag,
+    withSlowRequests: [isFlag],
+    load: [isLoadRequest],
+  });
 }

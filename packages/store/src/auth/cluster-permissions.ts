@@ -1,0 +1,24 @@
+/**
+ * Permissions that concern the cluster instead of keys. They require cluster version 6.
+ *
+ * A role holds one as a permission on the empty range [quorate:NAME, quorate:NAME). Earlier versions refuse every empty range, so no
+ * existing role gains anything by an upgrade. etcd's API and the stored formats carry such a permission like any other.
+ */
+import type { Permission } from '../model/auth-types.js';
+
+export const CLUSTER_PERMISSIONS = ['backup', 'monitor'] as const;
+
+export type ClusterPermission = (typeof CLUSTER_PERMISSIONS)[number];
+
+/** Returns the key at which the permission's range begins and ends. */
+export function clusterPermissionKey(name: ClusterPermission): string {
+  return `quorate:${name}`;
+}
+
+/** Returns undefined for a range of keys. */
+export function clusterPermissionOf({
+  key,
+  rangeEnd,
+}: Pick<Permission, 'key' | 'rangeEnd'>): ClusterPermission | undefined {
+  return key === rangeEnd ? CLUSTER_PERMISSIONS.find((name) => clusterPermissionKey(name) === key) : undefined;
+}
