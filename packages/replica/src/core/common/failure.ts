@@ -43,6 +43,8 @@ export type FailureCode =
   | 'invalid-argument'
   /** The data directory cannot be used: it is locked, belongs to another member or cluster, is corrupt, or has an unknown format. */
   | 'data-folder'
+  /** A majority of the cluster has found that this member's state differs from theirs. */
+  | 'corrupt'
   | 'removed';
 
 export interface Failure {
@@ -69,6 +71,11 @@ export const outcomeUnknown: Failure = failure(
   'unknown',
   'the leader was lost before it answered: the outcome is unknown',
 );
+
+/** The reason with which a member halts when a majority has another state. `detail` says how that was found, for the log. */
+export function differs(detail: string): Failure {
+  return failure('corrupt', 'rejected', `this member's state differs from that of the majority: ${detail}`);
+}
 
 export function answerTooLarge(bytes: number, bytesMax: number): Failure {
   const limit = `members send each other at most ${bytesMax}: ask the leader, or for less`;
