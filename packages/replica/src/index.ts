@@ -119,6 +119,7 @@ export {
   type WorkMetrics,
   type WriteOptions,
 } from './member/interface/api.js';
+export type { BackupOptions, BackupS3Options, BackupStatus } from './member/interface/backup.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';
 export type { Trace } from './seams/index.js';

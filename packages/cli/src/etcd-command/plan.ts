@@ -19,6 +19,7 @@ import { type ListedMember, parseInitialCluster, type Url } from '@quorate/serve
 import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '@quorate/server/etcd/common/settings';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
 import type { FlagValues } from './arguments.js';
+import { readBackup } from './backup-variables.js';
 import { etcdFlags } from './flags.js';
 import { Reader, type UrlDoubt } from './reader.js';
 import { haveSamePorts } from './same-addresses.js';
@@ -88,7 +89,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const authToken = readTokens(reader);
   const awaitDisk = readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk;
   const userLeasesMax = readVariable(reader, env, settings.userLeasesMax);
-  const page = readPage(reader, env);
+  const variables = { ...readPage(reader, env), ...readBackup(reader, env) };
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -100,7 +101,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const config: Config = {
     ...keyApiDefaults(),
     ...times,
-    ...page,
+    ...variables,
     serverAddress: client,
     advertiseAddress: advertisedClient(urls),
     raftStoreDir: dir,

@@ -32,7 +32,10 @@ const COMPARED = [
 ] as const;
 
 /** The host's description of itself, which it sends to each process that attaches. Processes of other releases read it too. */
-export type Greeting = { readonly pid: number } & Pick<MemberSettings, 'name' | (typeof COMPARED)[number]>;
+export type Greeting = {
+  readonly pid: number;
+  readonly backupUrl?: string | undefined;
+} & Pick<MemberSettings, 'name' | (typeof COMPARED)[number]>;
 
 /** Returns a checked copy of the options. The copy's `dir` is absolute, because the working directory may change before a takeover. */
 export function sharedOptions(given: ClusterOptions): OpenOptions {
@@ -47,7 +50,7 @@ export function sharedOptions(given: ClusterOptions): OpenOptions {
 export function greetingOf(options: OpenOptions): Greeting {
   const settings = memberSettings(options);
   const compared = Object.fromEntries(COMPARED.map((option) => [option, settings[option]]));
-  return { ...compared, pid: process.pid, name: settings.name } as Greeting;
+  return { ...compared, pid: process.pid, name: settings.name, backupUrl: settings.backup?.url } as Greeting;
 }
 
 /**
@@ -60,9 +63,9 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
     throw unusable(new Error(`it belongs to member ${owner}, and cannot be opened as ${given}`));
   }
-  const differences = COMPARED.filter((option) => own[option] !== host[option]).map(
-    (option) => `${option} is ${host[option]} there and ${own[option]} here`,
-  );
+  const differences = [...COMPARED, 'backupUrl' as const]
+    .filter((option) => own[option] !== host[option])
+    .map((option) => `${option} is ${host[option] ?? 'not set'} there and ${own[option] ?? 'not set'} here`);
   if (differences.length === 0) return;
   const text = `the options of the host (pid ${host.pid}) apply to ${options.dir}: ${differences.join('; ')}`;
   process.emitWarning(text, { code: 'QUORATE_OPTIONS_DIFFER' });

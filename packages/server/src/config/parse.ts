@@ -5,6 +5,7 @@
 
 import { nearest } from '@quorate/api/common/nearest';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
+import { checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
 import { isHashWord, readingsOfVariable, withoutFileMarks } from './readings.js';
@@ -363,6 +364,7 @@ function checkRelations(config: Partial<Config>, errors: string[], warnings: str
   }
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
+  checkBackupRelations(config, errors, warnings);
   if (config.debug === true) return;
   checkFounding(config, errors);
   if (config.raftAddress !== undefined && config.raftAddress === config.serverAddress) {

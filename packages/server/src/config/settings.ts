@@ -4,6 +4,7 @@
  */
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
+import { type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 import { type TlsConfig, tlsSettings } from './tls-settings.js';
@@ -31,7 +32,7 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */
-export interface Config extends TlsConfig, AuthConfig, UiConfig {
+export interface Config extends TlsConfig, AuthConfig, BackupConfig, UiConfig {
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -256,6 +257,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   ...tlsSettings,
   ...authSettings,
+  ...backupSettings,
   ...uiSettings,
   logLevel: setting(
     'QUORATE_LOG_LEVEL',
@@ -278,7 +280,8 @@ export const settingKeys: readonly SettingKey[] = Object.keys(settings) as Setti
 /** Maps the settings to the member's OpenOptions. */
 export function memberOptions(config: Config): Partial<OpenOptions> {
   const given = settingKeys.filter((key) => settings[key].option !== undefined && config[key] !== undefined);
-  return Object.fromEntries(given.map((key) => [settings[key].option, config[key]]));
+  const backup = backupOptions(config);
+  return { ...Object.fromEntries(given.map((key) => [settings[key].option, config[key]])), ...(backup && { backup }) };
 }
 
 /** Converts a variable name to a flag name. Example: `SERVER_ADDRESS` becomes `server-address`. */

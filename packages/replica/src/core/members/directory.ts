@@ -19,6 +19,7 @@ import {
   shaped,
 } from '../common/json-shape.js';
 import { urlsOf } from './peer-urls.js';
+import { type Branch, isTimeline, type Timeline } from './timeline.js';
 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
@@ -76,6 +77,8 @@ export interface Publication {
   readonly instance?: string;
   /** Set only in a leader's first entry (directory-marks.ts). That entry has the id 0, so releases before 0.5.0 ignore it. */
   readonly firstVoters?: readonly FirstVoter[];
+  /** Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6. */
+  readonly timeline?: Timeline;
 }
 
 const FIRST_VOTER: Shape<FirstVoter> = { id: isInteger, mark: [(value) => value === (value as number) >>> 0] };
@@ -89,6 +92,7 @@ export const PUBLICATION: Shape<Publication> = {
   clientUrls: [areTexts],
   instance: [isText],
   firstVoters: [(value) => Array.isArray(value) && value.every((voter) => hasShape(voter, FIRST_VOTER))],
+  timeline: [isTimeline],
 };
 
 const RECORDED: Shape<RecordedMember> = {
@@ -113,6 +117,9 @@ interface DirectoryRecord {
   readonly barred?: readonly MemberId[];
   /** Omitted when empty. */
   readonly firstVoters?: readonly FirstVoter[];
+  readonly timeline?: Timeline | undefined;
+  /** Present only while there is no timeline. */
+  readonly branch?: Branch | undefined;
 }
 
 /** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below BARRING_VERSION. */
@@ -162,6 +169,8 @@ export class Directory {
   readonly #barred = new Set<MemberId>();
   #isSevered = false;
   #firstVoters: readonly FirstVoter[] = [];
+  #timeline: Timeline | undefined;
+  #branch: Branch | undefined;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
   #listed: readonly DirectoryMember[] | undefined;
@@ -208,12 +217,26 @@ export class Directory {
     return this.#firstVoters;
   }
 
-  /** Applies a configuration change that has just taken effect. `config` is the resulting configuration. */
-  applyConfigChange(change: ConfigChange, config: ConfigState): void {
+  /** The history that backups are written to. Undefined until a leader with backup settings has drawn it. */
+  get timeline(): Timeline | undefined {
+    return this.#timeline;
+  }
+
+  /** Returns the parent of a history that continues this one after the entry at `index`. */
+  branchAt(index: number): Branch | undefined {
+    return this.#timeline === undefined ? this.#branch : { id: this.#timeline.id, index };
+  }
+
+  /** Applies the configuration change at `index`, which has just taken effect. `config` is the resulting configuration. */
+  applyConfigChange(change: ConfigChange, config: ConfigState, index = 1): void {
     this.#changed();
     const added = change.context.length === 0 ? undefined : decodeMembers(change.context);
     const removal = shaped<Removal>(change.context, { barred: isFlag, severed: isFlag });
-    if (added?.length === 0 || removal?.severed === true) this.#isSevered = true;
+    if (added?.length === 0 || removal?.severed === true) {
+      this.#isSevered = true;
+      this.#branch = this.branchAt(index - 1);
+      this.#timeline = undefined;
+    }
     const present = new Set(configMembers(config));
     for (const member of added ?? []) {
       if (present.has(member.id)) this.#members.set(member.id, member);
@@ -241,6 +264,10 @@ export class Directory {
    * directory.
    */
   applyPublication(publication: Publication): void {
+    if (publication.timeline !== undefined) {
+      this.#begin(publication.timeline);
+      return;
+    }
     if (publication.firstVoters !== undefined) {
       if (this.#firstVoters.length === 0) this.#firstVoters = publication.firstVoters;
       this.#changed();
@@ -263,6 +290,14 @@ export class Directory {
     );
   }
 
+  /** Two leaders may each have proposed a timeline. The second proposal names an outdated parent, and is ignored. */
+  #begin(timeline: Timeline): void {
+    if (timeline.parent?.id !== (this.#timeline ?? this.#branch)?.id) return;
+    this.#timeline = timeline;
+    this.#branch = undefined;
+    this.#changed();
+  }
+
   #changed(): void {
     this.#encoded = undefined;
     this.#listed = undefined;
@@ -283,6 +318,8 @@ export class Directory {
       ...(this.#isSevered ? { severed: true } : {}),
       ...(barred.length > 0 ? { barred } : {}),
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
+      timeline: this.#timeline,
+      branch: this.#branch,
     };
     return new TextEncoder().encode(JSON.stringify(record));
   }
@@ -291,9 +328,9 @@ export class Directory {
     return Directory.#of(JSON.parse(new TextDecoder().decode(bytes)) as DirectoryRecord);
   }
 
-  /** The directory of a new cluster with these members. */
-  static of(members: readonly RecordedMember[]): Directory {
-    return Directory.#of({ members, removed: [] });
+  /** The directory of a new cluster with these members. A restored cluster has the `branch` of its backup. */
+  static of(members: readonly RecordedMember[], branch?: Branch): Directory {
+    return Directory.#of({ members, removed: [], branch });
   }
 
   static #of(record: DirectoryRecord): Directory {
@@ -303,6 +340,8 @@ export class Directory {
     for (const id of record.barred ?? []) directory.#barred.add(id);
     directory.#isSevered = record.severed === true;
     directory.#firstVoters = record.firstVoters ?? [];
+    directory.#timeline = record.timeline;
+    directory.#branch = record.branch;
     return directory;
   }
 }

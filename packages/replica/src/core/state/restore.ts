@@ -27,7 +27,8 @@ export function restoredState(
   raiseRevisionBy: number,
 ): StateMachine {
   if (raiseRevisionBy > 0) saved.store.raiseRevision(raiseRevisionBy);
-  return new StateMachine(platform, saved.store, Directory.of(members), restoredPosition(members));
+  const directory = Directory.of(members, saved.directory.branchAt(saved.appliedIndex));
+  return new StateMachine(platform, saved.store, directory, restoredPosition(members));
 }
 
 /** The position of the restored state in the new log. */

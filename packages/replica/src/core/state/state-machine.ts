@@ -147,7 +147,7 @@ export class StateMachine {
   /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */
   applyConfig(entry: Entry, config: ConfigState): void {
     this.#advance(entry.index, entry.term, config);
-    this.directory.applyConfigChange(decodeConfigChange(entry.data), config);
+    this.directory.applyConfigChange(decodeConfigChange(entry.data), config, entry.index);
   }
 
   /**

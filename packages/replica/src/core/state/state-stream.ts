@@ -45,7 +45,7 @@ export class StateStream {
     if (head.length > end) this.#store.push(head.subarray(end));
   }
 
-  /** Returns the member directory. Call this after the whole stream has been pushed. */
+  /** Returns the member directory. Call this once the store has received data, or after the whole stream has been pushed. */
   finish(): Directory {
     if (this.#directory === undefined) throw new RangeError('snapshot: the stream ends before its directory');
     return this.#directory;

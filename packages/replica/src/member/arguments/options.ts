@@ -11,7 +11,9 @@ import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
 import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
 import { VERSIONS } from '../../wire/versions.js';
 import type { JoinRequest, JoinResult, MemberAddress } from '../interface/api.js';
+import type { BackupOptions } from '../interface/backup.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
+import { backupOptions } from './backup-options.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls } from './kinds.js';
 import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
@@ -137,6 +139,8 @@ export interface OpenOptions extends Partial<Tuning> {
    * changed passwords and enables authentication. It never removes anything.
    */
   readonly auth?: AuthOptions;
+  /** Uploads every write to S3 or a directory, so that any revision of the last days can be restored. */
+  readonly backup?: BackupOptions;
   /** host:port of the HTTP interface, published to other members. */
   readonly clientAddress?: string;
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
@@ -310,6 +314,7 @@ const OPEN: Shape<OpenOptions> = {
   peer: checks.optional(checks.record(PEER)),
   tls: checks.optional(checks.record(TLS)),
   auth: checks.optional(authOptions),
+  backup: checks.optional(backupOptions),
   clientAddress: checks.optional(publishedAddress),
   clientUrls: checks.optional(publishedUrls),
   cluster: checks.optional(staticCluster),

@@ -16,6 +16,7 @@ import type {
   WatchSink,
 } from '@quorate/store';
 import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
+import type { BackupStatus } from './backup.js';
 
 export type Bytes = string | Uint8Array;
 
@@ -250,6 +251,8 @@ export interface MemberStatus {
   readonly reachedAt?: Readonly<Record<number, string>>;
   /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */
   readonly matchIndex: Readonly<Record<number, number>>;
+  /** The state of continuous backup. Absent if this member has no backup settings. */
+  readonly backup?: BackupStatus;
 }
 
 export interface Cluster {

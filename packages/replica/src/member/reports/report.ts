@@ -134,6 +134,7 @@ const STATUS: Shape<ReportedStatus> = {
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
   matchIndex: areNumbers,
+  backup: [isObject],
 };
 
 const REPORT: Shape<MemberReport> = {

@@ -87,8 +87,7 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const plan = planRestore(options);
   const output = new Output();
-  output.add(encodeHead(Directory.of(plan.members).encode()));
-  const copy = new RestoredCopy(plan, () => reader.header, output);
+  const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SavedStateReader = new SavedStateReader(copy);
   const target = new Target(plan, () => reader.header);
   try {
@@ -115,17 +114,19 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;
-  readonly #saved: () => SnapshotHeader | undefined;
+  readonly #saved: () => SavedStateReader;
+  readonly #output: Output;
 
-  constructor(plan: RestorePlan, saved: () => SnapshotHeader | undefined, output: Output) {
+  constructor(plan: RestorePlan, saved: () => SavedStateReader, output: Output) {
     super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
     this.#plan = plan;
     this.#saved = saved;
+    this.#output = output;
   }
 
   override header(...[header, ...rest]: Parameters<StateCopy['header']>): void {
     const { clusterId, bumpRevision } = this.#plan;
-    if (this.#saved()?.ids.clusterId === clusterId) {
+    if (this.#saved().header?.ids.clusterId === clusterId) {
       throw refused(`clusterId is ${clusterId}, the id of the old cluster; the new one needs another`);
     }
     const { revision } = header;
@@ -133,6 +134,7 @@ class RestoredCopy extends StateCopy {
     if (bumpRevision > bumpMax) {
       throw refused(`bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`);
     }
+    this.#output.add(encodeHead(Directory.of(this.#plan.members, this.#saved().branch).encode()));
     super.header(header, ...rest);
   }
 }

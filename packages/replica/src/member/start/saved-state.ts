@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto';
 import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../../adapters/system/platform.js';
+import type { Branch } from '../../core/members/timeline.js';
 import { StateStream } from '../../core/state/state-stream.js';
 import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
@@ -30,6 +31,11 @@ export class SavedStateReader {
   /** The snapshot's header; undefined until it has been read. */
   get header(): SnapshotHeader | undefined {
     return this.#unframer.header;
+  }
+
+  /** The branch of a cluster that is restored from this backup. It is known once the sink has received data. */
+  get branch(): Branch | undefined {
+    return this.#stream.finish().branchAt(this.header?.metadata.index ?? 0);
   }
 
   push(chunk: Uint8Array): void {

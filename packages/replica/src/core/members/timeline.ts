@@ -1,0 +1,31 @@
+/**
+ * A timeline names one history of the log, so that a backup never mixes two of them. It is part of the member directory.
+ *
+ * A restore and a forced new cluster begin another history. Neither can draw a random id, because members restore by themselves and must
+ * end up with equal states. They only record the branch, and the next leader that has backup settings draws the id:
+ *
+ *     timeline A --restore or force--> no timeline, branch (A, index) --a leader's entry--> timeline B with parent (A, index)
+ *
+ * A cluster that has never had a backup has neither, so its state keeps the bytes of version 5.
+ */
+import { type Check, hasShape, isInteger, type Shape } from '../common/json-shape.js';
+
+/** The place where a history has left a timeline. */
+export interface Branch {
+  /** Id of the timeline that was left. */
+  readonly id: string;
+  /** Last index of that timeline's log that the new history contains. */
+  readonly index: number;
+}
+
+export interface Timeline {
+  /** 16 random hexadecimal digits. */
+  readonly id: string;
+  readonly parent?: Branch | undefined;
+}
+
+const isId: Check = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
+const BRANCH: Shape<Branch> = { id: isId, index: isInteger };
+
+export const isTimeline: Check = (value) =>
+  hasShape<Timeline>(value, { id: isId, parent: [(parent) => hasShape(parent, BRANCH)] });

@@ -1,0 +1,54 @@
+/** Checks the option `backup` of open(). The bucket is not contacted, because a bucket that is down must not keep a member from starting. */
+import type { Check, Shape } from '@quorate/api/arguments/index';
+import type { BackupOptions, BackupS3Options } from '../interface/backup.js';
+import { checks, invalidArgument } from './kinds.js';
+
+const DAY_MS = 86_400_000;
+
+type Bounds = Readonly<Record<'min' | 'default' | 'max', number>>;
+
+export const BACKUP_KEEP_MS: Bounds = { min: 60_000, default: 7 * DAY_MS, max: 3_650 * DAY_MS };
+export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600_000 };
+/** The patterns allow no user or password, because the URLs appear in the log and the status. */
+export const BACKUP_URL: RegExp = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
+export const BACKUP_ENDPOINT: RegExp = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
+
+/** Checks a string without showing it in the error, because it may hold a secret. */
+function hidden(allowed: string, pattern: RegExp = /^\S+$/): Check<string> {
+  return (name, value) => {
+    if (typeof value === 'string' && pattern.test(value)) return value;
+    throw invalidArgument(`${name} must be ${allowed}`);
+  };
+}
+
+const word = checks.optional(hidden('a string without spaces'));
+const file = checks.optional(hidden('the path of a file', /^[^\0]+$/));
+
+const S3: Shape<BackupS3Options> = {
+  endpoint: checks.optional(hidden('a URL such as https://s3.example.org', BACKUP_ENDPOINT)),
+  region: word,
+  accessKeyId: word,
+  secretAccessKey: word,
+  sessionToken: word,
+  credentialsFile: file,
+};
+
+const BACKUP: Shape<BackupOptions> = {
+  url: hidden('s3://bucket/prefix or file:///directory', BACKUP_URL),
+  keyFile: file,
+  keepMs: checks.optional(checks.integer(BACKUP_KEEP_MS.min, BACKUP_KEEP_MS.max)),
+  intervalMs: checks.optional(checks.integer(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max)),
+  s3: checks.optional(checks.record(S3)),
+};
+
+const checked = checks.record(BACKUP);
+
+export const backupOptions: Check<BackupOptions> = (name, value) => {
+  const options = checked(name, value);
+  if (options.url.startsWith('s3:') && options.keyFile === undefined) {
+    throw invalidArgument(
+      `${name}.keyFile is needed for S3: the path of a file with keys, or 'none' for no encryption`,
+    );
+  }
+  return options;
+};

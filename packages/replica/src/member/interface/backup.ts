@@ -1,0 +1,63 @@
+/** The public types of continuous backup. */
+
+/** Continuous backup: the leader uploads every committed write to a bucket. Give all members the same options. */
+export interface BackupOptions {
+  /** `s3://bucket/prefix`, or `file:///directory`. Each cluster needs its own prefix. */
+  readonly url: string;
+  /** File with the encryption keys, one a line: the first writes, and all read. S3 requires a file, or `none` for no encryption. */
+  readonly keyFile?: string;
+  /** Milliseconds for which every revision stays restorable. Default 7 days. */
+  readonly keepMs?: number;
+  /** Milliseconds between uploads. Default 1,000. A longer interval costs fewer requests, and risks more writes. */
+  readonly intervalMs?: number;
+  readonly s3?: BackupS3Options;
+}
+
+/** Access to a bucket of Amazon S3 or a compatible service. */
+export interface BackupS3Options {
+  /** URL of a service other than Amazon's, such as `https://s3.example.org`. */
+  readonly endpoint?: string;
+  readonly region?: string;
+  readonly accessKeyId?: string;
+  readonly secretAccessKey?: string;
+  readonly sessionToken?: string;
+  /** File with the credentials, which is read again when it changes. */
+  readonly credentialsFile?: string;
+}
+
+/** The state of the backup as one member knows it. Dates are milliseconds since 1970, and are undefined while unknown. */
+export interface BackupStatus {
+  readonly url: string;
+  /**
+   * - `starting`: the first full backup is under way, or no leader has reported yet.
+   * - `ok`: writes are being uploaded.
+   * - `waiting`: the cluster's version is too low.
+   * - `failing`: the bucket fails, or the leader does not upload to it.
+   * - `refused`: the prefix holds the backup of another cluster.
+   */
+  readonly state: 'starting' | 'ok' | 'waiting' | 'failing' | 'refused';
+  /** The reason for the states `waiting`, `failing` and `refused`. */
+  readonly problem?: string | undefined;
+  /** A finding that does not stop uploads, such as a refused deletion. */
+  readonly warning?: string | undefined;
+  /** Id of the history that the cluster writes to. Each restore begins a new one. */
+  readonly timeline?: string | undefined;
+  /** Last index of the log that can be restored, or 0. */
+  readonly uploadedIndex: number;
+  /** Age in milliseconds of the oldest write that is not uploaded, or 0 if there is none. */
+  readonly pendingMs: number;
+  readonly lastUploadMs?: number | undefined;
+  /** Date of the newest full backup. */
+  readonly lastFullMs?: number | undefined;
+  /** Earliest date to which this timeline can be restored. */
+  readonly earliestMs?: number | undefined;
+  /** Date of the last good `quorate backup verify`. */
+  readonly verifiedMs?: number | undefined;
+  /** Files that this member has uploaded since its start. */
+  readonly uploads: number;
+  readonly uploadedBytes: number;
+  /** Failed attempts of this member since its start. */
+  readonly errors: number;
+  /** Times that this member had to skip entries that were no longer in its memory. */
+  readonly gaps: number;
+}

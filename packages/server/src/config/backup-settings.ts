@@ -1,0 +1,119 @@
+/** Settings of continuous backup. */
+import type { BackupOptions } from '@quorate/replica';
+import {
+  BACKUP_ENDPOINT,
+  BACKUP_INTERVAL_MS,
+  BACKUP_KEEP_MS,
+  BACKUP_URL,
+} from '@quorate/replica/member/arguments/backup-options';
+import { duration, type Kind, text } from './kinds.js';
+import { type Setting, setting } from './setting.js';
+
+export interface BackupConfig {
+  /** Undefined if the member takes no backups. */
+  readonly backupUrl: string | undefined;
+  readonly backupKeyFile: string | undefined;
+  readonly backupKeepMs: number;
+  readonly backupIntervalMs: number;
+  readonly backupS3Endpoint: string | undefined;
+  readonly backupS3Region: string | undefined;
+  readonly backupS3AccessKeyId: string | undefined;
+  readonly backupS3SecretAccessKey: string | undefined;
+  readonly backupS3SessionToken: string | undefined;
+  readonly backupS3CredentialsFile: string | undefined;
+}
+
+const DAY_MS = 86_400_000;
+const shorter = duration(BACKUP_KEEP_MS.min, BACKUP_KEEP_MS.max);
+
+const keep: Kind<number> = {
+  allowed: 'a duration such as 7d or 36h, from 1m to 3650d',
+  parse: (given) => shorter.parse(given.replace(/^(\d{1,5})d$/, (_, days: string) => `${24 * Number(days)}h`)),
+  format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : shorter.format(valueMs)),
+};
+
+const word = text('a value without spaces or quotes', /^[^\s"']+$/);
+const file = text('the path of a file', /^(?!["'\s])\P{Cc}+$/u);
+
+export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNullable<BackupConfig[K]>> } = {
+  backupUrl: setting(
+    'QUORATE_BACKUP_URL',
+    text('s3://bucket/prefix or file:///directory', BACKUP_URL),
+    'where the leader uploads every write: s3://bucket/prefix or file:///directory; the same at all members',
+  ),
+  backupKeyFile: setting(
+    'QUORATE_BACKUP_KEY_FILE',
+    file,
+    'file with the keys that encrypt the backup, one a line: the first writes, all read; none: no encryption. Required for S3',
+  ),
+  backupKeepMs: setting('QUORATE_BACKUP_KEEP', keep, 'how long every revision stays restorable', {
+    default: BACKUP_KEEP_MS.default,
+  }),
+  backupIntervalMs: setting(
+    'QUORATE_BACKUP_INTERVAL',
+    duration(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max),
+    'time between uploads; a longer one costs fewer requests, and risks more writes',
+    { default: BACKUP_INTERVAL_MS.default },
+  ),
+  backupS3Endpoint: setting(
+    'QUORATE_BACKUP_S3_ENDPOINT',
+    text('a URL such as https://s3.example.org', BACKUP_ENDPOINT),
+    "URL of an S3 service other than Amazon's",
+  ),
+  backupS3Region: setting('QUORATE_BACKUP_S3_REGION', word, 'region of the bucket'),
+  backupS3AccessKeyId: setting('QUORATE_BACKUP_S3_ACCESS_KEY_ID', word, 'id of the access key for the bucket'),
+  backupS3SecretAccessKey: setting('QUORATE_BACKUP_S3_SECRET_ACCESS_KEY', word, 'secret of that access key', {
+    secret: true,
+  }),
+  backupS3SessionToken: setting('QUORATE_BACKUP_S3_SESSION_TOKEN', word, 'session token of a temporary access key', {
+    secret: true,
+  }),
+  backupS3CredentialsFile: setting(
+    'QUORATE_BACKUP_S3_CREDENTIALS_FILE',
+    file,
+    'file with the access key, which is read again when it changes',
+  ),
+};
+
+/** Maps the settings to the option `backup` of open(). Returns undefined without QUORATE_BACKUP_URL. */
+export function backupOptions(config: Partial<BackupConfig>): BackupOptions | undefined {
+  if (config.backupUrl === undefined) return undefined;
+  return {
+    url: config.backupUrl,
+    ...given({ keyFile: config.backupKeyFile, keepMs: config.backupKeepMs, intervalMs: config.backupIntervalMs }),
+    s3: given({
+      endpoint: config.backupS3Endpoint,
+      region: config.backupS3Region,
+      accessKeyId: config.backupS3AccessKeyId,
+      secretAccessKey: config.backupS3SecretAccessKey,
+      sessionToken: config.backupS3SessionToken,
+      credentialsFile: config.backupS3CredentialsFile,
+    }),
+  };
+}
+
+function given<T extends object>(fields: T): { [K in keyof T]?: NonNullable<T[K]> } {
+  const present = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(present) as { [K in keyof T]?: NonNullable<T[K]> };
+}
+
+export function checkBackupRelations(
+  config: Partial<BackupConfig & { readonly debug: boolean }>,
+  errors: string[],
+  warnings: string[],
+): void {
+  const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
+  if (backupUrl === undefined) {
+    if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
+      warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');
+    }
+    return;
+  }
+  if (config.debug === true) warnings.push('QUORATE_BACKUP_URL is ignored: a member with SERVICE_DEBUG has no log');
+  if (backupUrl.startsWith('s3:') && backupKeyFile === undefined) {
+    errors.push('a backup to S3 needs QUORATE_BACKUP_KEY_FILE: a file with keys, or none for no encryption');
+  }
+  if ((id === undefined) !== (secret === undefined)) {
+    errors.push('set both QUORATE_BACKUP_S3_ACCESS_KEY_ID and QUORATE_BACKUP_S3_SECRET_ACCESS_KEY, or neither');
+  }
+}
