@@ -20,6 +20,7 @@ const ORDER: Readonly<Record<string, string>> = {
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
   store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
+  archive: 'common bucket format read .',
   api: 'common arguments store recipes recipes/queue recipes/schedule .',
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/boot core

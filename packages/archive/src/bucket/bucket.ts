@@ -1,0 +1,23 @@
+/** The interface to the place that stores a backup. Names are relative to the prefix, and use `/` on every system. */
+
+export interface ListedFile {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+/** The most files in one page of a listing, as in S3. */
+export const PAGE_FILES_MAX = 1000;
+
+/** Each method makes one attempt. It rejects with a BucketError, or with the signal's reason. */
+export interface Bucket {
+  /** The bucket's URL, for messages. It contains no secret. */
+  readonly url: string;
+  /** Stores a whole file durably, or nothing. A repetition must have the same bytes. */
+  put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
+  /** Returns undefined if the file does not exist. Rejects a file of more than `bytesMax` bytes without reading it. */
+  get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined>;
+  /** Lists the files below `folder` whose names sort after `after`, in pages and in order. `folder` is empty or ends with `/`. */
+  list(folder: string, after: string, signal?: AbortSignal): AsyncIterable<readonly ListedFile[]>;
+  /** Succeeds also if the file does not exist. */
+  delete(name: string, signal?: AbortSignal): Promise<void>;
+}

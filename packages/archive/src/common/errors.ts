@@ -1,0 +1,93 @@
+/** The two errors of this package. A BucketError may pass, so callers try again. An ArchiveError stays until somebody acts. */
+import { describeMoment, type Moment } from './moment.js';
+
+export type BucketErrorKind =
+  /** No response, or a fault of the server or the disk. A put or a deletion may have happened all the same. */
+  | 'unavailable'
+  /** Wrong credentials, missing permissions, or a locked file. */
+  | 'denied'
+  /** The bucket or the directory does not exist. */
+  | 'no-bucket'
+  /** A file of that name exists, with other bytes. S3 never reports this. */
+  | 'exists'
+  /** The file is larger than the caller allows. */
+  | 'too-large';
+
+/** A request to a bucket has failed. The message never contains a secret. */
+export class BucketError extends Error {
+  override readonly name = 'BucketError';
+  readonly kind: BucketErrorKind;
+
+  constructor(kind: BucketErrorKind, message: string) {
+    super(message);
+    this.kind = kind;
+  }
+}
+
+export type ArchiveErrorKind =
+  /** A URL, key or credential is malformed. */
+  | 'invalid-setting'
+  | 'missing'
+  | 'damaged'
+  /** The file is intact but does not belong here: it is renamed, of another cluster, or unencrypted although a key is set. */
+  | 'foreign'
+  | 'wrong-key'
+  /** A later release wrote the file. */
+  | 'unsupported'
+  /** Two writers have different histories on one timeline. */
+  | 'fork'
+  /** Several timelines could be meant. */
+  | 'ambiguous'
+  /** The prefix holds nothing to restore. */
+  | 'empty'
+  /** The backup does not reach the requested time or revision, or lacks the requested timeline, writer or full. */
+  | 'out-of-range';
+
+export interface ArchiveErrorDetails {
+  readonly file?: string | undefined;
+  readonly lastGood?: Moment | undefined;
+  readonly choices?: readonly string[] | undefined;
+}
+
+/** The content of a bucket, or a setting, is not as it must be. */
+export class ArchiveError extends Error {
+  override readonly name = 'ArchiveError';
+  readonly kind: ArchiveErrorKind;
+  /** The file at fault, relative to the prefix. */
+  readonly file: string | undefined;
+  /** The latest moment before the fault that can be restored. */
+  readonly lastGood: Moment | undefined;
+  /** The writers of a `fork`, or the timelines of an `ambiguous` prefix. */
+  readonly choices: readonly string[];
+  readonly #problem: string;
+
+  constructor(kind: ArchiveErrorKind, problem: string, { file, lastGood, choices = [] }: ArchiveErrorDetails = {}) {
+    super(lastGood === undefined ? problem : `${problem}; the last good moment is ${describeMoment(lastGood)}`);
+    this.kind = kind;
+    this.file = file;
+    this.lastGood = lastGood;
+    this.choices = choices;
+    this.#problem = problem;
+  }
+
+  /** Returns the same error with the last good moment, or with the statement that there is none. */
+  after(lastGood: Moment | undefined): ArchiveError {
+    const problem = lastGood === undefined ? `${this.#problem}; there is no good moment before it` : this.#problem;
+    return new ArchiveError(this.kind, problem, { file: this.file, choices: this.choices, lastGood });
+  }
+}
+
+/** Builds an error about one file. `problem` continues a sentence that starts with the file's name. */
+export function fileError(kind: ArchiveErrorKind, file: string, problem: string): ArchiveError {
+  return new ArchiveError(kind, `${file} ${problem}`, { file });
+}
+
+export function damaged(file: string, problem: string): ArchiveError {
+  return fileError('damaged', file, `is damaged: ${problem}`);
+}
+
+/** Returns an ArchiveError as a value, and throws any other error again. */
+export function asProblem(error: unknown): ArchiveError {
+  if (error instanceof ArchiveError) return error;
+  throw error;
+}

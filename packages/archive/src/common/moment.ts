@@ -1,0 +1,25 @@
+/** A point in a cluster's history. Log files carry moments as marks, and each full has one. */
+export interface Moment {
+  /** Index of the last entry that had been applied. */
+  readonly index: number;
+  /** The store's revision after that entry. */
+  readonly revision: number;
+  /** Milliseconds since 1970, UTC, on the writer's clock. An integer. */
+  readonly timeMs: number;
+}
+
+/** The latest time that a Date can hold. */
+export const TIME_MS_MAX = 8.64e15;
+
+export function describeTime(timeMs: number): string {
+  return new Date(timeMs).toISOString();
+}
+
+export function describeMoment({ revision, timeMs }: Moment): string {
+  return `${describeTime(timeMs)} (revision ${revision})`;
+}
+
+/** Copies the fields of a moment out of a larger record. */
+export function momentOf({ index, revision, timeMs }: Moment): Moment {
+  return { index, revision, timeMs };
+}

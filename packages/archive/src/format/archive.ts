@@ -1,0 +1,199 @@
+/** Writes and reads single files of a backup. An Archive has no state of its own, so make a new one when the keys change. */
+import { randomBytes } from 'node:crypto';
+import { assert } from '@quorate/common/assert';
+import type { Bucket, ListedFile } from '../bucket/bucket.js';
+import { ArchiveError, BucketError, damaged, fileError } from '../common/errors.js';
+import { momentOf } from '../common/moment.js';
+import { INLINE, THREAD_POOL } from '../common/work.js';
+import { ENVELOPE_BYTES, type SealedFile, type Sealer, seal, unseal } from './envelope.js';
+import type { BackupKey } from './keys.js';
+import { decodeLog, encodeLog, LOG_BYTES_MAX, type LogContent, type LogLink } from './log-file.js';
+import {
+  doneName,
+  type FullRef,
+  ID_BYTES,
+  isRehearsalName,
+  type LogRef,
+  logFolder,
+  logName,
+  logsAfter,
+  parseLogName,
+  partName,
+  rehearsalName,
+  rehearsalsFolder,
+  timelineName,
+} from './names.js';
+import {
+  DONE_BYTES_MAX,
+  decodeDone,
+  decodeRehearsal,
+  decodeTimeline,
+  encodeDone,
+  encodeTimeline,
+  type FullRecord,
+  PART_BYTES_MAX,
+  type PartRecord,
+  RECORD_BYTES_MAX,
+  type Rehearsal,
+  type TimelineRecord,
+} from './records.js';
+
+export interface ArchiveOptions {
+  readonly bucket: Bucket;
+  /** The first key writes, and all read. With no keys, files are not encrypted. */
+  readonly keys: readonly BackupKey[];
+  /** The source of ids and salts. Only a simulation may replace it. */
+  readonly randomBytes?: (count: number) => Uint8Array;
+  /** True to use neither threads nor timers, for a simulation. */
+  readonly isInline?: boolean;
+}
+
+export interface LogFile extends LogRef, LogContent, LogLink {}
+
+export interface ListedLog extends LogRef, ListedFile {}
+
+export interface StoredFullRecord extends FullRecord {
+  /** Id of the key that encrypts `done`, if any. */
+  readonly keyId: string | undefined;
+}
+
+export class Archive {
+  readonly bucket: Bucket;
+  /** Id of the key that writes, if any. */
+  readonly keyId: string | undefined;
+  readonly #sealer: Sealer;
+
+  constructor(options: ArchiveOptions) {
+    this.bucket = options.bucket;
+    this.keyId = options.keys[0]?.id;
+    const work = options.isInline ? INLINE : THREAD_POOL;
+    this.#sealer = { keys: options.keys, work, randomBytes: options.randomBytes ?? randomBytes };
+  }
+
+  /** Draws an id for a timeline or a writer. */
+  newId(): string {
+    return Buffer.from(this.#sealer.randomBytes(ID_BYTES)).toString('hex');
+  }
+
+  async sealLog(timeline: string, writer: string, log: LogContent): Promise<SealedFile> {
+    const first = log.entries[0]?.index;
+    assert(first !== undefined, 'a log file needs an entry');
+    const ref = { timeline, writer, first, last: first + log.entries.length - 1 };
+    return seal(this.#sealer, logName(ref), await encodeLog(this.#sealer.work, ref, log));
+  }
+
+  /** Do not change `bytes` before the promise settles. */
+  sealPart(full: FullRef, part: number, bytes: Uint8Array): Promise<SealedFile> {
+    assert(bytes.length <= PART_BYTES_MAX, 'a part of a full is too large');
+    return seal(this.#sealer, partName(full, part), bytes);
+  }
+
+  /** Put the result only after every part is stored. */
+  sealDone(record: FullRecord): Promise<SealedFile> {
+    const name = doneName({ timeline: record.timeline.id, writer: record.writer, index: record.index });
+    return seal(this.#sealer, name, encodeDone(name, record));
+  }
+
+  put(file: SealedFile, signal?: AbortSignal): Promise<void> {
+    return this.bucket.put(file.name, file.bytes, signal);
+  }
+
+  /** Writes a timeline's record unless it exists, and returns the record that the bucket holds. */
+  async ensureTimeline(record: TimelineRecord, signal?: AbortSignal): Promise<TimelineRecord> {
+    const stored = await this.readTimeline(record.id, signal);
+    if (stored !== undefined) return stored;
+    await this.bucket.put(timelineName(record.id), encodeTimeline(record), signal);
+    return record;
+  }
+
+  async readTimeline(id: string, signal?: AbortSignal): Promise<TimelineRecord | undefined> {
+    const name = timelineName(id);
+    const bytes = await this.#get(name, RECORD_BYTES_MAX, signal);
+    return bytes && decodeTimeline(name, bytes);
+  }
+
+  /** Records a rehearsal, and removes the older records as far as the bucket allows. */
+  async writeRehearsal(timeline: string, rehearsal: Rehearsal, signal?: AbortSignal): Promise<void> {
+    const name = rehearsalName(timeline, rehearsal.timeMs);
+    await this.put(await seal(this.#sealer, name, Buffer.from(JSON.stringify(momentOf(rehearsal)))), signal);
+    try {
+      for (const other of await this.#rehearsals(timeline, signal))
+        if (other < name) await this.bucket.delete(other, signal);
+    } catch (error) {
+      if (!(error instanceof BucketError)) throw error;
+    }
+  }
+
+  /** Returns the latest rehearsal, or undefined if there is none that the keys can read. */
+  async readRehearsal(timeline: string, signal?: AbortSignal): Promise<Rehearsal | undefined> {
+    const name = (await this.#rehearsals(timeline, signal)).at(-1);
+    if (name === undefined) return undefined;
+    try {
+      const bytes = await this.fetch(name, RECORD_BYTES_MAX, signal);
+      return decodeRehearsal(name, (await unseal(this.#sealer, name, bytes, RECORD_BYTES_MAX)).content);
+    } catch (error) {
+      if (error instanceof ArchiveError) return undefined;
+      throw error;
+    }
+  }
+
+  async readDone(full: FullRef, signal?: AbortSignal): Promise<StoredFullRecord> {
+    const name = doneName(full);
+    const bytes = await this.fetch(name, DONE_BYTES_MAX + ENVELOPE_BYTES, signal);
+    const { content, keyId } = await unseal(this.#sealer, name, bytes, DONE_BYTES_MAX);
+    const record = decodeDone(name, content);
+    if (record.timeline.id !== full.timeline || record.writer !== full.writer || record.index !== full.index)
+      throw fileError('foreign', name, 'describes another full');
+    return { ...record, keyId };
+  }
+
+  async readLog(ref: LogRef, signal?: AbortSignal): Promise<LogFile> {
+    return this.openLog(ref, await this.fetch(logName(ref), LOG_BYTES_MAX + ENVELOPE_BYTES, signal));
+  }
+
+  /** Lists the log files that have entries after `index`, in the order of their last entries. Other files are skipped. */
+  async *listLogs(timeline: string, index: number, signal?: AbortSignal): AsyncGenerator<ListedLog> {
+    for await (const page of this.bucket.list(logFolder(timeline), logsAfter(timeline, index), signal)) {
+      for (const { name, bytes } of page) {
+        const ref = parseLogName(name);
+        if (ref !== undefined) yield { timeline, writer: ref.writer, first: ref.first, last: ref.last, name, bytes };
+      }
+    }
+  }
+
+  /** Gets the stored bytes of a file that must exist. */
+  async fetch(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array> {
+    const bytes = await this.#get(name, Math.min(bytesMax, LOG_BYTES_MAX + ENVELOPE_BYTES), signal);
+    if (bytes === undefined) throw fileError('missing', name, 'is missing');
+    return bytes;
+  }
+
+  async openLog(ref: LogRef, bytes: Uint8Array): Promise<LogFile> {
+    const { timeline, writer, first, last } = ref;
+    const name = logName(ref);
+    const { content, sha256 } = await unseal(this.#sealer, name, bytes, LOG_BYTES_MAX);
+    return { timeline, writer, first, last, name, sha256, ...(await decodeLog(this.#sealer.work, ref, content)) };
+  }
+
+  async openPart(name: string, expected: PartRecord, bytes: Uint8Array): Promise<Uint8Array> {
+    const { content, sha256 } = await unseal(this.#sealer, name, bytes, expected.contentBytes);
+    if (sha256 !== expected.sha256) throw fileError('foreign', name, 'does not have the hash that its full records');
+    return content;
+  }
+
+  async #rehearsals(timeline: string, signal: AbortSignal | undefined): Promise<string[]> {
+    const names: string[] = [];
+    for await (const page of this.bucket.list(rehearsalsFolder(timeline), '', signal))
+      names.push(...page.map(({ name }) => name).filter(isRehearsalName));
+    return names;
+  }
+
+  async #get(name: string, bytesMax: number, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
+    try {
+      return await this.bucket.get(name, bytesMax, signal);
+    } catch (error) {
+      const isTooLarge = error instanceof BucketError && error.kind === 'too-large';
+      throw isTooLarge ? damaged(name, `it has more than ${bytesMax} bytes`) : error;
+    }
+  }
+}

@@ -1,0 +1,151 @@
+/** The envelope of log files, parts and `done`: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
+import { createHash } from 'node:crypto';
+import { damaged, fileError } from '../common/errors.js';
+import { TAG_BYTES, type Work } from '../common/work.js';
+import { type BackupKey, KEY_ID_BYTES } from './keys.js';
+
+export const FORMAT = 1;
+
+const MAGIC = Buffer.from('QUORBAK\n');
+const FORMAT_AT = 8;
+const FLAGS_AT = 9;
+const SIZE_AT = 10;
+const NAME_AT = 14;
+const KEY_ID_AT = 22;
+/** The position of the salt, or of the checksum in a file that is not encrypted. */
+const SALT_AT = KEY_ID_AT + KEY_ID_BYTES;
+const SALT_BYTES = 32;
+const HEADER_BYTES = SALT_AT + SALT_BYTES;
+const COMPRESSED = 1;
+const ENCRYPTED = 2;
+const COPY_SLICE_BYTES = 2 * 1024 * 1024;
+
+/** The most bytes that the envelope adds to its content. */
+export const ENVELOPE_BYTES: number = HEADER_BYTES + TAG_BYTES;
+
+export interface Sealer {
+  /** The first key writes. Without keys, nothing is encrypted. */
+  readonly keys: readonly BackupKey[];
+  readonly work: Work;
+  readonly randomBytes: (count: number) => Uint8Array;
+}
+
+/** A file that is ready for the bucket. Keep it until the put has succeeded, because a repetition must have the same bytes. */
+export interface SealedFile {
+  readonly name: string;
+  readonly bytes: Uint8Array;
+  /** Hash of the content before compression and encryption, in hexadecimal. */
+  readonly sha256: string;
+  readonly contentBytes: number;
+}
+
+export interface OpenedFile {
+  readonly content: Uint8Array;
+  readonly sha256: string;
+  /** Undefined if the file is not encrypted. */
+  readonly keyId: string | undefined;
+}
+
+/** Tells a renamed file from a damaged one. The tag or the checksum covers the whole name. */
+function nameDigest(name: string): Buffer {
+  return createHash('sha256')
+    .update(name)
+    .digest()
+    .subarray(0, KEY_ID_AT - NAME_AT);
+}
+
+function checksum(header: Buffer, name: string, sha256: string): Buffer {
+  return createHash('sha256').update(header.subarray(0, SALT_AT)).update(name).update(sha256, 'hex').digest();
+}
+
+function authenticated(header: Buffer, name: string): Buffer {
+  return Buffer.concat([header, Buffer.from(name)]);
+}
+
+export async function seal(sealer: Sealer, name: string, content: Uint8Array): Promise<SealedFile> {
+  const { work, keys } = sealer;
+  const [key] = keys;
+  const sha256 = await work.sha256(content);
+  const compressed = await work.compress(content);
+  const isCompressed = compressed.length < content.length;
+  let body = isCompressed ? compressed : content;
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.set(MAGIC);
+  header[FORMAT_AT] = FORMAT;
+  header[FLAGS_AT] = (isCompressed ? COMPRESSED : 0) | (key === undefined ? 0 : ENCRYPTED);
+  header.writeUInt32LE(content.length, SIZE_AT);
+  header.set(nameDigest(name), NAME_AT);
+  if (key === undefined) {
+    header.set(checksum(header, name, sha256), SALT_AT);
+  } else {
+    const salt = sealer.randomBytes(SALT_BYTES);
+    header.write(key.id, KEY_ID_AT, 'hex');
+    header.set(salt, SALT_AT);
+    body = await work.encrypt(key.forFile(salt), authenticated(header, name), body);
+  }
+  const bytes = Buffer.allocUnsafeSlow(HEADER_BYTES + body.length);
+  bytes.set(header);
+  for (let at = 0; at < body.length; at += COPY_SLICE_BYTES) {
+    if (at > 0) await work.pause();
+    bytes.set(body.subarray(at, at + COPY_SLICE_BYTES), HEADER_BYTES + at);
+  }
+  return { name, bytes, sha256, contentBytes: content.length };
+}
+
+function checkedHeader(name: string, bytes: Uint8Array): Buffer {
+  if (bytes.length < HEADER_BYTES) throw damaged(name, `it has only ${bytes.length} bytes`);
+  const header = Buffer.from(bytes.subarray(0, HEADER_BYTES));
+  if (!MAGIC.equals(header.subarray(0, FORMAT_AT)))
+    throw fileError('foreign', name, 'is not a file of a Quorate backup');
+  if (header[FORMAT_AT] !== FORMAT) throw unsupported(name, header.readUInt8(FORMAT_AT));
+  if (!nameDigest(name).equals(header.subarray(NAME_AT, KEY_ID_AT)))
+    throw fileError('foreign', name, 'was written under another name, or its header is damaged');
+  return header;
+}
+
+export function unsupported(name: string, format: number): Error {
+  const problem = `has format ${format}, and this release reads format ${FORMAT}: use a later release, unless the file is damaged`;
+  return fileError('unsupported', name, problem);
+}
+
+function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): BackupKey | undefined {
+  if ((header.readUInt8(FLAGS_AT) & ENCRYPTED) === 0) {
+    if (keys.length === 0) return undefined;
+    // Anybody who can write to the bucket can make such a file.
+    throw fileError('foreign', name, 'is not encrypted, although a key is set');
+  }
+  const id = header.toString('hex', KEY_ID_AT, SALT_AT);
+  const key = keys.find((one) => one.id === id);
+  if (key !== undefined) return key;
+  const given =
+    keys.length === 0 ? 'no key is set' : `the given keys have the ids ${keys.map((one) => one.id).join(', ')}`;
+  throw fileError('wrong-key', name, `is encrypted with the key whose id is ${id}, but ${given}`);
+}
+
+export async function unseal(
+  { keys, work }: Sealer,
+  name: string,
+  bytes: Uint8Array,
+  contentBytesMax: number,
+): Promise<OpenedFile> {
+  const header = checkedHeader(name, bytes);
+  const key = keyFor(keys, name, header);
+  const size = header.readUInt32LE(SIZE_AT);
+  if (size > contentBytesMax) throw damaged(name, `it claims ${size} bytes, and the limit is ${contentBytesMax}`);
+  const salt = header.subarray(SALT_AT);
+  let content = bytes.subarray(HEADER_BYTES);
+  if (key !== undefined) {
+    content = await work.decrypt(key.forFile(salt), authenticated(header, name), content).catch(() => {
+      throw damaged(name, 'it fails authentication');
+    });
+  }
+  if ((header.readUInt8(FLAGS_AT) & COMPRESSED) !== 0) {
+    content = await work.decompress(content, size).catch(() => {
+      throw damaged(name, `it does not decompress to ${size} bytes`);
+    });
+  }
+  if (content.length !== size) throw damaged(name, `it has ${content.length} bytes of content instead of ${size}`);
+  const sha256 = await work.sha256(content);
+  if (key === undefined && !checksum(header, name, sha256).equals(salt)) throw damaged(name, 'its checksum is wrong');
+  return { content, sha256, keyId: key?.id };
+}

@@ -1,0 +1,127 @@
+/** The content of a log file: committed entries, and marks that date them (docs/internals/backup-format.md). */
+import { assert } from '@quorate/common/assert';
+import { ByteReader } from '@quorate/common/byte-reader';
+import { varintBytes, writeVarint } from '@quorate/common/integers';
+import { damaged } from '../common/errors.js';
+import { type Moment, TIME_MS_MAX } from '../common/moment.js';
+import type { Work } from '../common/work.js';
+import { type LogRef, logName, parseLogName } from './names.js';
+
+/** The limit of a log file's content. Writers aim far lower, but one entry can be large. */
+export const LOG_BYTES_MAX: number = 256 * 1024 * 1024;
+export const LOG_ENTRIES_MAX: number = 1024 * 1024;
+
+const SLICE_ENTRIES = 8192;
+const SLICE_BYTES = 2 * 1024 * 1024;
+const SHA256_BYTES = 32;
+
+/** A committed entry. Raft's entries have this shape. */
+export interface LogEntry {
+  readonly index: number;
+  readonly term: number;
+  readonly type: 'normal' | 'config';
+  readonly data: Uint8Array;
+}
+
+/** Identifies a log file and its content. A SealedFile is one. */
+export interface LogLink {
+  readonly name: string;
+  readonly sha256: string;
+}
+
+export interface LogContent {
+  readonly clusterVersion: number;
+  /** The file that this one continues or overlaps. Undefined if the writer knows none, as after a gap. */
+  readonly previous: LogLink | undefined;
+  /** At least one entry, with consecutive indexes. */
+  readonly entries: readonly LogEntry[];
+  /** Moments at entries of this file, with rising indexes and no falling time. The last mark is at the last entry. */
+  readonly marks: readonly Moment[];
+}
+
+function marksProblem(marks: readonly Moment[], { first, last }: LogRef): string | undefined {
+  let before: Moment = { index: first - 1, revision: 0, timeMs: 0 };
+  for (const mark of marks) {
+    if (![mark.index, mark.revision, mark.timeMs].every(Number.isSafeInteger) || mark.timeMs > TIME_MS_MAX)
+      return `the mark at index ${mark.index} has a number that is out of range`;
+    if (mark.index <= before.index || mark.revision < before.revision || mark.timeMs < before.timeMs)
+      return `the mark at index ${mark.index} goes back`;
+    before = mark;
+  }
+  return before.index === last ? undefined : `the last mark is not at the last entry, ${last}`;
+}
+
+function encodeHead({ clusterVersion, previous, marks }: LogContent): Uint8Array {
+  const link = previous && Buffer.concat([Buffer.from(previous.sha256, 'hex'), Buffer.from(previous.name)]);
+  const numbers = [clusterVersion, marks.length, ...marks.flatMap((mark) => [mark.index, mark.revision, mark.timeMs])];
+  numbers.push(link?.length ?? 0);
+  const head = new Uint8Array(numbers.reduce((sum, number) => sum + varintBytes(number), link?.length ?? 0));
+  const end = numbers.reduce((at, number) => writeVarint(head, at, number), 0);
+  if (link !== undefined) head.set(link, end);
+  return head;
+}
+
+export async function encodeLog(work: Work, ref: LogRef, log: LogContent): Promise<Uint8Array> {
+  const { entries, previous } = log;
+  const problem = marksProblem(log.marks, ref);
+  assert(problem === undefined, problem ?? '');
+  assert(
+    previous === undefined || parseLogName(previous.name)?.timeline === ref.timeline,
+    'a link leaves its timeline',
+  );
+  const head = encodeHead(log);
+  let size = head.length;
+  for (const { term, data } of entries) size += varintBytes(term) + 1 + varintBytes(data.length) + data.length;
+  assert(size <= LOG_BYTES_MAX && entries.length <= LOG_ENTRIES_MAX, 'a log file is too large');
+  const bytes = Buffer.allocUnsafeSlow(size);
+  bytes.set(head);
+  let at = head.length;
+  let pausedAt = at;
+  let next = ref.first;
+  for (const { index, term, type, data } of entries) {
+    assert(index === next++, 'the entries of a log file are not consecutive');
+    at = writeVarint(bytes, at, term);
+    bytes[at++] = type === 'config' ? 1 : 0;
+    at = writeVarint(bytes, at, data.length);
+    bytes.set(data, at);
+    at += data.length;
+    if ((next - ref.first) % SLICE_ENTRIES === 0 || at - pausedAt >= SLICE_BYTES) {
+      await work.pause();
+      pausedAt = at;
+    }
+  }
+  return bytes;
+}
+
+function decodeLink(reader: ByteReader, ref: LogRef): LogLink | undefined {
+  const link = Buffer.from(reader.bytes());
+  if (link.length === 0) return undefined;
+  const name = link.toString('latin1', SHA256_BYTES);
+  if (parseLogName(name)?.timeline !== ref.timeline) reader.fail('it continues no log file of its timeline');
+  return { name, sha256: link.toString('hex', 0, SHA256_BYTES) };
+}
+
+/** The entries' data are views of `bytes`. */
+export async function decodeLog(work: Work, ref: LogRef, bytes: Uint8Array): Promise<LogContent> {
+  const malformed = (problem: string): Error => damaged(logName(ref), problem);
+  const reader = new ByteReader({ malformed, truncated: () => malformed('its content ends early') }, bytes);
+  const count = ref.last - ref.first + 1;
+  const clusterVersion = reader.varint();
+  const markCount = reader.count(3, 'marks');
+  if (count > LOG_ENTRIES_MAX || markCount > count) reader.fail(`it claims ${count} entries and ${markCount} marks`);
+  const marks = reader.items(markCount, () => ({
+    index: reader.varint(),
+    revision: reader.varint(),
+    timeMs: reader.varint(),
+  }));
+  const problem = marksProblem(marks, ref);
+  if (problem !== undefined) reader.fail(problem);
+  const previous = decodeLink(reader, ref);
+  const entries: LogEntry[] = [];
+  for (let index = ref.first; index <= ref.last; index++) {
+    entries.push({ index, term: reader.varint(), type: reader.boolean() ? 'config' : 'normal', data: reader.bytes() });
+    if (entries.length % SLICE_ENTRIES === 0) await work.pause();
+  }
+  reader.finish();
+  return { clusterVersion, previous, entries, marks };
+}

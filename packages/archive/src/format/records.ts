@@ -1,0 +1,170 @@
+/**
+ * The records in JSON: a timeline's, a rehearsal's, and the `done` of a full (docs/internals/backup-format.md).
+ *
+ * A timeline's record is not encrypted, because it is written once and must outlive every key. It contains no secret, and each `done`
+ * repeats it under the key of its day. Readers prefer that copy.
+ */
+import { createHash } from 'node:crypto';
+import { damaged, fileError } from '../common/errors.js';
+import { type Moment, TIME_MS_MAX } from '../common/moment.js';
+import { FORMAT, unsupported } from './envelope.js';
+import { isId, timelineName } from './names.js';
+
+export const PART_BYTES_MAX: number = 16 * 1024 * 1024;
+/** The limit for the record of a timeline or a rehearsal. */
+export const RECORD_BYTES_MAX = 4096;
+/** Enough for the parts of a terabyte. */
+export const DONE_BYTES_MAX: number = 8 * 1024 * 1024;
+
+/** The place at which a timeline left its parent. */
+export interface Branch {
+  readonly timeline: string;
+  /** The parent's last entry that the child's state includes. */
+  readonly index: number;
+  /** The parent's last index in the bucket when the child began. */
+  readonly lastIndex: number;
+}
+
+export interface TimelineRecord {
+  readonly id: string;
+  readonly clusterId: number;
+  readonly parent: Branch | undefined;
+  /** The time and the revision at which the timeline began. Earlier ones are looked up in the parent. */
+  readonly timeMs: number;
+  readonly revision: number;
+}
+
+/** Describes one part's content. A SealedFile is one. */
+export interface PartRecord {
+  readonly sha256: string;
+  readonly contentBytes: number;
+}
+
+export interface FullRecord extends Moment {
+  readonly timeline: TimelineRecord;
+  readonly writer: string;
+  /** Term of the entry at `index`. */
+  readonly term: number;
+  readonly clusterVersion: number;
+  /** The writer's hash of the state, which a rehearsal compares with its own. This package does not interpret it. */
+  readonly stateHash: string;
+  readonly parts: readonly PartRecord[];
+}
+
+/** A successful rehearsal of a restore. `timeMs` is the time of the rehearsal, and the other fields are the state that it reached. */
+export type Rehearsal = Moment;
+
+/** Reads the fields of one JSON object, and names the file in its errors. */
+class Fields {
+  readonly #file: string;
+  readonly #fields: Readonly<Record<string, unknown>>;
+
+  constructor(file: string, value: unknown) {
+    if (typeof value !== 'object' || value === null) throw damaged(file, 'an object is missing from its JSON');
+    this.#file = file;
+    this.#fields = value as Record<string, unknown>;
+  }
+
+  static parse(file: string, bytes: Uint8Array): Fields {
+    let value: unknown;
+    try {
+      value = JSON.parse(Buffer.from(bytes).toString());
+    } catch {
+      throw damaged(file, 'it is not JSON');
+    }
+    return new Fields(file, value);
+  }
+
+  has(key: string): boolean {
+    return this.#fields[key] !== undefined;
+  }
+
+  integer(key: string, max: number = Number.MAX_SAFE_INTEGER): number {
+    return this.#field(key, (value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= max) as number;
+  }
+
+  id(key: string): string {
+    return this.#field(key, isId) as string;
+  }
+
+  text(key: string): string {
+    return this.#field(key, (value) => typeof value === 'string') as string;
+  }
+
+  object(key: string): Fields {
+    return new Fields(this.#file, this.#fields[key]);
+  }
+
+  objects(key: string): Fields[] {
+    return (this.#field(key, Array.isArray) as unknown[]).map((item) => new Fields(this.#file, item));
+  }
+
+  #field(key: string, isValid: (value: unknown) => boolean): unknown {
+    if (!isValid(this.#fields[key])) throw damaged(this.#file, `its field ${key} is missing or invalid`);
+    return this.#fields[key];
+  }
+}
+
+function timelineOf(fields: Fields): TimelineRecord {
+  const parent = fields.has('parent') ? fields.object('parent') : undefined;
+  return {
+    id: fields.id('id'),
+    clusterId: fields.integer('clusterId'),
+    parent: parent && {
+      timeline: parent.id('timeline'),
+      index: parent.integer('index'),
+      lastIndex: parent.integer('lastIndex'),
+    },
+    timeMs: fields.integer('timeMs', TIME_MS_MAX),
+    revision: fields.integer('revision'),
+  };
+}
+
+function fullOf(fields: Fields): FullRecord {
+  return {
+    timeline: timelineOf(fields.object('timeline')),
+    writer: fields.id('writer'),
+    index: fields.integer('index'),
+    term: fields.integer('term'),
+    revision: fields.integer('revision'),
+    timeMs: fields.integer('timeMs', TIME_MS_MAX),
+    clusterVersion: fields.integer('clusterVersion'),
+    stateHash: fields.text('stateHash'),
+    parts: fields
+      .objects('parts')
+      .map((part) => ({ sha256: part.text('sha256'), contentBytes: part.integer('contentBytes', PART_BYTES_MAX) })),
+  };
+}
+
+function checksum(record: TimelineRecord): string {
+  return createHash('sha256').update(JSON.stringify(record)).digest('hex');
+}
+
+/** Encoding runs the reader's checks, so that no unreadable record is written, and no field that the reader does not know. */
+export function encodeTimeline(given: TimelineRecord): Uint8Array {
+  const record = timelineOf(new Fields(timelineName(given.id), given));
+  return Buffer.from(`${JSON.stringify({ format: FORMAT, ...record, sha256: checksum(record) }, undefined, 2)}\n`);
+}
+
+export function decodeTimeline(name: string, bytes: Uint8Array): TimelineRecord {
+  const fields = Fields.parse(name, bytes);
+  if (fields.integer('format') !== FORMAT) throw unsupported(name, fields.integer('format'));
+  const record = timelineOf(fields);
+  if (fields.text('sha256') !== checksum(record)) throw damaged(name, 'its checksum is wrong');
+  if (timelineName(record.id) !== name) throw fileError('foreign', name, `describes timeline ${record.id}`);
+  return record;
+}
+
+export function encodeDone(name: string, record: FullRecord): Uint8Array {
+  return Buffer.from(JSON.stringify(fullOf(new Fields(name, record))));
+}
+
+export function decodeDone(name: string, bytes: Uint8Array): FullRecord {
+  return fullOf(Fields.parse(name, bytes));
+}
+
+export function decodeRehearsal(name: string, bytes: Uint8Array): Rehearsal {
+  const fields = Fields.parse(name, bytes);
+  const timeMs = fields.integer('timeMs', TIME_MS_MAX);
+  return { index: fields.integer('index'), revision: fields.integer('revision'), timeMs };
+}

@@ -1,0 +1,18 @@
+/** The files of a continuous backup: their formats, the buckets that hold them, and how they are read and removed. */
+export type { Bucket, ListedFile } from './bucket/bucket.js';
+export { type BucketOperation, type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
+export { ArchiveError, type ArchiveErrorKind, BucketError, type BucketErrorKind } from './common/errors.js';
+export { describeMoment, type Moment } from './common/moment.js';
+export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type StoredFullRecord } from './format/archive.js';
+export type { SealedFile } from './format/envelope.js';
+export { BackupKey, parseKeys } from './format/keys.js';
+export { LOG_BYTES_MAX, LOG_ENTRIES_MAX, type LogContent, type LogEntry, type LogLink } from './format/log-file.js';
+export { type FullRef, fullName, isId, type LogRef, logName, parseFullName, parseLogName } from './format/names.js';
+export {
+  type Branch,
+  type FullRecord,
+  PART_BYTES_MAX,
+  type PartRecord,
+  type Rehearsal,
+  type TimelineRecord,
+} from './format/records.js';
