@@ -7,8 +7,9 @@
  * Without `CI=true` or an argument, the files in `SLOW` are left out. The argument `.` matches all files. The argument
  * `--portable` stands for the files in `PORTABLE`.
  *
- * Without `CI=true`, long random tests run a third of their rounds (`FEWER_ROUNDS=false` runs all), and most members start from
- * precompiled code. In CI, property-based tests have a fixed seed; the simulator and the fuzzers also run fresh seeds.
+ * Without `CI=true`, long random tests run a third of their rounds (`FEWER_ROUNDS=false` runs all). In CI, their seeds are fixed, so that
+ * a change fails only for its own faults. Most members start from precompiled code. With `NIGHTLY=true`, CI draws fresh seeds, and all
+ * members run the programs as shipped.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, tmpdir } from 'node:os';
@@ -20,6 +21,10 @@ import { filesOf, packages, ROOT } from './files.js';
 import { precompile } from './precompile.js';
 
 const IS_CI = process.env['CI'] === 'true';
+const IS_NIGHTLY = process.env['NIGHTLY'] === 'true';
+const HAS_FIXED_SEEDS = IS_CI && !IS_NIGHTLY;
+/** The variables from which the simulator's tests and the fuzzers take their seeds. */
+const SEED_VARIABLES = ['QUORATE_FRESH_SEED', 'QUORATE_CALLS_SEED', 'FUZZ_SEED'];
 const SEED_PROPERTIES = path.join(ROOT, 'tools', 'dist', 'seed-properties.js');
 /** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
 const FILES_AT_ONCE = availableParallelism() + 3;
@@ -181,7 +186,7 @@ function entryOf(group: readonly string[], scratch: string): string {
   if (group.length === 1) return first;
   const name = path.relative(ROOT, first).replaceAll(path.sep, '-');
   const entry = path.join(scratch, name.replace(/\.test\.js$/, '-and-others.test.mjs'));
-  const modules = IS_CI ? [SEED_PROPERTIES, ...group] : group;
+  const modules = HAS_FIXED_SEEDS ? [SEED_PROPERTIES, ...group] : group;
   writeFileSync(entry, modules.map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`).join(''));
   return entry;
 }
@@ -210,9 +215,9 @@ const skips = new Map<string, number>();
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
-// Local runs use fewer rounds and precompiled programs. CI runs all rounds on the programs as shipped.
-if (!IS_CI) {
-  process.env['FEWER_ROUNDS'] ??= 'true';
+if (!IS_CI) process.env['FEWER_ROUNDS'] ??= 'true';
+if (HAS_FIXED_SEEDS) for (const name of SEED_VARIABLES) process.env[name] ??= '1000000';
+if (!IS_NIGHTLY) {
   await precompile(scratch);
   process.env['PRECOMPILED_PROGRAMS'] = scratch;
 }

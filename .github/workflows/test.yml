@@ -1,10 +1,12 @@
-# Tests every pull request and every push to main. release.yml runs the same jobs before it publishes.
+# Tests every pull request and every push to main, and main each night with fresh seeds. release.yml runs the same jobs before it publishes.
 name: test
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * *"
   workflow_call:
 
 permissions:
@@ -52,6 +54,8 @@ jobs:
       - name: Allow user namespaces, which Chromium and the tests of mounts and networks need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: make --no-print-directory test
+        env:
+          NIGHTLY: ${{ github.event_name == 'schedule' }}
 
   # These systems need only Node.js: no make, no shell script and no other program.
   portable:
