@@ -19,7 +19,7 @@ export function openMemberRaft(
   // The core draws its first election delay while it opens, before `raft` is set.
   let raft: Raft | undefined;
   const hasLeader = (): boolean => raft !== undefined && raft.leader !== NO_MEMBER;
-  const delay = electionDelays(options.memberId, random.stream('elections'), hasLeader, state);
+  const delay = electionDelays(options.memberId, random.stream('elections'), hasLeader, state, options.priority);
   raft = openRaft({ ...raftOptions(options, limits, delay), now }, initial);
   return raft;
 }

@@ -38,6 +38,7 @@ import { Departure } from './members/departure.js';
 import { DirectoryMarks } from './members/directory-marks.js';
 import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
+import { Priorities } from './members/priorities.js';
 import { openMemberRaft } from './open-raft.js';
 import { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
@@ -81,6 +82,7 @@ export class Replica implements NetworkInput {
   #nowTick = 0;
   readonly #leaderless: Leaderless;
   readonly #departure: Departure;
+  readonly #priorities: Priorities;
   readonly #idle: IdleDetector;
   readonly #early: EarlyCommands;
   #halted = false;
@@ -133,7 +135,15 @@ export class Replica implements NetworkInput {
       requestPostponed: () => owner.requestPostponed(),
     });
     this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
-    this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable: this.#isUnreachable });
+    this.#priorities = new Priorities(options, {
+      raft: this.#raft,
+      trace: seams.trace,
+      state: () => this.#state,
+      isStopping: () => this.#departure.hasBegun,
+      send: (to, message) => this.#outbox.sendPeer(to, message),
+    });
+    const successors = (): readonly MemberId[] => this.#priorities.successors();
+    this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable: this.#isUnreachable, successors });
     this.#leaderless = new Leaderless(options);
     this.#idle = new IdleDetector(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
@@ -177,6 +187,7 @@ export class Replica implements NetworkInput {
       wal: this.#wal,
       requests: this.#requests,
       peers: this.#peers,
+      priorities: this.#priorities,
       outbox: this.#outbox,
       time: this.time,
       work: this.#work,
@@ -353,6 +364,7 @@ export class Replica implements NetworkInput {
     this.#reads.expire(this.#nowTick);
     this.#reads.reissue(this.#nowTick - this.#options.electionTicks);
     this.#duties.tick(this.#nowTick);
+    this.#priorities.tick(this.#nowTick);
     this.#storeDuties.tick(this.#nowTick);
     this.#early.tick(this.#nowTick);
     this.turns.keysSwept = this.#storeDuties.maintenance.tick();
@@ -500,6 +512,7 @@ export class Replica implements NetworkInput {
       this.#outbox.leadershipLost();
     }
     this.#duties.leaderChanged(leader, this.#nowTick);
+    this.#priorities.leaderChanged(leader);
     this.#storeDuties.roleChanged();
     if (leader !== this.#leader) this.#owner.leaderChanged?.(leader);
     this.#leader = leader;
@@ -540,6 +553,10 @@ export class Replica implements NetworkInput {
       case 'snapshot-ack':
         if (message.kind === 'snapshot-begin') refuseNoSnapshot(message);
         this.#snapshots.receive(from, message);
+        break;
+      case 'priority-request':
+      case 'priority':
+        this.#priorities.receive(from, message);
         break;
       case 'date-request':
       case 'date':

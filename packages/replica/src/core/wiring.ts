@@ -13,6 +13,7 @@ import { StoreDuties } from './maintenance/store-duties.js';
 import type { DirectoryMarks } from './members/directory-marks.js';
 import { provesStart } from './members/peer-view.js';
 import type { Peers } from './members/peers.js';
+import type { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
@@ -31,6 +32,7 @@ export interface Parts {
   readonly wal: Wal;
   readonly requests: Requests;
   readonly peers: Peers;
+  readonly priorities: Priorities;
   readonly outbox: Outbox;
   readonly time: ClusterTime;
   readonly work: WorkMeter;
@@ -94,6 +96,7 @@ export function makeRequestPath(parts: Parts): RequestPath {
       state,
       requests,
       peers,
+      priorities: parts.priorities,
       identifiers: seams.random.stream('member-ids'),
       trace: seams.trace,
       keepRevisions: (member, needed) => storeDuties.keepRevisions(member, needed),

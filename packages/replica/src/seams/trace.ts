@@ -18,6 +18,10 @@ export interface TraceEvents {
   'cluster-version': { from: number; to: number };
   'member-added': NewMember;
   'member-replaced': NewMember;
+  /** This leader hands over to a voter with a higher election priority. */
+  'priority-handover': { to: number; priority: number; ownPriority: number };
+  /** This member has an election priority, but the cluster's version is too low for hand-overs. */
+  'priority-waits': { priority: number; clusterVersion: number };
   'member-promoted': { name?: string; id: number };
   'member-removed': { id: number };
   'refused-by-peer': { peer: number; reason: string; why: string | undefined };

@@ -27,6 +27,8 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
   'snapshot-ack': 36,
   'date-request': 37,
   date: 38,
+  'priority-request': 52,
+  priority: 53,
 };
 
 /** Codes of the frames that carry reports. They bypass the replica (reports.ts), so they are no PeerMessage. */

@@ -93,6 +93,10 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
         offset: reader.varint(),
         status: readStatus(reader, ACK_STATUSES),
       };
+    case PEER_CODES['priority-request']:
+      return { kind: 'priority-request' };
+    case PEER_CODES.priority:
+      return { kind: 'priority', priority: reader.byte(), isWilling: reader.boolean(), index: reader.varint() };
     case PEER_CODES['date-request']:
       return { kind: 'date-request', requestId: reader.varint() };
     case PEER_CODES.date:

@@ -77,6 +77,15 @@ export class PeerEncoder {
         writer.varint(message.offset);
         writer.u8(codeOf(ACK_STATUSES, message.status));
         return [writer.take()];
+      case 'priority-request':
+        writer.u8(PEER_CODES['priority-request']);
+        return [writer.take()];
+      case 'priority':
+        writer.u8(PEER_CODES.priority);
+        writer.u8(message.priority);
+        writer.flag(message.isWilling);
+        writer.varint(message.index);
+        return [writer.take()];
       case 'date-request':
       case 'date':
         writer.u8(PEER_CODES[message.kind]);

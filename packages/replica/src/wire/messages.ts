@@ -74,6 +74,12 @@ export type DateMessage =
   | { readonly kind: 'date-request'; readonly requestId: number }
   | { readonly kind: 'date'; readonly requestId: number; readonly dateMs: number };
 
+/** Asks a voter for its election priority, or reports that priority to the leader. Requires version 6. */
+export type PriorityMessage =
+  | { readonly kind: 'priority-request' }
+  /** `index` is the last entry that the sender has both applied and written to its disk. */
+  | { readonly kind: 'priority'; readonly priority: number; readonly isWilling: boolean; readonly index: number };
+
 export type PeerMessage =
   | RaftPeerMessage
   | Forward
@@ -81,6 +87,7 @@ export type PeerMessage =
   | SnapshotBegin
   | SnapshotChunk
   | SnapshotAck
+  | PriorityMessage
   | DateMessage;
 
 export type PeerMessageKind = PeerMessage['kind'];

@@ -157,6 +157,10 @@ export class VirtualMember {
     return this.driver?.replica;
   }
 
+  get disk(): MemoryDisk {
+    return this.#disk;
+  }
+
   get store(): Store {
     assert.ok(this.replica, `member ${this.id} is up`);
     return this.replica.state.store;

@@ -106,6 +106,13 @@ const PEER_MESSAGES = {
     last: fc.boolean(),
     bytes,
   }),
+  'priority-request': fc.record({ kind: fc.constant('priority-request' as const) }),
+  priority: fc.record({
+    kind: fc.constant('priority' as const),
+    priority: fc.nat(255),
+    isWilling: fc.boolean(),
+    index: fc.maxSafeNat(),
+  }),
   'date-request': fc.record({ kind: fc.constant('date-request' as const), requestId: fc.maxSafeNat() }),
   date: fc.record({ kind: fc.constant('date' as const), requestId: fc.maxSafeNat(), dateMs: fc.maxSafeNat() }),
   'snapshot-ack': fc.record({

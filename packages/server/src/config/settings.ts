@@ -60,6 +60,7 @@ export interface Config extends TlsConfig, AuthConfig, BackupConfig, UiConfig {
   readonly advertiseAddress: string;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
+  readonly electionPriority: number;
   readonly snapshotLogBytesMin: number;
   readonly segmentBytes: number;
   readonly awaitDisk: 'brief' | 'never';
@@ -187,6 +188,12 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     duration(50, 5 * MINUTE_MS),
     'a member that hears no leader for this long, or up to a third longer, starts an election',
     { default: 500, option: 'electionMs' },
+  ),
+  electionPriority: setting(
+    'QUORATE_ELECTION_PRIORITY',
+    { ...integer('', 1, 255), allowed: 'a whole number from 1 to 255' },
+    'a leader hands over to a member with a higher priority; give 1 to a machine that should lead only if no other can',
+    { default: 100, option: 'priority' },
   ),
   snapshotLogBytesMin: setting(
     'QUORATE_SNAPSHOT_LOG_BYTES',

@@ -18,6 +18,8 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['role', 'info'],
   ['configuration', 'debug'],
   ['cluster-version', 'info'],
+  ['priority-handover', 'info'],
+  ['priority-waits', 'warn'],
   ['member-added', 'info'],
   ['member-promoted', 'info'],
   ['member-removed', 'info'],

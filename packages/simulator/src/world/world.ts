@@ -263,7 +263,7 @@ export class World implements Surroundings {
     if (message.kind === 'snapshot-chunk')
       return `<- ${sender} snapshot-chunk at ${message.offset}${message.last ? ', last' : ''}`;
     if (message.kind === 'snapshot-ack') return `<- ${sender} snapshot-ack ${message.status} ${message.offset}`;
-    return `<- ${sender} ${message.kind} ${message.requestId}`;
+    return `<- ${sender} ${message.kind}${'requestId' in message ? ` ${message.requestId}` : ''}`;
   }
 
   /** Replaces each member id in the text with the member's name. */

@@ -17,6 +17,10 @@ export const WAITING_REQUESTS_MAX: number = 20_000;
 export const FORWARD_PART_BYTES_MAX: number = 31 * MiB;
 /** Maximum size of a reply to a forwarded request. A larger reply would overflow the send queue. */
 export const FORWARD_ANSWER_BYTES_MAX: number = 56 * MiB;
+/** A member has caught up if it lags by fewer than this many entries, a gap that one round trip can close. */
+export const CAUGHT_UP_ENTRIES = 1_000;
+/** Election priority of a member that sets none. Members do not announce it, so it is a part of their protocol. */
+export const PRIORITY_DEFAULT = 100;
 /** Maximum number of pending reads. */
 export const WAITING_READS_MAX: number = 100_000;
 /** Bytes of recent log entries to keep in memory for followers that lag a little. Followers that lag more get a snapshot. */

@@ -5,6 +5,7 @@
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import type { RandomStream, Tracer } from '../../seams/index.js';
 import { type Failure, failure, success } from '../common/failure.js';
+import { CAUGHT_UP_ENTRIES } from '../common/limits.js';
 import { memberIdText } from '../common/member-id.js';
 import { encodePublication, type Publication, removalContext } from '../members/directory.js';
 import {
@@ -20,6 +21,7 @@ import {
   type Transience,
 } from '../members/membership.js';
 import type { Peers } from '../members/peers.js';
+import type { Priorities } from '../members/priorities.js';
 import { type AdminAnswer, mayAdminister, type NeededRevisions, permissionDenied } from '../requests/admin.js';
 import type { AdminRequest, Proposed, Request, Requests } from '../requests/requests.js';
 import type { StateMachine } from '../state/state-machine.js';
@@ -38,6 +40,7 @@ export interface LeaderDutiesOwner {
   readonly state: () => StateMachine;
   readonly requests: Requests;
   readonly peers: Peers;
+  readonly priorities: Pick<Priorities, 'rest' | 'successors'>;
   readonly identifiers: RandomStream;
   readonly trace: Tracer;
   /** Stops compaction from removing the revisions that a member's watchers still need. */
@@ -46,9 +49,6 @@ export interface LeaderDutiesOwner {
   resubmit(request: Request): void;
   requestTurn(): void;
 }
-
-/** A learner is promoted once it lags by fewer than this many entries, a gap that one round trip can close. */
-const CAUGHT_UP_ENTRIES = 1_000;
 
 const late: Failure = failure('timeout', 'rejected', 'the request could not be decided in time');
 
@@ -269,7 +269,7 @@ export class LeaderDuties {
    * leader.
    */
   #handOver(request: AdminRequest): void {
-    if (this.#owner.raft.transferLeadership(NO_MEMBER)) {
+    if (this.#beginTransfer(NO_MEMBER)) {
       this.#handOvers.push(request);
       return;
     }
@@ -288,7 +288,8 @@ export class LeaderDuties {
         `leadership cannot move: member ${memberIdText(target)} is no voter`,
       );
       this.#owner.requests.end(request, refusal);
-    } else if (this.#owner.raft.transferLeadership(target)) {
+    } else if (this.#beginTransfer(target)) {
+      this.#owner.priorities.rest();
       this.#transfers.push(request);
     } else {
       const who =
@@ -298,6 +299,13 @@ export class LeaderDuties {
       const refusal = failure('configuration-refused', 'rejected', `leadership cannot move: ${who}`);
       this.#refuse(request, { failure: refusal, transient: 'new-leader' });
     }
+  }
+
+  /** NO_MEMBER stands for the best successor. Returns false if the transfer cannot begin. */
+  #beginTransfer(target: MemberId): boolean {
+    const { raft, priorities, peers } = this.#owner;
+    const chosen = target === NO_MEMBER ? priorities.successors().find((id) => !peers.isUnreachable(id)) : target;
+    return raft.transferLeadership(chosen ?? NO_MEMBER);
   }
 
   #update(request: AdminRequest, id: MemberId, peerUrls: readonly string[]): void {

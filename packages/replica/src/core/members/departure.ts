@@ -14,6 +14,8 @@ export interface DepartureOwner {
   readonly memberId: MemberId;
   readonly heartbeatTicks: number;
   isUnreachable(member: MemberId): boolean;
+  /** The other active voters, the best next leader first. */
+  successors(): readonly MemberId[];
 }
 
 export class Departure {
@@ -28,6 +30,10 @@ export class Departure {
 
   constructor(owner: DepartureOwner) {
     this.#owner = owner;
+  }
+
+  get hasBegun(): boolean {
+    return this.#begun;
   }
 
   /** True while a graceful stop is in progress. */
@@ -74,16 +80,10 @@ export class Departure {
     done?.();
   }
 
-  /** Asks the voter with the longest log to take over leadership. Returns false if no voter is left to ask. */
+  /** Asks the best successor to take over leadership. Returns false if no voter is left to ask. */
   #handOver(): boolean {
     const { raft } = this.#owner;
-    const progress = new Map(raft.status().progress.map((one) => [one.member, one]));
-    const isLeft = (id: MemberId): boolean =>
-      !this.#asked.has(id) && !this.#owner.isUnreachable(id) && progress.get(id)?.isActive === true;
-    const matchOf = (id: MemberId): number => progress.get(id)?.match ?? 0;
-    const [next] = this.#others()
-      .filter(isLeft)
-      .toSorted((a, b) => matchOf(b) - matchOf(a));
+    const next = this.#owner.successors().find((id) => !this.#asked.has(id) && !this.#owner.isUnreachable(id));
     if (next === undefined) return false;
     this.#asked.add(next);
     return raft.transferLeadership(next) || this.#handOver();

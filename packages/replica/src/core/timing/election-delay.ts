@@ -8,9 +8,12 @@
  * Slots do not always prevent a split vote. A slot may be shorter than a tick, and a voter whose applied state lags may compute the wrong
  * slot. Slots are therefore used only for the first election attempt. Later attempts use random delays, which Raft needs to guarantee
  * progress.
+ *
+ * A voter whose priority is below the default has its slot after those of all other voters. It then wins only if none of them can.
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
 import type { RandomStream } from '../../seams/index.js';
+import { PRIORITY_DEFAULT } from '../common/limits.js';
 
 /** Voters start their campaigns at different times within a window. The window is this fraction of the election timeout. */
 const SPREAD = 1 / 3;
@@ -31,12 +34,14 @@ export function electionDelays(
   random: RandomStream,
   hasLeader: () => boolean,
   applied: () => AppliedElections,
+  priority: number = PRIORITY_DEFAULT,
 ): (electionTicks: number) => number {
   return (electionTicks) => {
     if (!hasLeader()) return random.integer(Math.ceil(Math.max(electionTicks * SPREAD, DRAWS_MIN)));
     const { config, appliedTerm } = applied();
     const count = Math.max(1, config.voters.length);
-    const slot = (Math.max(0, config.voters.indexOf(self)) + appliedTerm) % count;
+    const slot =
+      ((Math.max(0, config.voters.indexOf(self)) + appliedTerm) % count) + (priority < PRIORITY_DEFAULT ? count : 0);
     const slotTicks = (electionTicks * SPREAD) / count;
     // Use only the first half of each time slot, so that vote requests can arrive before the next voter campaigns.
     return Math.floor(slot * slotTicks) + random.integer(Math.max(1, Math.ceil(slotTicks / 2)));

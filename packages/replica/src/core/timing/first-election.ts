@@ -5,8 +5,10 @@
  * It is an ordinary election with a pre-vote, so its timing cannot affect safety: if a leader exists, its followers reject the pre-vote.
  * Members become candidates one after the other, so that votes are not split. If one cannot win because its log is too short, the next one
  * tries. After a restart, the last leader goes first: it has the longest log, and need not wait for another leader's heartbeat.
+ * Members whose priority is below the default go last.
  */
 import { type ConfigState, type InitialState, type MemberId, majorityOf, NO_MEMBER } from '@quorate/raft';
+import { PRIORITY_DEFAULT } from '../common/limits.js';
 
 /** Term of the bootstrap entries. This term never has a leader. */
 const BOOTSTRAP_TERM = 1;
@@ -29,6 +31,7 @@ export interface AppliedView {
 interface ElectionOptions {
   readonly memberId: MemberId;
   readonly heartbeatTicks: number;
+  readonly priority?: number;
 }
 
 type Stored = Pick<InitialState, 'hardState' | 'compacted' | 'entries'>;
@@ -36,6 +39,7 @@ type Stored = Pick<InitialState, 'hardState' | 'compacted' | 'entries'>;
 export class FirstElection {
   readonly #self: MemberId;
   readonly #heartbeatTicks: number;
+  readonly #isLow: boolean;
   readonly #hasMet: (id: MemberId) => boolean;
   /**
    * The term at startup if this member seems to have led in that term: it voted for itself, and has an entry of the term. A candidate that
@@ -49,7 +53,9 @@ export class FirstElection {
   #isOver = false;
 
   /** `hasMet` returns whether a peer has completed a handshake with this member. `stored` is the state found on the disk. */
-  constructor({ memberId: self, heartbeatTicks }: ElectionOptions, hasMet: (id: MemberId) => boolean, stored: Stored) {
+  constructor(options: ElectionOptions, hasMet: (id: MemberId) => boolean, stored: Stored) {
+    const { memberId: self, heartbeatTicks, priority = PRIORITY_DEFAULT } = options;
+    this.#isLow = priority < PRIORITY_DEFAULT;
     this.#self = self;
     this.#heartbeatTicks = heartbeatTicks;
     this.#hasMet = hasMet;
@@ -83,7 +89,8 @@ export class FirstElection {
     if (term === this.#ownTerm) return nowTick;
     // A sole voter need not wait for an existing leader, because no other member can be the leader.
     const isSole = voters.length === 1 && votersOutgoing.length === 0;
-    const heartbeats = rank + (term > BOOTSTRAP_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
+    const place = rank + (this.#isLow && !isSole ? voters.length : 0);
+    const heartbeats = place + (term > BOOTSTRAP_TERM && !isSole ? HEARTBEATS_AWAITED : 0);
     return nowTick + heartbeats * this.#heartbeatTicks;
   }
 }

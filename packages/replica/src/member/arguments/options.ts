@@ -63,7 +63,11 @@ export interface Tuning {
    * In `lease` mode, a leader may serve stale data after its machine was suspended, because suspension stops the clock.
    */
   readonly reads: 'safe' | 'lease';
-  /** Election priority, from 0 to 255. Default 100. A member with priority 0 never starts an election by itself. */
+  /**
+   * Election priority, from 0 to 255. Default 100. A leader hands over to a voter with a higher priority once that voter has kept up for 20
+   * election timeouts. Give 1 to a member that should lead only if no other can. With 0, a member starts no election when the leader fails,
+   * even if only this member could win.
+   */
   readonly priority: number;
   /**
    * Memory quota in bytes for keys, values and history.
