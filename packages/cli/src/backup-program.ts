@@ -115,7 +115,7 @@ function addSave(snapshot: Command, io: CliIo): void {
     .option('--overwrite', 'replace an existing file')
     .option(
       '--stale',
-      'save what the member has, even without a leader: for a lost majority (docs/operating/lost-majority.md)',
+      'save what the member has, even without a leader: for a lost majority (docs/operating/emergencies/lost-majority.md)',
     )
     .option('--json', 'print JSON')
     .addHelpText(

@@ -164,7 +164,7 @@ function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeMod
     .option('--json', 'with --print-config: as JSON')
     .option(
       '--force-new-cluster',
-      'continue as the only member, with all data, after most of the others were lost for good (docs/operating/lost-majority.md)',
+      'continue as the only member, with all data, after most of the others were lost for good (docs/operating/emergencies/lost-majority.md)',
     );
   for (const key of settingKeys) command.addOption(settingOption(settings[key]));
   examples(

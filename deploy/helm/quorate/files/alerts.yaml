@@ -8,7 +8,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no leader: nothing can be written through it"
-          description: Most members are down or cannot reach each other. Start them again with their volumes. If the volumes are lost, see docs/operating/lost-majority.md.
+          description: Most members are down or cannot reach each other. Start them again with their volumes. If the volumes are lost, see docs/operating/emergencies/lost-majority.md.
       - alert: QuorateTwoClusters
         expr: count(count by (cluster_id) (quorate_cluster_info{job="quorate"})) > 1
         for: 1m

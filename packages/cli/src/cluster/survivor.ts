@@ -1,4 +1,4 @@
-/** Says what the backup of a surviving member lacks (docs/operating/lost-majority.md). */
+/** Says what the backup of a surviving member lacks (docs/operating/emergencies/lost-majority.md). */
 import type { SnapshotSummary } from '@quorate/replica';
 import type { LogEnd } from '@quorate/server/common/problems';
 
@@ -9,5 +9,5 @@ export function backupWarning(backup: Pick<SnapshotSummary, 'index'>, view: LogE
     view === undefined
       ? "the backup may lack the last entries of the member's log"
       : `the backup lacks the last ${view.lastIndex - backup.index} entries of the log of ${view.name}`;
-  return `${lack}, which may be acknowledged writes. Keep the member's data directory: --force-new-cluster applies them (docs/operating/lost-majority.md)`;
+  return `${lack}, which may be acknowledged writes. Keep the member's data directory: --force-new-cluster applies them (docs/operating/emergencies/lost-majority.md)`;
 }

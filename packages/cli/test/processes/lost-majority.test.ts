@@ -1,4 +1,4 @@
-/** Tests both recovery procedures in docs/operating/lost-majority.md after two of three members are permanently lost. */
+/** Tests both recovery procedures in docs/operating/emergencies/lost-majority.md after two of three members are permanently lost. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';
@@ -63,10 +63,13 @@ describe('the last of three members', () => {
   }
 
   it('is saved from, and the backup is restored as a new cluster', async () => {
-    await survivor.waitLog(/no leader: .*docs\/operating\/lost-majority\.md/);
+    await survivor.waitLog(/no leader: .*docs\/operating\/emergencies\/lost-majority\.md/);
     const put = await quorate(['put', 'c', 'x', '-e', survivor.address]);
     assert.equal(put.code, 4, put.err);
-    assert.match(put.err, /no leader: .* save a snapshot .* or let that member .*docs\/operating\/lost-majority\.md/);
+    assert.match(
+      put.err,
+      /no leader: .* save a snapshot .* or let that member .*docs\/operating\/emergencies\/lost-majority\.md/,
+    );
     const backup = path.join(cluster.folder, 'backup.db');
     const saved = await quorate(['snapshot', 'save', backup, '--stale', '-e', survivor.address]);
     assert.equal(saved.code, 0, saved.err);

@@ -1,4 +1,4 @@
-/** Follows docs/operating/lost-majority.md with the last of three members, before and after a restart of that member. */
+/** Follows docs/operating/emergencies/lost-majority.md with the last of three members, before and after a restart of that member. */
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { describe, test } from 'node:test';

@@ -7,7 +7,7 @@ export interface Problem {
 }
 
 export const LOST_MAJORITY_REMEDY =
-  'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/lost-majority.md)';
+  'If the others are lost for good, save a snapshot from a remaining member with --stale and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
 export const NO_LEADER: Problem = {
   title: 'no leader',
@@ -75,7 +75,7 @@ export function bestSurvivor<View extends LogEnd>(views: readonly View[]): View 
 /** `refusing` names a member that responded with an error. */
 export function survivorRemark(best: LogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
-    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/lost-majority.md)`;
+    return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/emergencies/lost-majority.md)`;
   }
   if (best === undefined) {
     return 'the member to keep cannot be named, because a release before 0.4.0 does not report the last term of its log';

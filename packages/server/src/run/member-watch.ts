@@ -29,7 +29,7 @@ const MORE_HEAP =
  */
 const HEAP_SIGN = 0.8;
 const LOST_MAJORITY =
-  'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/lost-majority.md)';
+  'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
 export interface WatchOptions {
   readonly electionMs: number;
