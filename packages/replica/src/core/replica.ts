@@ -34,11 +34,11 @@ import { LogWindow } from './maintenance/log-window.js';
 import { Publishing } from './maintenance/publishing.js';
 import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/stop-conditions.js';
 import type { StoreDuties } from './maintenance/store-duties.js';
-import { Departure } from './members/departure.js';
+import type { Departure } from './members/departure.js';
 import { DirectoryMarks } from './members/directory-marks.js';
 import { type PeerView, peerViewOf, tracesIn } from './members/peer-view.js';
 import { Peers } from './members/peers.js';
-import { Priorities } from './members/priorities.js';
+import type { Priorities } from './members/priorities.js';
 import { openMemberRaft } from './open-raft.js';
 import { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
@@ -56,7 +56,7 @@ import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { Leaderless } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
-import { makeRequestPath, makeSnapshots, type Parts } from './wiring.js';
+import { makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
 
 export class Replica implements NetworkInput {
   readonly #options: ReplicaOptions;
@@ -135,15 +135,6 @@ export class Replica implements NetworkInput {
       requestPostponed: () => owner.requestPostponed(),
     });
     this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
-    this.#priorities = new Priorities(options, {
-      raft: this.#raft,
-      trace: seams.trace,
-      state: () => this.#state,
-      isStopping: () => this.#departure.hasBegun,
-      send: (to, message) => this.#outbox.sendPeer(to, message),
-    });
-    const successors = (): readonly MemberId[] => this.#priorities.successors();
-    this.#departure = new Departure({ ...options, raft: this.#raft, isUnreachable: this.#isUnreachable, successors });
     this.#leaderless = new Leaderless(options);
     this.#idle = new IdleDetector(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
@@ -170,6 +161,7 @@ export class Replica implements NetworkInput {
     });
     const parts = this.#parts();
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
+    ({ priorities: this.#priorities, departure: this.#departure } = makeSuccession(parts));
     ({ storeDuties: this.#storeDuties, duties: this.#duties, router: this.#router } = makeRequestPath(parts));
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
     this.#updatePeers();
@@ -187,13 +179,13 @@ export class Replica implements NetworkInput {
       wal: this.#wal,
       requests: this.#requests,
       peers: this.#peers,
-      priorities: this.#priorities,
       outbox: this.#outbox,
       time: this.time,
       work: this.#work,
       watches: this.watches,
       directories: this.directories,
       state: () => this.#state,
+      priorities: () => this.#priorities,
       nowTick: () => this.#nowTick,
       deadlineTick: () => this.#deadline(),
       refusal: () => this.#refusal(),

@@ -10,10 +10,11 @@ import type { ReplicaOptions } from './common/options.js';
 import type { ClusterTime } from './maintenance/cluster-time.js';
 import { LeaderDuties } from './maintenance/leader-duties.js';
 import { StoreDuties } from './maintenance/store-duties.js';
+import { Departure } from './members/departure.js';
 import type { DirectoryMarks } from './members/directory-marks.js';
 import { provesStart } from './members/peer-view.js';
 import type { Peers } from './members/peers.js';
-import type { Priorities } from './members/priorities.js';
+import { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
@@ -32,7 +33,6 @@ export interface Parts {
   readonly wal: Wal;
   readonly requests: Requests;
   readonly peers: Peers;
-  readonly priorities: Priorities;
   readonly outbox: Outbox;
   readonly time: ClusterTime;
   readonly work: WorkMeter;
@@ -40,6 +40,7 @@ export interface Parts {
   readonly directories: DirectoryMarks;
   /** A snapshot from the leader replaces the state, so the result must not be kept. */
   readonly state: () => StateMachine;
+  readonly priorities: () => Priorities;
   readonly nowTick: () => number;
   readonly deadlineTick: () => number;
   readonly refusal: () => Failure | undefined;
@@ -60,6 +61,25 @@ export function makeSnapshots(parts: Parts, newest: SnapshotFile | undefined): S
     failed: parts.halt,
     requestTurn: () => owner.requestTurn(),
   });
+}
+
+/** Builds the components that pass the leadership on. */
+export function makeSuccession(parts: Parts): { readonly priorities: Priorities; readonly departure: Departure } {
+  const { options, seams, raft, peers, outbox, state } = parts;
+  const priorities: Priorities = new Priorities(options, {
+    raft,
+    trace: seams.trace,
+    state,
+    isStopping: () => departure.hasBegun,
+    send: (to, message) => outbox.sendPeer(to, message),
+  });
+  const departure = new Departure({
+    ...options,
+    raft,
+    isUnreachable: (member) => peers.isUnreachable(member),
+    successors: () => priorities.successors(),
+  });
+  return { priorities, departure };
 }
 
 /** The components that a request passes. They call each other, so they are built together. */
@@ -96,7 +116,7 @@ export function makeRequestPath(parts: Parts): RequestPath {
       state,
       requests,
       peers,
-      priorities: parts.priorities,
+      priorities: parts.priorities(),
       identifiers: seams.random.stream('member-ids'),
       trace: seams.trace,
       keepRevisions: (member, needed) => storeDuties.keepRevisions(member, needed),

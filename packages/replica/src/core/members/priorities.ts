@@ -15,12 +15,11 @@
  */
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SIXTH_VERSION, type Store } from '@quorate/store';
 import type { Tracer } from '../../seams/index.js';
 import type { PriorityMessage } from '../../wire/index.js';
 import { CAUGHT_UP_ENTRIES, PRIORITY_DEFAULT } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
-import type { StateMachine } from '../state/state-machine.js';
 
 /** Election timeouts for which a voter must be steady, before any doubling. */
 const STEADY_ELECTIONS = 20;
@@ -42,7 +41,7 @@ export type PriorityOptions = Pick<
 export interface PrioritiesOwner {
   readonly raft: Raft;
   readonly trace: Tracer;
-  state(): StateMachine;
+  state(): { readonly appliedIndex: number; readonly store: Pick<Store, 'clusterVersion'> };
   isStopping(): boolean;
   send(to: MemberId, message: PriorityMessage): void;
 }
