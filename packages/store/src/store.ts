@@ -26,7 +26,6 @@ import { Sweeper } from './history/compaction.js';
 import { Debt } from './history/debt.js';
 import { HeldHistory } from './history/held-history.js';
 import { changesOf, type KeyChange } from './history/key-changes.js';
-import { RevisionDates } from './history/revision-dates.js';
 import { checkKeyspace } from './keyspace/invariants.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { compareByDeadline } from './keyspace/leases.js';
@@ -71,8 +70,9 @@ import type { Applied } from './write/applied.js';
 import { Control } from './write/control.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
 import { PendingDeletions } from './write/pending-deletions.js';
+import type { RevisionDates } from './write/revision-dates.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
-import { NO_EVENTS, refusal, Writer } from './write/writer.js';
+import { NO_EVENTS, refusal, refused, Writer } from './write/writer.js';
 
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
@@ -83,8 +83,8 @@ export class Store {
   readonly keyspace: Keyspace;
   readonly readers: Readers;
   readonly debt: Debt;
-  /** The store's owner notes the dates. They are no part of the replicated state. */
-  readonly dates: RevisionDates = new RevisionDates();
+  /** The state machine notes the date entries of the log here. */
+  readonly dates: RevisionDates;
   readonly #control: Control;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
@@ -119,6 +119,7 @@ export class Store {
     const { leases, judgedLeases } = this.keyspace;
     const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, loaded?.rights);
     this.#control = new Control(leases, state, judged);
+    this.dates = this.#control.revisionDates;
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.readerLeft(from < this.#compactRevision);
       if (from < this.#compactRevision) this.#trimChanges();
@@ -459,6 +460,7 @@ export class Store {
     if (revision <= this.#compactRevision) return refusal('compacted');
     if (revision > this.#revision) return refusal('future-revision');
     this.#compactRevision = revision;
+    this.dates.compacted(revision);
     this.#trimChanges();
     return { kind: 'compact', revision: this.#revision };
   }
@@ -477,6 +479,7 @@ export class Store {
   raiseRevision(by: number): void {
     this.#revision += by;
     this.#compactRevision = this.#revision;
+    this.dates.clear();
     this.#trimChanges();
   }
 
@@ -565,7 +568,7 @@ export class Store {
 
   /** Returns up to `changesMax` uncompacted changes of a key, newest first. */
   changesOf(key: Key, changesMax: number): readonly KeyChange[] {
-    return changesOf(this.keyspace, this.#compactRevision, this.#control.rights.authors, key, changesMax);
+    return changesOf(this, this.#control.rights.authors, key, changesMax);
   }
 
   /** Returns a view for the functions in browse/. Call its release() when done. */
@@ -642,8 +645,4 @@ export class Store {
     const indexedRevision = this.readers.firstIndexed(this.#compactRevision);
     checkKeyspace(this.keyspace, this.#revision, this.#compactRevision, indexedRevision, this.#sweeper.removed);
   }
-}
-
-function refused(code: StoreErrorCode): Applied {
-  return { response: refusal(code), events: NO_EVENTS };
 }

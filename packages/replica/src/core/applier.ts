@@ -8,12 +8,10 @@ import type { Entry } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
 import type { WatchHub } from '@quorate/store';
 import { carriesTime } from '@quorate/store';
-import type { Calendar } from '../seams/index.js';
 import { type Failure, tooManyResults } from './common/failure.js';
 import type { ClusterTime } from './maintenance/cluster-time.js';
 import { PUBLICATION_TAG } from './members/directory.js';
 import type { Requests } from './requests/requests.js';
-import { ChangeDates } from './state/change-dates.js';
 import { count, type ReplicaCounters } from './state/counters.js';
 import type { AppliedCommand, StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
@@ -29,7 +27,6 @@ export interface ApplierOwner {
   readonly requests: Requests;
   readonly counters: ReplicaCounters;
   readonly time: ClusterTime;
-  readonly calendar: Calendar;
   readonly watches: WatchHub;
   readonly work: WorkMeter;
   /** Maximum number of key-values in the response to one command. */
@@ -42,7 +39,6 @@ export interface ApplierOwner {
 }
 
 export class Applier {
-  readonly dates: ChangeDates;
   readonly #owner: ApplierOwner;
   readonly #tooManyResults: Failure;
   /** Number of watch events produced in this iteration of the replica's main loop. */
@@ -52,15 +48,12 @@ export class Applier {
 
   constructor(owner: ApplierOwner) {
     this.#owner = owner;
-    this.dates = new ChangeDates(owner.raft, owner.calendar);
     this.#tooManyResults = tooManyResults(owner.resultsMax);
   }
 
   /** Applies entries until the turn's budget of work is spent, and returns their number. Raft hands the others out again in the next turn. */
   apply(state: StateMachine, entries: readonly Entry[]): number {
-    this.dates.review(state);
     if (entries.length === 0) return 0;
-    const { revision } = state.store;
     const { raft, requests, watches, work, workBytesMax } = this.#owner;
     const endBytes = state.workBytes + workBytesMax;
     work.begin();
@@ -81,7 +74,6 @@ export class Applier {
     watches.deliver();
     if (this.#events > 0) work.eventsPublished(this.#events);
     work.end();
-    this.dates.applied(state, revision);
     raft.applied(state.appliedIndex);
     if (at < entries.length) raft.core.log.takeBackUnapplied();
     requests.release(state.appliedIndex);

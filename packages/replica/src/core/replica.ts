@@ -151,7 +151,6 @@ export class Replica implements NetworkInput {
       requests: this.#requests,
       counters: this.counters,
       time: this.time,
-      calendar: seams.calendar,
       watches: this.watches,
       work: this.#work,
       resultsMax,
@@ -531,7 +530,6 @@ export class Replica implements NetworkInput {
         if (this.#storeDuties.overdue.holds(message.message) || this.#snapshots.excludes(message.message)) break;
         this.directories.received(message.message);
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
-        if (message.message.type === 'append') this.#applier.dates.leaderCommit = message.message.commit;
         if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
         break;
       case 'forward':

@@ -138,6 +138,7 @@ export function makeRequestPath(parts: Parts): RequestPath {
     send: (to, message) => outbox.sendPeer(to, message),
     sendCommitNotice: (to) => outbox.notices.sendTo(to),
     perform: (request) => duties.perform(request),
+    proposeDate: () => storeDuties.dateEntries.propose(),
     stampMs: (data) => storeDuties.stampMs(data),
     isHolding: () => storeDuties.overdue.isHolding,
     checkQuota: (data) => storeDuties.checkQuota(data),

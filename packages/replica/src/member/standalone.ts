@@ -154,9 +154,8 @@ export class Standalone implements BareMember {
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
     const command = { operation: timed, limits, author, timeMs };
-    const before = this.#store.revision;
+    this.#store.dates.note(Math.floor(Date.now() / 1000), this.#store);
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
-    if (this.#store.revision > before) this.#store.dates.note(before + 1, this.#store.revision, Date.now());
     const { response, events, isPartial, deferred, walks } = applied;
     // Watchers and the sweep change the store before the caller gets the walks.
     for (const walk of walks?.values() ?? []) walk.keep(true);

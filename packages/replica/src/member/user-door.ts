@@ -43,7 +43,7 @@ export interface Caller {
 }
 
 /** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
-export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse'>;
+export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'dates'>;
 
 type Done = (result: Result<Response>) => void;
 
@@ -298,6 +298,9 @@ function judgedStore(
   return {
     get revision() {
       return door.store().revision;
+    },
+    get dates() {
+      return door.store().dates;
     },
     get compactRevision() {
       return door.store().compactRevision;

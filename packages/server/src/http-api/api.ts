@@ -206,6 +206,8 @@ export class HttpApi implements RequestHandler {
         return this.#register(request, handlers?.cluster);
       case 'GET /cluster/status':
         return withMember(({ cluster }) => cluster.status(this.health.misplaced));
+      case 'GET /cluster/revision':
+        return withMember(({ keys }) => keys.revisionAt(query));
       case 'GET /cluster/members':
         return withMember(({ cluster }) => cluster.members(query));
       case 'POST /cluster/members':

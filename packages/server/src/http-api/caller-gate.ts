@@ -32,13 +32,12 @@ type Need = 'open' | 'keys' | 'user' | 'root';
 const USER = { kind: 'user' } as const;
 const ROOT = { kind: 'root' } as const;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
+const READ_BY_USERS: ReadonlySet<string> = new Set(['/cluster/status', '/cluster/members', '/cluster/revision']);
 
 function needOf(method: string, path: string): Need {
   if (path.startsWith('/key')) return 'keys';
   if (!path.startsWith('/cluster/')) return 'open';
-  return (method === 'GET' || method === 'HEAD') && (path === '/cluster/status' || path === '/cluster/members')
-    ? 'user'
-    : 'root';
+  return (method === 'GET' || method === 'HEAD') && READ_BY_USERS.has(path) ? 'user' : 'root';
 }
 
 /** The handlers of the routes that need a member. They act on behalf of one caller. */

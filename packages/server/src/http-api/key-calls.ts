@@ -19,6 +19,7 @@ import {
   type WriteOptions,
 } from '@quorate/replica';
 import { textOf } from '../auth/callers.js';
+import { momentAt } from '../common/moments.js';
 import * as answers from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 import { decodeStringFields } from './json-body.js';
@@ -110,15 +111,30 @@ export class KeyCalls {
       await readable(this.#door, consistency);
       const found = this.#door.store().changesOf(bytes.toString('latin1'), CHANGES_MAX);
       if (found.length === 0) return answers.KEY_NOT_FOUND;
-      const changes = found.map(({ revision, version, user }) => ({
+      const changes = found.map(({ revision, version, user, dateMs }) => ({
         revision,
         ...(version === 0 ? { change: 'delete' } : { change: 'put', version }),
         ...(user !== undefined && { user: textOf(user) }),
+        dateMs,
       }));
       return { status: 200, contentType: JSON_TYPE, body: JSON.stringify({ key: bytes.toString(), changes }) };
     } catch (error) {
       return this.#answerTo(error);
     }
+  }
+
+  /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */
+  async revisionAt(query: string): Promise<HttpResponse> {
+    const at = queryParameter(query, 'at') ?? '';
+    if (!/^\d{1,15}$/.test(at)) return answers.jsonError(400, 'invalid-argument', 'at must be milliseconds since 1970');
+    try {
+      await readable(this.#door, 'linearizable');
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      return answers.jsonError(error.code === 'permission-denied' ? 403 : 503, error.code, error.message);
+    }
+    const moment = momentAt(this.#door.store(), Number(at));
+    return answers.json('revision' in moment ? 200 : moment.error === 'compacted' ? 410 : 409, moment);
   }
 
   /** Deletes a key without checking its length, because another API may have written keys that exceed this API's limit. */

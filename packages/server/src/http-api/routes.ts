@@ -10,6 +10,7 @@ export const ROUTES = [
   ['GET', '/hello'],
   ['POST', '/register-follower', 'has a body'],
   ['GET', '/cluster/status'],
+  ['GET', '/cluster/revision'],
   ['GET', '/cluster/members'],
   ['POST', '/cluster/members', 'has a body'],
   ['DELETE', '/cluster/members/{member}'],

@@ -93,7 +93,7 @@ test('the history names the user and the time of a change, and finds the revisio
   );
   assert.ok(changes[1].dateMs > begunMs - 1000 && changes[1].dateMs <= Date.now());
   assert.equal((await anna.call('keys/changes', { prefix: 'a/', after: revision })).changes.length, 1);
-  assert.equal((await anna.call('keys/moment', { dateMs: Date.now() })).revision, revision + 1);
+  assert.equal((await anna.call('keys/moment', { dateMs: Date.now() + 1000 })).revision, revision + 1);
   assert.equal(await anna.outcome('keys/moment', { dateMs: begunMs - 5000 }), '404 not-found');
 });
 
@@ -125,6 +125,7 @@ test('a write fails unless its keys are as they were seen, and an edit keeps the
   for (const [name, request] of stale) assert.equal(await page.outcome(name, request), '409 conflict', name);
   assert.equal(store.door.header.revision, other);
   assert.equal((await page.call('keys/delete-prefix', { prefix: { base64: '/w==' }, seenRevision: other })).deleted, 1);
+  assert.equal((await page.call('keys/delete-prefix', { prefix: 'none/', seenRevision: 2 ** 53 - 1 })).deleted, 0);
 });
 
 test('a restore creates, changes and deletes in one revision, and leaves out a key whose lease has ended', async (t) => {

@@ -10,7 +10,6 @@
  */
 import type { Rights } from '../auth/permissions.js';
 import type { History } from '../history/held-history.js';
-import type { RevisionDates } from '../history/revision-dates.js';
 import { Cursor } from '../keyspace/cursor.js';
 import { type Interval, type KeyRanges, keyRangeOf } from '../keyspace/key-ranges.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -20,6 +19,7 @@ import { isTombstone, NO_VERSION, type Version, type Versions } from '../keyspac
 import type { Author } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { Key, KeyValue } from '../model/types.js';
+import type { Dates } from '../write/revision-dates.js';
 
 /** Work in one slice. A unit is the visit of one key, so a slice takes a few tenths of a millisecond. */
 const SLICE_WORK = 400;
@@ -48,7 +48,7 @@ export interface Bounds {
 
 export interface BrowsedStore extends History {
   readonly readers: Readers;
-  readonly dates: RevisionDates;
+  readonly dates: Dates;
 }
 
 export class BrowseView {
@@ -56,7 +56,7 @@ export class BrowseView {
   readonly keyspace: Keyspace;
   readonly revision: number;
   readonly compactRevision: number;
-  readonly dates: RevisionDates;
+  readonly dates: Dates;
   readonly root: Node;
   /** Whether the store has ended the view, because it held too much memory or a snapshot replaced the store. */
   isAborted = false;

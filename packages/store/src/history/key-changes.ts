@@ -1,8 +1,9 @@
 /** The history of one key: at which revisions it was changed, and by whom. */
 import type { Authors } from '../auth/authors.js';
-import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
 import type { Key } from '../model/types.js';
+import type { Dates } from '../write/revision-dates.js';
+import type { History } from './held-history.js';
 
 export interface KeyChange {
   readonly revision: number;
@@ -10,17 +11,19 @@ export interface KeyChange {
   readonly version: number;
   /** The user who made the change, or undefined if there was none or the user is unknown. */
   readonly user: string | undefined;
+  /** The second of the change in milliseconds since 1970, or undefined if it is unknown. */
+  readonly dateMs: number | undefined;
 }
 
 /** Returns the key's changes, newest first. `changesMax` limits their number. */
 export function changesOf(
-  { tree, versions, record }: Keyspace,
-  compactRevision: number,
+  { keyspace, compactRevision, dates }: History & { readonly dates: Dates },
   authors: Authors,
   key: Key,
   changesMax: number,
 ): readonly KeyChange[] {
-  const changes: Omit<KeyChange, 'user'>[] = [];
+  const { tree, versions, record } = keyspace;
+  const changes: Pick<KeyChange, 'revision' | 'version'>[] = [];
   let version = versions.visible(tree.find(key), compactRevision);
   while (version !== NO_VERSION && changes.length < changesMax) {
     record.read(version);
@@ -28,5 +31,5 @@ export function changesOf(
     version = versions.visibleBelow(version, compactRevision);
   }
   const users = authors.of(changes.map(({ revision }) => revision));
-  return changes.map((change, index) => ({ ...change, user: users[index] }));
+  return changes.map((change, index) => ({ ...change, user: users[index], dateMs: dates.dateOf(change.revision) }));
 }

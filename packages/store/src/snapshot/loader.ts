@@ -10,6 +10,7 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
 import { NO_DATE } from '../write/control.js';
+import { NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
 import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
 import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
@@ -30,6 +31,7 @@ export const EMPTY_STATE: StateHeader = {
   revision: 1,
   compactRevision: 0,
   leases: 0,
+  revisionDates: NO_DATE_ENTRIES,
 };
 
 export class StoreLoader<Store> {

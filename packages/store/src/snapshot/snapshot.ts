@@ -6,6 +6,7 @@
  *               | alarms: count varint, each as in codec/control.ts | number of leases varint
  *               | from format 4 on: users and roles, as length varint and the bytes of codec/auth.ts
  *                 | number of blocks varint, each a length varint and the bytes of auth/authors.ts
+ *               | from format 7 on: the dates of revisions, as length varint and the bytes of write/revision-dates.ts
  *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
  *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint, and a deadline in key time
  *               from format 5 on, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
@@ -14,7 +15,7 @@
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
  * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 format 4, version 4
- * format 5, and later versions use format 6.
+ * format 5, version 5 format 6, and later versions use format 7.
  *
  * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
  * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
@@ -26,7 +27,14 @@ import { view } from '@quorate/common/byte-reader';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
 import { ByteWriter } from '../bytes/bytes.js';
 import { encodeAuthState } from '../codec/auth.js';
-import { alarmsBytesMax, DATE_BYTES_MAX, FIFTH_VERSION, writeAlarms, writeDate } from '../codec/control.js';
+import {
+  alarmsBytesMax,
+  DATE_BYTES_MAX,
+  FIFTH_VERSION,
+  SIXTH_VERSION,
+  writeAlarms,
+  writeDate,
+} from '../codec/control.js';
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import type { Reader } from '../keyspace/readers.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from '../keyspace/record.js';
@@ -37,6 +45,7 @@ import type { Platform } from '../model/platform.js';
 import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
 import { readRange } from '../read/range.js';
 import { type ControlState, LEASE_USER_VERSION } from '../write/control.js';
+import { type DateEntries, encodeDates } from '../write/revision-dates.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
 /** Snapshot format for the initial cluster version. Release 0.1.0 reads no other format. */
@@ -47,8 +56,10 @@ export const SECOND_SNAPSHOT_FORMAT = 3;
 export const THIRD_SNAPSHOT_FORMAT = 4;
 /** Format of cluster version 4. It adds the user of a lease. */
 export const FOURTH_SNAPSHOT_FORMAT = 5;
-/** Format for cluster version 5 and later. It adds the date. */
-export const SNAPSHOT_FORMAT = 6;
+/** Format of cluster version 5. It adds the date. */
+export const FIFTH_SNAPSHOT_FORMAT = 6;
+/** Format for cluster version 6 and later. It adds the dates of revisions. */
+export const SNAPSHOT_FORMAT = 7;
 /** The initial cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 const THIRD_CLUSTER_VERSION = 3;
@@ -198,6 +209,7 @@ export interface StateHeader {
   readonly compactRevision: number;
   /** Number of leases. */
   readonly leases: number;
+  readonly revisionDates: DateEntries;
 }
 
 export function encodeStateHeader(
@@ -210,12 +222,15 @@ export function encodeStateHeader(
   const auth = isThird ? encodeAuthState(platform, authState) : undefined;
   let authBytes = auth === undefined ? 0 : 2 * VARINT_BYTES_MAX + auth.length;
   for (const { bytes } of authors) authBytes += VARINT_BYTES_MAX + bytes.length;
-  const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes);
+  const dates = header.clusterVersion >= SIXTH_VERSION ? encodeDates(platform, header.revisionDates) : undefined;
+  const datesBytes = dates === undefined ? 0 : VARINT_BYTES_MAX + dates.length;
+  const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes + datesBytes);
   for (const byte of SNAPSHOT_MAGIC) writer.byte(byte);
   if (auth === undefined && header.clusterVersion === FIRST_CLUSTER_VERSION) {
     writer.byte(FIRST_SNAPSHOT_FORMAT);
   } else {
-    if (header.clusterVersion >= FIFTH_VERSION) writer.byte(SNAPSHOT_FORMAT);
+    if (dates !== undefined) writer.byte(SNAPSHOT_FORMAT);
+    else if (header.clusterVersion >= FIFTH_VERSION) writer.byte(FIFTH_SNAPSHOT_FORMAT);
     else if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(FOURTH_SNAPSHOT_FORMAT);
     else writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : THIRD_SNAPSHOT_FORMAT);
     writer.varint(header.clusterVersion);
@@ -230,6 +245,7 @@ export function encodeStateHeader(
     writer.bytes(auth);
     writer.list(authors, ({ bytes }) => writer.bytes(bytes));
   }
+  if (dates !== undefined) writer.bytes(dates);
   return writer.finish();
 }
 
@@ -339,8 +355,17 @@ export class SnapshotChunks {
 
   #header(): Uint8Array {
     const { revision, compactRevision, control } = this.#state;
-    const { clusterVersion, timeMs, date, alarms, leases } = control;
-    const header = { revision, compactRevision, clusterVersion, timeMs, date, alarms, leases: leases.size };
+    const { clusterVersion, timeMs, date, alarms, leases, revisionDates } = control;
+    const header = {
+      revision,
+      compactRevision,
+      clusterVersion,
+      timeMs,
+      date,
+      alarms,
+      leases: leases.size,
+      revisionDates,
+    };
     return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
   }
 

@@ -8,6 +8,7 @@ import { RECORD_MORE } from '../keyspace/record.js';
 import { NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseId, LeaseInfo } from '../model/types.js';
+import { NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { encodeStateHeader, encodeStateTrailer, type StateHeader } from './snapshot.js';
 import type { PlainEntry, StateSink, VersionItem } from './state-reader.js';
 
@@ -134,7 +135,7 @@ export class StateCopy extends EntrySink {
     }
     const { revision } = this;
     this.compactRevision = revision;
-    const raised = { ...header, revision, compactRevision: revision };
+    const raised = { ...header, revision, compactRevision: revision, revisionDates: NO_DATE_ENTRIES };
     const authors = rights?.authors.blocks() ?? [];
     this.take(encodeStateHeader(this.#platform, raised, rights?.state ?? NO_AUTH, authors));
   }

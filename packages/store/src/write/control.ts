@@ -1,5 +1,5 @@
 /**
- * The store's non-key state: cluster time, leases and alarms.
+ * The store's non-key state: cluster time, leases, alarms and the dates of revisions.
  *
  * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
@@ -36,6 +36,7 @@ import {
   type StoreErrorCode,
   usesReserve,
 } from '../model/types.js';
+import { type DateEntries, RevisionDates } from './revision-dates.js';
 
 /** Maximum number of active alarms. Additional alarms are ignored. */
 export const ALARMS_MAX = 1024;
@@ -71,6 +72,7 @@ export interface ControlState {
   readonly auth: AuthState;
   /** The record of which user wrote each revision (auth/authors.ts). */
   readonly authors: ReturnType<Authors['blocks']>;
+  readonly revisionDates: DateEntries;
 }
 
 export class Control {
@@ -83,10 +85,11 @@ export class Control {
   /** The active alarms. The array is replaced rather than modified, because read-only views of the store share it. */
   alarms: readonly Alarm[];
   readonly rights: Rights;
+  readonly revisionDates: RevisionDates;
 
   constructor(
     leases: Leases,
-    { clusterVersion, timeMs, date, alarms }: Pick<ControlState, 'clusterVersion' | 'timeMs' | 'date' | 'alarms'>,
+    { clusterVersion, timeMs, date, alarms, revisionDates }: Omit<ControlState, 'leases' | 'auth' | 'authors'>,
     rights: Rights,
   ) {
     this.leases = leases;
@@ -95,12 +98,14 @@ export class Control {
     this.date = date;
     this.alarms = alarms;
     this.rights = rights;
+    this.revisionDates = new RevisionDates(revisionDates);
   }
 
   get state(): ControlState {
     const { clusterVersion, timeMs, date, alarms, rights } = this;
     const { state: auth, authors } = rights;
-    return { clusterVersion, timeMs, date, alarms, auth, authors: authors.blocks(), leases: this.leases.freeze() };
+    const [leases, revisionDates] = [this.leases.freeze(), this.revisionDates.entries];
+    return { clusterVersion, timeMs, date, alarms, auth, authors: authors.blocks(), leases, revisionDates };
   }
 
   /** Advances cluster time. Call this before applying any command or operation that may carry a timestamp. */

@@ -4,6 +4,7 @@
  * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, and errors about a key that the same
  * transaction has deleted or taken as a slot. The writer keeps an undo log whenever such an error is possible.
  */
+
 import { type UpdateRefusal, updatedValue } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -36,6 +37,7 @@ import {
 import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-response.js';
 import { checkRevision, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
+import type { Applied } from './applied.js';
 import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
 import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
@@ -45,6 +47,10 @@ export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
 
 export function refusal(code: StoreErrorCode): ErrorResponse {
   return { kind: 'error', code };
+}
+
+export function refused(code: StoreErrorCode): Applied {
+  return { response: refusal(code), events: NO_EVENTS };
 }
 
 /**

@@ -26,6 +26,7 @@ import type { WorkMeter } from '../state/work-meter.js';
 import { AuthLimits } from './auth-limits.js';
 import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
+import { DateEntries } from './date-entries.js';
 import { DateMarks } from './date-marks.js';
 import { HistoryKeeper } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
@@ -76,6 +77,7 @@ export class StoreDuties {
   /** The sweep, which every member runs. */
   readonly maintenance: Maintenance;
   readonly dates: DateMarks;
+  readonly dateEntries: DateEntries;
   readonly overdue: OverdueKeys;
   readonly #options: StoreDutiesOptions;
   readonly #owner: StoreDutiesOwner;
@@ -121,6 +123,7 @@ export class StoreDuties {
       config: () => owner.raft.config,
       propose: (date) => this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, () => {}),
     });
+    this.dateEntries = new DateEntries(owner);
     this.overdue = new OverdueKeys({
       ...owner,
       released: () => {
@@ -173,11 +176,16 @@ export class StoreDuties {
     }
     this.#lessor.tick();
     this.deleteOverdue();
-    if (term !== undefined && this.#version.raise(term)) this.#owner.requestTurn();
     if (term === undefined) {
       this.#report();
       return;
     }
+    if (this.#version.raise(term)) {
+      this.dateEntries.versionProposed();
+      this.#owner.requestTurn();
+    }
+    // A restore and a raised revision leave no dates.
+    if (store.dates.latestMs === undefined) this.dateEntries.propose();
     this.#compact(store);
     this.#reviewAlarms(store, isNew);
   }
@@ -336,7 +344,8 @@ export class StoreDuties {
     const author = this.#owner.store().auth.isEnabled ? SYSTEM : undefined;
     const data = encodeCommand(this.#owner.platform, { operation, limits: undefined, author });
     if (this.refusalOf(data) !== undefined) return false;
-    const result = this.#owner.raft.propose(data);
+    const mayDelete = operation.kind === 'lease-expire' && operation.leases.length > 0;
+    const result = (mayDelete ? this.dateEntries.propose() : undefined) ?? this.#owner.raft.propose(data);
     if (!result.accepted) return false;
     const deadlineTick = this.#nowTick + this.#options.requestTimeoutTicks;
     this.#owner.requests.propose(result.index, {

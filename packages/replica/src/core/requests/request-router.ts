@@ -12,7 +12,7 @@
  * - The request's entry was overwritten.
  * - The leader reports that the request has not arrived. The leader then drops any late copy.
  */
-import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
+import { type MemberId, NO_MEMBER, type ProposeResult, type Raft } from '@quorate/raft';
 import {
   carriesTime,
   commandIn,
@@ -101,6 +101,8 @@ export interface RequestRouterOwner {
    * term (see cluster-time.ts).
    */
   stampMs(data: Uint8Array): number | undefined;
+  /** Leader only. Proposes the date of the next write if the log lacks it, and returns Raft's refusal, if any (date-entries.ts). */
+  proposeDate(): ProposeResult | undefined;
   /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
   isHolding(): boolean;
   /** Leader only. Returns the refusal if a quota forbids the command, or `wait` if pending writes decide that. */
@@ -391,11 +393,14 @@ export class RequestRouter {
       return;
     }
     // A renewal never waits, because the leader's own proposal to expire the lease would overtake it.
-    if (this.#owner.isHolding() && !isRenewal(request.data)) {
+    const renews = isRenewal(request.data);
+    if (this.#owner.isHolding() && !renews) {
       requests.wait(request);
       return;
     }
-    const refusal = this.#heldBytes > 0 && !isRenewal(request.data) ? 'wait' : this.#owner.checkQuota(request.data);
+    // The date comes first, because the quota notes the index that the command will have.
+    const undated = renews ? undefined : this.#owner.proposeDate();
+    const refusal = this.#heldBytes > 0 && !renews ? 'wait' : this.#owner.checkQuota(request.data);
     if (refusal === 'wait') {
       this.#hold(request);
       return;
@@ -413,7 +418,7 @@ export class RequestRouter {
       // Write the leader's timestamp directly into the command. No copy is needed, because the log takes ownership of these bytes.
       stampTime(request.data, timeMs);
     }
-    const result = raft.propose(request.data);
+    const result = undated ?? raft.propose(request.data);
     if (result.accepted) {
       requests.propose(result.index, request.logged(result));
       this.#owner.requestTurn();

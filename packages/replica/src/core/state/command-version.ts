@@ -2,6 +2,8 @@
  * Reads the first byte of a log entry, which holds the minimum cluster version needed to apply the entry. The code that raises the cluster
  * version is in maintenance/cluster-version.ts.
  */
+import { readVarint, varintBytes, writeVarint } from '@quorate/common/integers';
+import { SIXTH_VERSION } from '@quorate/store';
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
@@ -25,9 +27,28 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > FIRST_VERSION ? version : undefined;
 }
 
-/** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, or a version upgrade. */
+/** Second byte of a date entry (maintenance/date-entries.ts). No command has these flags. */
+const DATE_TAG = 0xd0;
+const DATE_OFFSET = 2;
+
+/** Encodes a date entry: version u8 | DATE_TAG | seconds since 1970 varint. */
+export function encodeDate(second: number): Uint8Array {
+  const data = new Uint8Array(DATE_OFFSET + varintBytes(second));
+  data.set([SIXTH_VERSION, DATE_TAG]);
+  writeVarint(data, DATE_OFFSET, second);
+  return data;
+}
+
+/** Returns the second in a date entry, or undefined for any other entry. */
+export function dateIn(data: Uint8Array): number | undefined {
+  if (data[0] !== SIXTH_VERSION || data[1] !== DATE_TAG) return undefined;
+  const second = readVarint(data, DATE_OFFSET, data.length);
+  return second < 0 ? undefined : second;
+}
+
+/** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, a version upgrade or a date. */
 export function containsCommand(data: Uint8Array): boolean {
-  return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
+  return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined && dateIn(data) === undefined;
 }
 
 /** Returns a failure if the cluster's version is newer than this program supports. */

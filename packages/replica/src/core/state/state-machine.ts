@@ -18,7 +18,7 @@ import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, typ
 import type { Platform } from '../../seams/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
 import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
-import { raisedTo } from './command-version.js';
+import { dateIn, raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
 
@@ -82,8 +82,8 @@ export class StateMachine {
   /**
    * Applies a normal (not configuration) entry. `resultsMax` and `mayPostpone` are those of Store.apply().
    *
-   * Returns undefined if the entry is not a store command: a new leader's empty entry, a member's name or address update, or a version
-   * upgrade.
+   * Returns undefined if the entry is not a store command: a new leader's empty entry, a member's name or address update, a version
+   * upgrade or a date.
    */
   apply(
     { index, term, data }: Entry,
@@ -123,6 +123,11 @@ export class StateMachine {
     const version = raisedTo(data);
     if (version !== undefined) {
       this.store.raiseClusterVersion(version);
+      return undefined;
+    }
+    const second = dateIn(data);
+    if (second !== undefined) {
+      this.store.dates.note(second, this.store);
       return undefined;
     }
     const command = commandIn(this.#platform, data);

@@ -30,6 +30,7 @@ function routerAtLeader(owner: Partial<RequestRouterOwner>): RequestRouter {
     platform: nodePlatform,
     refusal: () => undefined,
     isRemoved: () => false,
+    proposeDate: () => undefined,
     checkQuota: () => undefined,
     stampMs: () => 0,
     isHolding: () => false,

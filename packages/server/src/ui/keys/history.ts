@@ -2,6 +2,7 @@
 import { rangeOf } from '@quorate/store';
 import { type ChangedRevision, changesBelow, changesOfKey, compareRevisions } from '@quorate/store/browse/changes';
 import type { Change, KeysCalls } from '@quorate/ui/protocol/keys';
+import { momentAt } from '../../common/moments.js';
 import { checks } from '../common/arguments.js';
 import { jsonKey } from '../common/bytes.js';
 import { read, type Table } from '../common/call.js';
@@ -50,14 +51,10 @@ export const HISTORY: Table<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'ke
   'keys/moment': read(shape({ revision: optionalRevision, dateMs: checks.optional(checks.count) }), (given, context) =>
     browse(context, function* (view) {
       if (view.spend(1)) yield;
-      const { dates } = view;
       const found =
-        given.dateMs === undefined ? (given.revision ?? view.revision) : dates.revisionAt(given.dateMs, view.revision);
-      if (found === undefined)
-        throw notFound(
-          'this member does not know the revision of that time; it knows only the changes that it saw while it ran',
-        );
-      return { revision: readable(view, found), dateMs: dates.dateOf(found) };
+        given.dateMs === undefined ? { revision: given.revision ?? view.revision } : momentAt(view, given.dateMs);
+      if ('error' in found) throw notFound(found.message);
+      return { revision: readable(view, found.revision), dateMs: view.dates.dateOf(found.revision) };
     }),
   ),
 

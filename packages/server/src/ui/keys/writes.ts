@@ -65,7 +65,8 @@ export const WRITES: Table<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 'keys/de
     shape({ prefix: key, seenRevision: revision }),
     async ({ prefix, seenRevision }, context) => {
       const range = keyRangeOf(prefixInterval(prefix));
-      const isSeen: Compare = { ...range, target: 'mod', result: 'less', operand: seenRevision + 1 };
+      const operand = Math.min(seenRevision + 1, Number.MAX_SAFE_INTEGER);
+      const isSeen: Compare = { ...range, target: 'mod', result: 'less', operand };
       const deletion = { kind: 'delete', ...range, returnPrevious: false } as const;
       return deletedBy(
         await transact(

@@ -1,0 +1,60 @@
+/**
+ * Gives revisions their dates (RevisionDates in the store): the leader puts a date entry into the log before the first write of each second.
+ *
+ * The entry travels in the same batch as the write, so it adds no sync and no message. It comes before the write, so that no write is
+ * committed without its date, however the leader ends. An idle cluster writes none.
+ */
+import type { ProposeResult, Raft } from '@quorate/raft';
+import { SIXTH_VERSION, type Store } from '@quorate/store';
+import type { Calendar } from '../../seams/index.js';
+import { encodeDate, raisedTo } from '../state/command-version.js';
+
+export interface DateEntriesOwner {
+  readonly raft: Raft;
+  readonly calendar: Calendar;
+  store(): Pick<Store, 'clusterVersion'>;
+}
+
+export class DateEntries {
+  readonly #owner: DateEntriesOwner;
+  /** The term in which this member last proposed a write, and the date that it has proposed in that term, in seconds. */
+  #term = 0;
+  #second: number | undefined;
+  #isAllowed = false;
+
+  constructor(owner: DateEntriesOwner) {
+    this.#owner = owner;
+  }
+
+  /** Proposes the date unless the log has it. Returns Raft's refusal, if any: the write must then not be proposed. Leader only. */
+  propose(): ProposeResult | undefined {
+    const { raft, calendar } = this.#owner;
+    if (raft.term !== this.#term) this.#review();
+    if (!this.#isAllowed) return undefined;
+    const second = Math.max(0, Math.floor(calendar.dateMs() / 1000));
+    if (second === this.#second) return undefined;
+    const result = raft.propose(encodeDate(second));
+    if (!result.accepted) return result;
+    this.#second = second;
+    return undefined;
+  }
+
+  /** Call this after proposing a cluster version. Dates begin with the next entry, so that the time before the first write is known. */
+  versionProposed(): void {
+    this.#review();
+    this.propose();
+  }
+
+  /** A version that is in the log but not yet applied counts too. An earlier leader may have written dates after it, which must go on. */
+  #review(): void {
+    const { raft } = this.#owner;
+    const { log } = raft.core;
+    this.#term = raft.term;
+    this.#second = undefined;
+    this.#isAllowed = this.#owner.store().clusterVersion >= SIXTH_VERSION;
+    for (let index = log.lastIndex; !this.#isAllowed && index > log.applied; index--) {
+      const { type, data } = log.entry(index);
+      this.#isAllowed = type === 'normal' && (raisedTo(data) ?? 0) >= SIXTH_VERSION;
+    }
+  }
+}

@@ -1,0 +1,36 @@
+/** Finds the revision of a time, for the HTTP API and the web page. */
+import type { Dates } from '@quorate/store/write/revision-dates';
+
+/** Milliseconds by which the leader's clock may be ahead of this member's. */
+const AHEAD_MS_MAX = 60_000;
+
+export type Moment =
+  | { readonly revision: number }
+  | {
+      readonly error: 'no-dates' | 'compacted' | 'wrong-clock';
+      readonly message: string;
+      readonly earliestMs?: number;
+    };
+
+/** Returns the revision that was current when the second of `dateMs` began, or the reason why it is not known. */
+export function momentAt(
+  { dates, revision: latest }: { readonly dates: Dates; readonly revision: number },
+  dateMs: number,
+): Moment {
+  const { earliestMs } = dates;
+  if (earliestMs === undefined) {
+    const message =
+      'this cluster has no dates of revisions yet; they begin at cluster version 6, once all members run release 0.6.0';
+    return { error: 'no-dates', message };
+  }
+  const revision = dates.revisionAt(dateMs, latest);
+  // Dates never go back, so a clock that was ahead has also dated the changes after its correction.
+  const nextMs = revision === undefined ? earliestMs : revision < latest ? dates.dateOf(revision + 1) : undefined;
+  if (nextMs !== undefined && nextMs > Date.now() + AHEAD_MS_MAX) {
+    const message = `changes are dated ${new Date(nextMs).toISOString()}, which is in the future, so a member's clock is or was wrong`;
+    return { error: 'wrong-clock', message };
+  }
+  if (revision !== undefined) return { revision };
+  const message = `the history does not reach that time; it begins at ${new Date(earliestMs).toISOString()}`;
+  return { error: 'compacted', message, earliestMs };
+}

@@ -1,0 +1,25 @@
+/** Settings of how much history a cluster keeps. The leader's values count. */
+import { duration, integer } from './kinds.js';
+import { type Setting, setting } from './setting.js';
+
+export interface HistoryConfig {
+  readonly historyRetentionMs: number | undefined;
+  readonly historyBytesMax: number | undefined;
+}
+
+const YEAR_MS = 365 * 86_400_000;
+
+export const historySettings: { readonly [K in keyof HistoryConfig]: Setting<number> } = {
+  historyRetentionMs: setting(
+    'QUORATE_HISTORY_KEEP',
+    duration(1_000, YEAR_MS),
+    'how long old revisions stay readable for --at, undo and watches, within QUORATE_HISTORY_MAX_BYTES; default: 1h',
+    { option: 'historyRetentionMs' },
+  ),
+  historyBytesMax: setting(
+    'QUORATE_HISTORY_MAX_BYTES',
+    integer('bytes', 0, 2 ** 40),
+    'memory for old revisions in bytes, beyond which the oldest are compacted; default: 64 MiB, or a quarter of the quota if that is less',
+    { option: 'historyBytesMax' },
+  ),
+};

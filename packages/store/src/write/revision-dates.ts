@@ -1,0 +1,141 @@
+/**
+ * The dates of the revisions in the history, to the second. They are part of the replicated state from cluster version 6 on.
+ *
+ * The leader puts its date into the log before the first write of each second. An entry here holds that second and the store's revision
+ * at that point. The revisions after it, up to the next entry's revision, were made in that second. Earlier revisions have no date.
+ *
+ *     snapshot   for each entry, oldest first: revision varint | second varint, both as the difference from the entry before
+ */
+import { VARINT_BYTES_MAX } from '@quorate/common/integers';
+import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';
+import type { Platform } from '../model/platform.js';
+import { countBelow } from '../model/search.js';
+
+/** Number of entries at which the oldest quarter is dropped. A store that changes every second keeps at least 27 hours, in 2 MB. */
+const ENTRIES_MAX = 131_072;
+/** The last second of the year 9999. */
+const SECOND_MAX = 253_402_300_799;
+
+/** The entries, as two columns. Seconds count from 1970. Both columns ascend; only the first two entries may have the same revision. */
+export interface DateEntries {
+  readonly revisions: readonly number[];
+  readonly seconds: readonly number[];
+}
+
+export const NO_DATE_ENTRIES: DateEntries = { revisions: [], seconds: [] };
+
+/** The part of RevisionDates that changes nothing. */
+export type Dates = Pick<RevisionDates, 'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs'>;
+
+export class RevisionDates {
+  readonly #revisions: number[];
+  readonly #seconds: number[];
+
+  constructor({ revisions, seconds }: DateEntries = NO_DATE_ENTRIES) {
+    this.#revisions = [...revisions];
+    this.#seconds = [...seconds];
+  }
+
+  /** A copy of the entries. */
+  get entries(): DateEntries {
+    return { revisions: this.#revisions.slice(), seconds: this.#seconds.slice() };
+  }
+
+  /** The earliest date that revisionAt() knows, or undefined if there are no dates. */
+  get earliestMs(): number | undefined {
+    const [first] = this.#seconds;
+    return first === undefined ? undefined : 1000 * (first + 1);
+  }
+
+  /** The date that the next revision would get, or undefined if there are no dates. */
+  get latestMs(): number | undefined {
+    const last = this.#seconds.at(-1);
+    return last === undefined ? undefined : 1000 * last;
+  }
+
+  /** Notes that the store's next revisions are made in `second`. Dates never go back: an earlier second leaves the latest in force. */
+  note(
+    second: number,
+    { revision, compactRevision }: { readonly revision: number; readonly compactRevision: number },
+  ): void {
+    const [revisions, seconds] = [this.#revisions, this.#seconds];
+    const latest = seconds.at(-1) ?? -1;
+    if (second === latest || second > SECOND_MAX) return;
+    if (second < latest) {
+      // A clock that was once far ahead would otherwise decide all dates for good. Its date ends when a compaction has passed it.
+      if ((revisions.at(-1) as number) >= compactRevision) return;
+      this.clear();
+    } else if (revisions.length > 1 && revisions.at(-1) === revision) {
+      revisions.pop();
+      seconds.pop();
+    } else if (revisions.length === ENTRIES_MAX) {
+      this.#dropOldest(ENTRIES_MAX / 4);
+    }
+    revisions.push(revision);
+    seconds.push(second);
+  }
+
+  /** Drops the dates of the revisions before `compactRevision`. */
+  compacted(compactRevision: number): void {
+    this.#dropOldest(Math.max(0, this.#entryOf(compactRevision)));
+  }
+
+  clear(): void {
+    this.#dropOldest(this.#seconds.length);
+  }
+
+  /** Returns the start of the second in which the revision was made, in milliseconds since 1970, or undefined if that is not known. */
+  dateOf(revision: number): number | undefined {
+    const second = this.#seconds[this.#entryOf(revision)];
+    return second === undefined ? undefined : 1000 * second;
+  }
+
+  /**
+   * Returns the revision that was current when the second of `dateMs` began, so no later change is included. The result is undefined
+   * before `earliestMs`. `latest` is the store's revision.
+   */
+  revisionAt(dateMs: number, latest: number): number | undefined {
+    const second = Math.floor(dateMs / 1000);
+    const earlier = countBelow(this.#seconds.length, (at) => (this.#seconds[at] as number) < second);
+    return earlier === 0 ? undefined : (this.#revisions[earlier] ?? latest);
+  }
+
+  /** The position of the entry that dates the revision, or -1. */
+  #entryOf(revision: number): number {
+    return countBelow(this.#revisions.length, (at) => (this.#revisions[at] as number) < revision) - 1;
+  }
+
+  #dropOldest(count: number): void {
+    this.#revisions.splice(0, count);
+    this.#seconds.splice(0, count);
+  }
+}
+
+export function encodeDates(platform: Platform, { revisions, seconds }: DateEntries): Uint8Array {
+  const writer = new ByteWriter(platform, 2 * VARINT_BYTES_MAX * revisions.length);
+  for (let at = 0; at < revisions.length; at++) {
+    writer.varint((revisions[at] as number) - (revisions[at - 1] ?? 0));
+    writer.varint((seconds[at] as number) - (seconds[at - 1] ?? 0));
+  }
+  return writer.finish();
+}
+
+/** Decodes the dates of a snapshot that was taken at `storeRevision`. Throws a StoreCodecError for entries that no store could have. */
+export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision: number): DateEntries {
+  const reader = new FieldReader(platform, bytes, 0, bytes.length);
+  const revisions: number[] = [];
+  const seconds: number[] = [];
+  // The reader's error for a cut number would make the snapshot's reader wait for more bytes.
+  if ((bytes.at(-1) ?? 0) >= 0x80) throw new StoreCodecError('the dates of revisions are cut');
+  while (reader.remaining > 0) {
+    const revision = reader.varint() + (revisions.at(-1) ?? 0);
+    const second = reader.remaining > 0 ? reader.varint() + (seconds.at(-1) ?? 0) : Number.POSITIVE_INFINITY;
+    const isRepeated = second === seconds.at(-1) || (revisions.length > 1 && revision === revisions.at(-1));
+    if (isRepeated || revision > storeRevision || second > SECOND_MAX || revisions.length === ENTRIES_MAX) {
+      throw new StoreCodecError('the dates of revisions are out of order');
+    }
+    revisions.push(revision);
+    seconds.push(second);
+  }
+  return { revisions, seconds };
+}
