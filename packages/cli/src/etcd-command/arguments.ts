@@ -29,7 +29,8 @@ export function readArguments(argv: readonly string[], env: Readonly<Record<stri
   const warnings: string[] = [];
   const errors: string[] = [];
   readVariables(env, values, warnings, errors);
-  if (errors.length > 0) return { kind: 'wrong', errors };
+  // A configuration file replaces the variables, so a wrong one does no harm then.
+  if (errors.length > 0 && (values.get('config-file') ?? '') === '') return { kind: 'wrong', errors };
   return { kind: 'values', values, warnings };
 }
 
@@ -53,7 +54,7 @@ function readFlags(argv: readonly string[], values: Map<string, string>): string
     if (flag === undefined) return `flag provided but not defined: -${name}${suggestion(name)}`;
     const value = attached ?? (flag.kind === 'boolean' ? 'true' : rest.shift());
     if (value === undefined) return `flag needs an argument: -${name}`;
-    const problem = check(flag, value);
+    const problem = problemOf(flag, value);
     if (problem !== undefined) return `invalid value ${JSON.stringify(value)} for flag -${name}: ${problem}`;
     values.set(name, value);
   }
@@ -78,13 +79,13 @@ function readVariables(
       warnings.push(`${variable} is shadowed by the flag --${flag.name}`);
       continue;
     }
-    const problem = check(flag, value);
+    const problem = problemOf(flag, value);
     if (problem === undefined) values.set(flag.name, value);
     else errors.push(`invalid value ${JSON.stringify(value)} for ${variable}: ${problem}`);
   }
 }
 
-function check(flag: EtcdFlag, value: string): string | undefined {
+export function problemOf(flag: EtcdFlag, value: string): string | undefined {
   switch (flag.kind) {
     case 'boolean':
       return boolean.parse(value) === undefined ? 'parse error' : undefined;

@@ -36,8 +36,14 @@ export async function runEtcdCommand(
     io.out(`etcd Version: ${ETCD_VERSION}\nQuorate Version: ${QUORATE_VERSION}\nNode Version: ${process.version}\n`);
     return EXIT.ok;
   }
-  const plan = planServer(read.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env);
-  for (const warning of [...read.warnings, ...plan.warnings]) io.err(`quorate-etcd: warning: ${warning}\n`);
+  const file = read.values.get('config-file') ?? '';
+  const chosen = file === '' ? read : (await import('./config-file.js')).readConfigFile(file, read.values);
+  if (chosen.kind !== 'values') {
+    for (const error of chosen.errors) io.err(`quorate-etcd: ${error}\n`);
+    return EXIT.failed;
+  }
+  const plan = planServer(chosen.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env);
+  for (const warning of [...chosen.warnings, ...plan.warnings]) io.err(`quorate-etcd: warning: ${warning}\n`);
   const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
   if (!plan.ok || errors.length > 0) {
     for (const error of errors) io.err(`quorate-etcd: ${error}\n`);

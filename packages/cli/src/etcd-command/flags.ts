@@ -24,6 +24,7 @@ export interface EtcdFlag {
 type Row = readonly [name: string, kind: FlagKind, defaultValue: string, remark?: string];
 
 const SUPPORTED: readonly Row[] = [
+  ['config-file', 'text', '', 'replaces all other flags and ETCD_* variables; unknown keys cause a warning'],
   ['name', 'text', 'default', 'a data directory keeps its name'],
   ['data-dir', 'text', '', 'default: ${name}.etcd; the format is Quorate’s own'],
   ['listen-peer-urls', 'urls', 'http://localhost:2380'],
@@ -41,6 +42,7 @@ const SUPPORTED: readonly Row[] = [
   ['initial-cluster-state', 'text', 'new', 'new or existing; only for an empty data directory'],
   ['initial-cluster-token', 'text', 'etcd-cluster', 'only for an empty data directory'],
   ['force-new-cluster', 'boolean', 'false', 'keeps everything in the log, committed or not; remove it after one start'],
+  ['strict-reconfig-check', 'boolean', 'true', 'with false, only a change that would lose the quorum is refused'],
   ['snapshot-count', 'natural', '100000', 'counts 1 KiB of log per entry: snapshots depend on bytes'],
   ['heartbeat-interval', 'natural', '100', 'milliseconds, 10 or more'],
   ['election-timeout', 'natural', '1000', 'milliseconds, at most 50000, at least five heartbeats'],
@@ -100,9 +102,7 @@ const SUPPORTED: readonly Row[] = [
 const NO_DISCOVERY = 'discovery is not supported: name the members in --initial-cluster';
 
 const REFUSED: readonly Row[] = [
-  ['config-file', 'text', '', 'a configuration file is not read: give its settings as flags or ETCD_* variables'],
   ['unsafe-no-fsync', 'boolean', 'false', 'an acknowledged write is on disk, always'],
-  ['strict-reconfig-check', 'boolean', 'true', 'a change that would lose the quorum is always refused'],
   ['discovery', 'text', '', NO_DISCOVERY],
   ['discovery-endpoints', 'text', '', NO_DISCOVERY],
   ['discovery-token', 'text', '', NO_DISCOVERY],

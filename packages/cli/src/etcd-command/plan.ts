@@ -87,9 +87,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const limits = readLimits(reader);
   const origins = readOrigins(reader);
   const authToken = readTokens(reader);
-  const awaitDisk = readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk;
-  const userLeasesMax = readVariable(reader, env, settings.userLeasesMax);
-  const variables = { ...readPage(reader, env), ...readBackup(reader, env) };
+  const variables = { ...readMember(reader, env), ...readPage(reader, env), ...readBackup(reader, env) };
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -111,8 +109,6 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     snapshotLogBytesMin: Math.max(1, reader.number('snapshot-count')) * BYTES_PER_ENTRY,
     origins,
     hosts: readHosts(reader),
-    awaitDisk,
-    userLeasesMax,
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
     // Accept short passwords, as etcd does.
@@ -141,6 +137,17 @@ function readTokens(reader: Reader): string {
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined) reader.errors.push(`--auth-token=${text}: allowed is ${kind.allowed}`);
   return text;
+}
+
+function readMember(
+  reader: Reader,
+  env: Environment,
+): Pick<Config, 'awaitDisk' | 'userLeasesMax' | 'clusterVersionMax'> {
+  return {
+    awaitDisk: readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk,
+    userLeasesMax: readVariable(reader, env, settings.userLeasesMax),
+    clusterVersionMax: readVariable(reader, env, settings.clusterVersionMax),
+  };
 }
 
 function readPage(reader: Reader, env: Environment): UiConfig {
@@ -380,6 +387,7 @@ function readLimits(reader: Reader): EtcdOptions['settings'] {
   return {
     txnOperationsMax,
     requestBytesMax,
+    isStrict: reader.boolean('strict-reconfig-check'),
     progressIntervalMs: progressIntervalMs > 0 ? progressIntervalMs : ETCD_DEFAULTS.progressIntervalMs,
   };
 }

@@ -108,6 +108,7 @@ describe('the server that they make', () => {
     assert.deepEqual(etcdOptions.settings, {
       txnOperationsMax: 128,
       requestBytesMax: 1_572_864,
+      isStrict: true,
       progressIntervalMs: 600_000,
     });
     assert.deepEqual(etcdOptions.member, {
@@ -144,6 +145,7 @@ describe('the server that they make', () => {
     assert.deepEqual(etcdOptions.settings, {
       txnOperationsMax: 1024,
       requestBytesMax: 1_572_864,
+      isStrict: true,
       progressIntervalMs: 5000,
     });
     assert.equal(etcdOptions.member.quotaBytes, 8_589_934_592);
@@ -213,13 +215,17 @@ describe('the server that they make', () => {
     ['--max-txn-ops 16385', /^--max-txn-ops=16385 is too large: at most 16384 is allowed$/],
     ['--log-level loud', /unrecognized log level/],
     ['--unsafe-no-fsync', /--unsafe-no-fsync=true is refused/],
-    ['--strict-reconfig-check=false', /--strict-reconfig-check=false is refused/],
     ['--auth-token jwt', /--auth-token=jwt: allowed is simple, or jwt,sign-method=/],
     ['--discovery-srv example.com', /--discovery-srv=example.com is refused/],
-    ['--config-file etcd.yaml', /a configuration file is not read/],
   ] as const) {
     it(`refuses "${line}"`, () => assert.match(refused(line), expected));
   }
+
+  it('takes --strict-reconfig-check and QUORATE_CLUSTER_VERSION_MAX', () => {
+    const { config, etcdOptions } = planned('--strict-reconfig-check=false', { QUORATE_CLUSTER_VERSION_MAX: '5' });
+    assert.deepEqual([etcdOptions.settings.isStrict, config.clusterVersionMax], [false, 5]);
+    assert.equal(planned('').etcdOptions.settings.isStrict, true);
+  });
 
   it('lets in as many operations of a transaction as the store takes', () => {
     assert.equal(TXN_OPERATIONS_CEILING, TXN_OPERATIONS_MAX);

@@ -36,9 +36,11 @@ export function memberIdOf(id: bigint): number {
 
 export class ClusterService {
   readonly #owner: EtcdOwner;
+  readonly #isStrict: boolean;
 
   constructor(owner: EtcdOwner) {
     this.#owner = owner;
+    this.#isStrict = owner.settings.isStrict ?? true;
   }
 
   methods(): readonly Served[] {
@@ -47,7 +49,7 @@ export class ClusterService {
     return [
       unary(methods.MemberAdd, (request, _call, reply) => this.#add(request, reply)),
       unary(methods.MemberRemove, ({ ID }, _call, reply) =>
-        this.#change(cluster.remove(memberIdOf(ID), { isStrict: true }), reply),
+        this.#change(cluster.remove(memberIdOf(ID), { isStrict: this.#isStrict }), reply),
       ),
       unary(methods.MemberUpdate, (request, _call, reply) => this.#update(request, reply)),
       unary(methods.MemberList, (request, _call, reply) => this.#list(request, reply)),
@@ -59,7 +61,7 @@ export class ClusterService {
 
   #add(request: MemberAddRequest, reply: Reply<MemberAddResponse>): void {
     const { cluster, headers } = this.#owner;
-    cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: true }).then(
+    cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
       ({ memberId, members }) => {
         const messages = members.map(memberMessage);
         const member = messages.find(({ ID }) => ID === BigInt(memberId));

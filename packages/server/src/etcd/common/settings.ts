@@ -9,6 +9,8 @@ export interface EtcdSettings {
   readonly electionMs: number;
   /** Milliseconds between progress notifications for idle watches that set `progress_notify` [E23]. */
   readonly progressIntervalMs: number;
+  /** False skips etcd's extra checks of a change of membership. Default true. */
+  readonly isStrict?: boolean;
 }
 
 export const ETCD_DEFAULTS: EtcdSettings = {

@@ -1,0 +1,129 @@
+/** Tests `quorate-etcd --config-file` with files in the shapes that RKE2 and the distributions write. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { parseDurationMs } from '@quorate/server/config/duration';
+import type { Arguments } from '../../src/etcd-command/arguments.js';
+import { runEtcdCommand } from '../../src/etcd-command/command.js';
+import { readConfigFile } from '../../src/etcd-command/config-file.js';
+import { planServer } from '../../src/etcd-command/plan.js';
+
+const RKE2 = `advertise-client-urls: https://10.0.0.1:2379
+client-transport-security:
+  cert-file: /tls/server.crt
+  client-cert-auth: true
+  key-file: /tls/server.key
+  trusted-ca-file: /tls/ca.crt
+data-dir: /db/etcd
+election-timeout: 5000
+listen-client-urls: https://127.0.0.1:2379,https://10.0.0.1:2379
+log-outputs:
+- stderr
+name: one-5f3a
+peer-transport-security:
+  cert-file: /tls/peer.crt
+  client-cert-auth: yes
+  allowed-cn: [one, two]
+socket-options:
+  reuse-address: true
+watch-progress-notify-interval: 5000000000
+`;
+
+describe('the configuration file of etcd', () => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-config-file-'));
+  const file = path.join(folder, 'config');
+  after(() => rmSync(folder, { recursive: true }));
+
+  function read(content: string | Buffer, given: Record<string, string> = {}): Arguments {
+    writeFileSync(file, content);
+    return readConfigFile(file, new Map(Object.entries(given)));
+  }
+
+  function taken(content: string | Buffer, given?: Record<string, string>): Extract<Arguments, { kind: 'values' }> {
+    const result = read(content, given);
+    assert.ok(result.kind === 'values', JSON.stringify(result));
+    return result;
+  }
+
+  it('gives the values of the flags, however the file is saved', () => {
+    const { values, warnings } = taken(RKE2);
+    const { 'watch-progress-notify-interval': interval = '', ...others } = Object.fromEntries(values);
+    assert.deepEqual([parseDurationMs(interval), warnings], [5000, []]);
+    assert.deepEqual(others, {
+      'advertise-client-urls': 'https://10.0.0.1:2379',
+      'cert-file': '/tls/server.crt',
+      'client-cert-auth': 'true',
+      'key-file': '/tls/server.key',
+      'trusted-ca-file': '/tls/ca.crt',
+      'data-dir': '/db/etcd',
+      'election-timeout': '5000',
+      'listen-client-urls': 'https://127.0.0.1:2379,https://10.0.0.1:2379',
+      'log-outputs': 'stderr',
+      name: 'one-5f3a',
+      'peer-cert-file': '/tls/peer.crt',
+      'peer-client-cert-auth': 'true',
+      'peer-cert-allowed-cn': 'one,two',
+      'socket-reuse-address': 'true',
+    });
+    const fromWindows = `\uFEFF${RKE2.replaceAll('\n', '\r\n')}`;
+    for (const saved of [fromWindows, Buffer.from(fromWindows, 'utf16le'), `---\n${RKE2.trimEnd()}`]) {
+      assert.deepEqual(taken(saved).values, values);
+    }
+  });
+
+  it('takes empty values for defaults, and needs no advertised URL', () => {
+    const { values, warnings } = taken(
+      "wal-dir:\nproxy: off\ncipher-suites: []\ndiscovery: ''\nlisten-client-urls: http://0.0.0.0:2379\n" +
+        'quota-backend-bytes: 8589934592\nauto-compaction-retention: "1"\nclient-transport-security:\n  allowed-cn:\n',
+    );
+    const plan = planServer(values, () => false);
+    assert.ok(plan.ok, JSON.stringify(plan));
+    const { quotaBytes, historyRetentionMs } = plan.etcdOptions.member;
+    assert.deepEqual(
+      [quotaBytes, historyRetentionMs, plan.config.advertiseAddress],
+      [2 ** 33, 3_600_000, 'localhost:2379'],
+    );
+    assert.deepEqual([...warnings, ...plan.warnings], []);
+  });
+
+  it('names the keys and flags that have no effect, as at etcd', () => {
+    const { values, warnings } = taken('cert-file: a.crt\ndata-dri: x\nName: m\n', { 'config-file': file, name: 'n' });
+    assert.deepEqual([values.get('name'), values.has('cert-file')], ['m', false]);
+    assert.deepEqual(warnings, [
+      `${file}: cert-file is ignored: etcd reads it only as client-transport-security.cert-file`,
+      `${file}: data-dri is ignored: etcd has no such key; did you mean data-dir?`,
+      '--config-file replaces all other flags and ETCD_* variables: --name',
+    ]);
+  });
+
+  it('is refused with the cause', () => {
+    for (const [content, expected] of [
+      ['name: [a\nsecret', /is not YAML: .* at line \d+, column \d+$/],
+      ['ETCD_NAME=a', /must hold lines of the form `name: value`/],
+      ['election-timeout: soon', /election-timeout has an invalid value: a whole number from 0 on is allowed/],
+      ['name: {a: b}', /name has an invalid value: a value or a list/],
+      ['name: &self [*self]', /name has an invalid value/],
+      ['client-transport-security: true', /client-transport-security must be a section/],
+      ['client-transport-security:\n  allowed-cn: [api]', /allowed-cn is refused/],
+    ] as const) {
+      const result = read(content);
+      assert.match(result.kind === 'wrong' ? result.errors.join('\n') : 'taken', expected);
+    }
+  });
+
+  it('is read by the command, also from ETCD_CONFIG_FILE', async () => {
+    writeFileSync(file, 'log-level: loud');
+    for (const [argv, env, expected] of [
+      [[`--config-file=${file}`], { ETCD_ELECTION_TIMEOUT: 'soon' }, /unrecognized log level "loud"/],
+      [[], { ETCD_CONFIG_FILE: file }, /unrecognized log level "loud"/],
+      [['--config-file', `${file}.missing`], {}, /config\.missing cannot be read: ENOENT/],
+    ] as const) {
+      let errors = '';
+      const io = { env, out: () => {}, err: (text: string) => void (errors += text) };
+      assert.equal(await runEtcdCommand(argv, io, () => assert.fail('no member starts')), 1);
+      assert.match(errors, expected);
+    }
+  });
+});
