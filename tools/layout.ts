@@ -23,7 +23,7 @@ const ORDER: Readonly<Record<string, string>> = {
   archive: 'common bucket format read .',
   api: 'common arguments store recipes recipes/queue recipes/schedule .',
   replica: `seams wal wire
-    core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/boot core
+    core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/checks core/boot core
     adapters/system adapters/disk adapters/tcp adapters/tls
     member/interface member/arguments member/start member embedded virtual .`,
   integrations: '.',

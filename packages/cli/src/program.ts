@@ -316,6 +316,14 @@ function addCluster(program: Command, io: CliIo): void {
     },
   );
   examples(show, 'quorate status', 'quorate status --json -e localhost:8889');
+  const check = clientCommand(program, 'check', 'Compare the data of all members now.', '1h').action(
+    async (options: ClientOptions) => (await import('./cluster/check.js')).check(contextOf(io, options)),
+  );
+  check.addHelpText(
+    'after',
+    '\nExits with 0 if all members are equal, 1 if they differ, and 4 if one could not be checked.',
+  );
+  examples(check, 'quorate check', 'quorate check --json');
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
     .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
     .action(async (target: string | undefined, options: ClientOptions) =>

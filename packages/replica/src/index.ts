@@ -74,6 +74,7 @@ export * from './accidental.js';
 export type { StaticIds } from './adapters/system/member-ids.js';
 export type { TlsOptions } from './adapters/tls/options.js';
 export type { Failure, FailureCode, Result } from './core/common/failure.js';
+export type { CheckedMember, CheckResult, CheckStatus } from './core/members/check-record.js';
 export type { ClusterOptions } from './embedded/addresses.js';
 export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
 export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';

@@ -1,5 +1,6 @@
 /** `quorate status`: shows the status that each member reports, and which members do not answer. */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import { checkProblems } from '@quorate/server/common/check-problems';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
 import {
@@ -16,6 +17,7 @@ import { RequestFailure } from '@quorate/server/http-api/client';
 import { CliFailure, EXIT, table } from '../common/io.js';
 import type { Context, Reach } from '../connection/client-command.js';
 import * as http from '../connection/http.js';
+import { checkLine } from './check.js';
 
 /** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
@@ -68,8 +70,10 @@ export async function status(context: Context, neighbours: readonly string[]): P
   const mayMissSurvivor = !quick.isAlive && quick.remarks.some((remark) => remark.endsWith('no response in time'));
   const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
   if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
-  if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor })}\n`);
-  else context.io.out(statusTable(rows) + remarks.map((remark) => `${printable(remark)}\n`).join(''));
+  const check = latestCheck(rows);
+  const lines = [...(check === undefined ? [] : [checkLine(check)]), ...remarks];
+  if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor, check })}\n`);
+  else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
 }
 
 /** Fetches the member list from the endpoints, then queries each member directly for its status. */
@@ -131,9 +135,17 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const views = viewsOf(rows);
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
   const remarks = alarmProblems(views, nameOf).map(remarkOf);
+  const check = latestCheck(rows);
+  if (check !== undefined) remarks.push(...checkProblems(check).map(remarkOf));
   for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
   if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(remarkOf(NO_LEADER));
   return remarks;
+}
+
+/** The check that the most advanced member knows. A lone member's last check is of a cluster that no longer exists. */
+function latestCheck(rows: readonly MemberRow[]): MemberStatus['check'] {
+  const [newest] = viewsOf(rows).toSorted((left, right) => right.appliedIndex - left.appliedIndex);
+  return rows.length < 2 ? undefined : newest?.check;
 }
 
 function viewsOf(rows: readonly MemberRow[]): readonly ServedStatus[] {

@@ -29,11 +29,13 @@ export interface Context extends Reach {
   readonly json: boolean;
 }
 
-export function clientCommand(parent: Command, name: string, description: string): Command {
+/** `timeout` is the default of --timeout, for a command that takes longer than others. */
+export function clientCommand(parent: Command, name: string, description: string, timeout?: string): Command {
+  const timeoutMs = parseDurationMs(timeout ?? '') ?? DEFAULT_TIMEOUT_MS;
   return addUserOption(addTlsOptions(parent.command(name)))
     .description(description)
     .addOption(endpointOption('member to ask; may be repeated: the next one is tried where that is safe'))
-    .addOption(timeoutOption('time limit for each endpoint', DEFAULT_TIMEOUT_MS, '30s'))
+    .addOption(timeoutOption('time limit for each endpoint', timeoutMs, timeout ?? '30s'))
     .option('--json', 'print JSON')
     .configureHelp({ showGlobalOptions: false });
 }

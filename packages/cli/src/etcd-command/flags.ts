@@ -59,6 +59,33 @@ const SUPPORTED: readonly Row[] = [
     '',
     'default: one hour, within 64 MiB of history; a value here holds as long as the quota allows; 0: everything',
   ],
+  ['corrupt-check-time', 'duration', '0s', 'the time between comparisons of all members; 0s: every hour'],
+  ['experimental-corrupt-check-time', 'duration', '0s', 'as --corrupt-check-time'],
+  [
+    'experimental-initial-corrupt-check',
+    'boolean',
+    'false',
+    'compares all members after this start, while this member already serves',
+  ],
+  [
+    'experimental-compact-hash-check-enabled',
+    'boolean',
+    'false',
+    'compares all members every --compact-hash-check-time',
+  ],
+  [
+    'compact-hash-check-time',
+    'duration',
+    '1m',
+    'each comparison hashes all data, whether or not there was a compaction',
+  ],
+  ['experimental-compact-hash-check-time', 'duration', '1m', 'as --compact-hash-check-time'],
+  [
+    'feature-gates',
+    'text',
+    '',
+    'InitialCorruptCheck and CompactHashCheck, as their experimental flags; other gates are ignored',
+  ],
   ['auth-token', 'text', 'simple', 'or jwt,sign-method=…,pub-key=…,priv-key=…,ttl=…'],
   ['auth-token-ttl', 'natural', '300', 'seconds after the login and after each use; valid at every member'],
   ['cert-file', 'text', '', 'read again when it changes, like all files of TLS'],
@@ -112,7 +139,6 @@ const REFUSED: readonly Row[] = [
 ];
 
 const NO_BBOLT = 'there is no bbolt backend';
-const NO_CHECK = 'checks of etcd’s own storage';
 const NO_V2 = 'the v2 API is not served';
 
 const IGNORED: readonly Row[] = [
@@ -188,12 +214,6 @@ const IGNORED: readonly Row[] = [
   ['experimental-distributed-tracing-service-name', 'text', 'etcd', 'there is no tracing'],
   ['experimental-distributed-tracing-instance-id', 'text', '', 'there is no tracing'],
   ['experimental-distributed-tracing-sampling-rate', 'integer', '0', 'there is no tracing'],
-  ['experimental-initial-corrupt-check', 'boolean', 'false', NO_CHECK],
-  ['corrupt-check-time', 'duration', '0s', NO_CHECK],
-  ['experimental-corrupt-check-time', 'duration', '0s', NO_CHECK],
-  ['experimental-compact-hash-check-enabled', 'boolean', 'false', NO_CHECK],
-  ['compact-hash-check-time', 'duration', '1m', NO_CHECK],
-  ['experimental-compact-hash-check-time', 'duration', '1m', NO_CHECK],
   ['experimental-enable-lease-checkpoint', 'boolean', 'false', 'deadlines of leases are always replicated'],
   ['experimental-enable-lease-checkpoint-persist', 'boolean', 'false', 'deadlines of leases are always replicated'],
   ['downgrade-check-time', 'duration', '5s', 'there is no downgrade'],
@@ -204,7 +224,6 @@ const IGNORED: readonly Row[] = [
   ['experimental-warning-unary-request-duration', 'duration', '300ms', 'see the metrics'],
   ['experimental-set-member-localaddr', 'boolean', 'false', 'the system chooses the local address'],
   ['next-cluster-version-compatible', 'boolean', 'false', 'members negotiate the cluster version themselves'],
-  ['feature-gates', 'text', '', 'etcd’s features in development'],
 ];
 
 export const etcdFlags: readonly EtcdFlag[] = [

@@ -20,6 +20,7 @@ import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '@quorate/server/etcd/comm
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
 import type { FlagValues } from './arguments.js';
 import { readBackup } from './backup-variables.js';
+import { readChecks } from './check-flags.js';
 import { etcdFlags } from './flags.js';
 import { Reader, type UrlDoubt } from './reader.js';
 import { haveSamePorts } from './same-addresses.js';
@@ -88,6 +89,10 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const origins = readOrigins(reader);
   const authToken = readTokens(reader);
   const variables = { ...readMember(reader, env), ...readPage(reader, env), ...readBackup(reader, env) };
+  const checks = readChecks(reader, {
+    checkIntervalMs: readVariable(reader, env, settings.checkIntervalMs) ?? keyApiDefaults().checkIntervalMs,
+    checkAtStart: readVariable(reader, env, settings.checkAtStart) === true,
+  });
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -100,6 +105,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     ...keyApiDefaults(),
     ...times,
     ...variables,
+    ...checks,
     serverAddress: client,
     advertiseAddress: advertisedClient(urls),
     raftStoreDir: dir,

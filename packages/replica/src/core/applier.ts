@@ -36,6 +36,8 @@ export interface ApplierOwner {
   applyConfig(entry: Entry): void;
   /** Called when a member has published its name or addresses. */
   published(): void;
+  /** Called for any other entry that is no store command, before the next entry is applied. */
+  appliedOther(entry: Entry): void;
 }
 
 export class Applier {
@@ -88,6 +90,8 @@ export class Applier {
       this.#note(state, entry, applied);
     } else if (entry.data[0] === PUBLICATION_TAG) {
       this.#owner.published();
+    } else {
+      this.#owner.appliedOther(entry);
     }
     if (applied?.hasTooManyResults === true) requests.appliedUnanswered(entry.index, entry.term, this.#tooManyResults);
     else if (applied?.walks !== undefined)

@@ -23,6 +23,7 @@ import type { Wal } from '../wal/wal.js';
 import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
+import type { Checks } from './checks/checks.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
 import { type ReplicaOptions, resultsMaxOf } from './common/options.js';
@@ -56,7 +57,7 @@ import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { Leaderless } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
-import { makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
+import { makeChecks, makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
 
 export class Replica implements NetworkInput {
   readonly #options: ReplicaOptions;
@@ -92,6 +93,7 @@ export class Replica implements NetworkInput {
   /** This member's estimate of cluster time. */
   readonly time: ClusterTime;
   readonly turns: TurnMeter;
+  readonly checks: Checks;
   readonly directories: DirectoryMarks;
   readonly #work: WorkMeter;
   readonly #applier: Applier;
@@ -157,11 +159,13 @@ export class Replica implements NetworkInput {
       workBytesMax: limits.committedBytesPerTurnMax,
       applyConfig: (entry) => this.#applyConfig(entry),
       published: () => this.#updatePeers(),
+      appliedOther: (entry) => this.checks.applied(entry),
     });
     const parts = this.#parts();
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
     ({ priorities: this.#priorities, departure: this.#departure } = makeSuccession(parts));
     ({ storeDuties: this.#storeDuties, duties: this.#duties, router: this.#router } = makeRequestPath(parts));
+    this.checks = makeChecks(parts, this.#storeDuties, (done) => this.read(done));
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
     this.#updatePeers();
     // A sole voter campaigns immediately, because no other member can be the leader.
@@ -253,7 +257,7 @@ export class Replica implements NetworkInput {
   }
 
   #submitNow(data: Uint8Array, waiter: CommandWaiter): void {
-    const refusal = this.#storeDuties.refusalOf(data);
+    const refusal = this.checks.refusal ?? this.#storeDuties.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
     else waiter.done(refusal);
   }
@@ -264,7 +268,7 @@ export class Replica implements NetworkInput {
 
   /** Calls `done` once a read of the local state would be linearizable. */
   read(done: ReadDone): void {
-    const refusal = this.#refusal();
+    const refusal = this.#refusal() ?? this.checks.refusal;
     if (refusal !== undefined) {
       done(refusal);
       return;
@@ -358,6 +362,7 @@ export class Replica implements NetworkInput {
     this.#priorities.tick(this.#nowTick);
     this.#storeDuties.tick(this.#nowTick);
     this.#early.tick(this.#nowTick);
+    this.checks.tick(this.#nowTick);
     this.turns.keysSwept = this.#storeDuties.maintenance.tick();
     this.#window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
@@ -370,7 +375,9 @@ export class Replica implements NetworkInput {
 
   get #awaitsTicks(): boolean {
     const pending = this.#early.pending + this.#requests.pending + this.#reads.pending + this.#duties.pending;
-    return pending > 0 || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited;
+    return (
+      pending > 0 || this.checks.isBusy || this.#work.isSweeping || this.#snapshots.isBusy || this.#departure.isAwaited
+    );
   }
 
   /** Number of ticks that the caller may postpone and then run together. Any postponed ticks must run before the next call to frame(). */
@@ -392,6 +399,7 @@ export class Replica implements NetworkInput {
     if (this.#halted) return true;
     const reason =
       this.#storeDuties.reasonToStop ??
+      this.checks.reasonToStop ??
       reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met, disputedBy);
     // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
     // needs the response.
@@ -409,7 +417,7 @@ export class Replica implements NetworkInput {
    */
   #requestTurnIfDue(): void {
     const isDue = this.#raft.hasReady() || this.#reads.hasWaiting || this.#snapshots.hasSlice || this.watches.hasWork;
-    if (isDue || this.#departure.isAwaited) this.#owner.requestTurn();
+    if (isDue || this.checks.hasSlice || this.#departure.isAwaited) this.#owner.requestTurn();
   }
 
   turn(): void {
@@ -428,6 +436,7 @@ export class Replica implements NetworkInput {
     this.#storeDuties.deleteOverdue();
     this.turns.keysSwept = this.#storeDuties.maintenance.turn();
     this.turns.snapshotBytes += this.#snapshots.turn();
+    this.checks.turn();
     // Let lagging watchers catch up by only one batch per iteration of the main loop, so that they do not delay other work.
     if (this.watches.poll(WATCH_SLICE)) this.#owner.requestTurn();
     if (this.#raft.hasReady()) this.#owner.requestTurn();
@@ -548,6 +557,11 @@ export class Replica implements NetworkInput {
       case 'priority':
         this.#priorities.receive(from, message);
         break;
+      case 'check-request':
+      case 'hash-request':
+      case 'hash':
+        this.checks.receive(from, message);
+        break;
       case 'date-request':
       case 'date':
         this.#storeDuties.dates.receive(from, message);
@@ -585,7 +599,7 @@ export class Replica implements NetworkInput {
   }
 
   #failAll(): void {
-    for (const work of [this.#requests, this.#early, this.#duties, this.#reads]) work.failAll(stopping);
+    for (const work of [this.#requests, this.#early, this.#duties, this.#reads, this.checks]) work.failAll(stopping);
   }
 
   #checkDrained(): void {

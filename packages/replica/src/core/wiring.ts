@@ -1,9 +1,11 @@
 /** Builds the components of a member that need many others, and gives each its narrow view of them. */
+import type { MemberId } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
 import type { WatchHub } from '@quorate/store';
 import type { DiskError } from '../seams/index.js';
 import type { SnapshotFile } from '../wal/snapshot-file.js';
 import type { Wal } from '../wal/wal.js';
+import { Checks } from './checks/checks.js';
 import type { Failure, Result } from './common/failure.js';
 import { LEARNERS_MAX } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
@@ -18,6 +20,7 @@ import { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
+import type { ReadDone } from './requests/reads.js';
 import { RequestRouter } from './requests/request-router.js';
 import type { Requests } from './requests/requests.js';
 import { Snapshots } from './snapshots/snapshots.js';
@@ -66,20 +69,35 @@ export function makeSnapshots(parts: Parts, newest: SnapshotFile | undefined): S
 /** Builds the components that pass the leadership on. */
 export function makeSuccession(parts: Parts): { readonly priorities: Priorities; readonly departure: Departure } {
   const { options, seams, raft, peers, outbox, state } = parts;
+  const differs = (member: MemberId): boolean => state().directory.differs(member);
   const priorities: Priorities = new Priorities(options, {
     raft,
     trace: seams.trace,
     state,
-    isStopping: () => departure.hasBegun,
+    isStopping: () => departure.hasBegun || differs(options.memberId),
     send: (to, message) => outbox.sendPeer(to, message),
   });
   const departure = new Departure({
     ...options,
     raft,
     isUnreachable: (member) => peers.isUnreachable(member),
-    successors: () => priorities.successors(),
+    successors: () => priorities.successors().filter((member) => !differs(member)),
   });
   return { priorities, departure };
+}
+
+export function makeChecks(parts: Parts, storeDuties: StoreDuties, read: (done: ReadDone) => void): Checks {
+  const { options, seams, owner, raft, peers, state, outbox } = parts;
+  return new Checks(options, {
+    ...seams,
+    raft,
+    peers,
+    state,
+    read,
+    send: (to, message) => outbox.sendPeer(to, message),
+    versionRefusal: (data) => ({ refusal: storeDuties.refusalOf(data), isEarly: storeDuties.isEarly(data) }),
+    requestTurn: () => owner.requestTurn(),
+  });
 }
 
 /** The components that a request passes. They call each other, so they are built together. */

@@ -1,6 +1,7 @@
 /** Implements `member.cluster` over the replica. */
 import { isVoter } from '@quorate/raft';
 import type { ReplicaOptions } from '../core/common/options.js';
+import type { CheckStatus } from '../core/members/check-record.js';
 import type { DirectoryMember } from '../core/members/directory.js';
 import type { Replica } from '../core/replica.js';
 import { type AdminAnswer, type AdminOperation, CALLER_VERSION } from '../core/requests/admin.js';
@@ -47,6 +48,7 @@ export class MemberCluster implements Cluster {
     const { state, raft, wal, snapshots } = this.#replica;
     const { memberId: id, clusterId, name } = this.#self;
     const status = raft.status();
+    const check = this.#replica.checks.status;
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
@@ -75,6 +77,7 @@ export class MemberCluster implements Cluster {
       snapshotIndex: snapshots.index,
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,
+      ...(check && { check }),
       reachedAt: this.#replica.reachedAt,
       matchIndex: Object.fromEntries(status.progress.map((progress) => [progress.member, progress.match])),
     };
@@ -116,6 +119,12 @@ export class MemberCluster implements Cluster {
 
   async transferLeadership(target = 0): Promise<void> {
     await this.#administer({ kind: 'transfer', target });
+  }
+
+  async check(): Promise<CheckStatus> {
+    const client = this.#client;
+    if (client !== undefined) await new Promise((resolve, reject) => client.vouch(settler(resolve, reject)));
+    return await new Promise((resolve, reject) => this.#replica.checks.request(settler(resolve, reject)));
   }
 
   #administer(operation: AdminOperation): Promise<AdminAnswer> {

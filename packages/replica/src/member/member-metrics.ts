@@ -22,6 +22,7 @@ export function memberMetrics({ replica, disk, times, roundTrips, network }: Met
   const { watchers, slowWatchers, pendingWatchers, eventsDelivered } = watches.stats;
   const peers = network?.peers ?? [];
   return {
+    checks: { ...replica.checks.totals },
     leaderChanges: counters.leaderChanges,
     puts: counters.puts,
     deletes: counters.deletes,

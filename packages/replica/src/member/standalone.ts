@@ -5,6 +5,7 @@ import { type Applied, type Command, decodeCommand, type Response, Store, WatchH
 import { nodePlatform } from '../adapters/system/platform.js';
 import { systemClock } from '../adapters/system/system.js';
 import { nextIteration } from '../adapters/system/timers.js';
+import { loneCheck } from '../core/checks/checks.js';
 import { commandTooLarge, type Result, stopping, success } from '../core/common/failure.js';
 import { COMMAND_BYTES_MAX, EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/common/limits.js';
 import { Directory } from '../core/members/directory.js';
@@ -302,6 +303,11 @@ class AloneCluster implements Cluster {
 
   members(): ReturnType<Cluster['members']> {
     return Promise.resolve(this.status().members);
+  }
+
+  check(): ReturnType<Cluster['check']> {
+    const { id, name, appliedIndex, revision } = this.status();
+    return Promise.resolve(loneCheck({ id, name }, appliedIndex, revision, Date.now()));
   }
 
   join(): Promise<never> {

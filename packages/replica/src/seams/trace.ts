@@ -57,6 +57,18 @@ export interface TraceEvents {
     keysSwept: number;
     diskMs: number;
   };
+  /** The result of a comparison of all members' states. `differing`, `stopped` and `unchecked` list members' names. */
+  check: {
+    result: 'equal' | 'different' | 'not-checked';
+    index: number;
+    revision: number;
+    differing: string;
+    stopped: string;
+    unchecked: string;
+    hashes: string;
+    /** Whether the alarm CORRUPT is active. */
+    isAlarmed: boolean;
+  };
   halted: { reason: string };
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */

@@ -2,7 +2,7 @@
  * Numeric codes in frames: the message type in the first byte, and the values of enumerations. Never reuse a code for another meaning, and
  * never use 0.
  */
-import type { ForwardReply, PeerMessageKind, SnapshotAck, WireMessage } from './messages.js';
+import type { ForwardReply, HashMessage, PeerMessageKind, SnapshotAck, WireMessage } from './messages.js';
 
 export const RAFT_CODES: Readonly<Record<WireMessage['type'], number>> = {
   append: 1,
@@ -29,6 +29,9 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
   date: 38,
   'priority-request': 52,
   priority: 53,
+  'check-request': 41,
+  'hash-request': 42,
+  hash: 43,
 };
 
 /** Codes of the frames that carry reports. They bypass the replica (reports.ts), so they are no PeerMessage. */
@@ -40,6 +43,8 @@ export const MARKS_CODE = 64;
 export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refused', 'unknown'];
 
 export const ACK_STATUSES: readonly SnapshotAck['status'][] = ['receiving', 'installed', 'rejected'];
+
+export const HASH_STATUSES: readonly HashMessage['status'][] = ['hashing', 'done', 'missed'];
 
 /** Entry header flags. CONFIG marks a configuration change. TERM means that a term field follows, because the term has changed. */
 export const ENTRY_CONFIG_BIT = 1;

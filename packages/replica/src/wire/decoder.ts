@@ -9,7 +9,15 @@
 import type { ByteReader } from '@quorate/common/byte-reader';
 import type { ConfigState, Entry, MemberId, SnapshotMetadata } from '@quorate/raft';
 import type { Platform } from '@quorate/store';
-import { ACK_STATUSES, ENTRY_CONFIG_BIT, ENTRY_TERM_BIT, FORWARD_STATUSES, PEER_CODES, RAFT_CODES } from './codes.js';
+import {
+  ACK_STATUSES,
+  ENTRY_CONFIG_BIT,
+  ENTRY_TERM_BIT,
+  FORWARD_STATUSES,
+  HASH_STATUSES,
+  PEER_CODES,
+  RAFT_CODES,
+} from './codes.js';
 import { WireError } from './error.js';
 import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
 import { frameReader, readShortString } from './reader.js';
@@ -97,6 +105,12 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
       return { kind: 'priority-request' };
     case PEER_CODES.priority:
       return { kind: 'priority', priority: reader.byte(), isWilling: reader.boolean(), index: reader.varint() };
+    case PEER_CODES['check-request']:
+      return { kind: 'check-request', index: reader.varint() };
+    case PEER_CODES['hash-request']:
+      return { kind: 'hash-request', index: reader.varint() };
+    case PEER_CODES.hash:
+      return { kind: 'hash', index: reader.varint(), status: readStatus(reader, HASH_STATUSES), hash: reader.varint() };
     case PEER_CODES['date-request']:
       return { kind: 'date-request', requestId: reader.varint() };
     case PEER_CODES.date:

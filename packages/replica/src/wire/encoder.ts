@@ -10,7 +10,15 @@
  */
 import type { AppendMessage, ConfigState, Entry } from '@quorate/raft';
 import type { Platform } from '@quorate/store';
-import { ACK_STATUSES, ENTRY_CONFIG_BIT, ENTRY_TERM_BIT, FORWARD_STATUSES, PEER_CODES, RAFT_CODES } from './codes.js';
+import {
+  ACK_STATUSES,
+  ENTRY_CONFIG_BIT,
+  ENTRY_TERM_BIT,
+  FORWARD_STATUSES,
+  HASH_STATUSES,
+  PEER_CODES,
+  RAFT_CODES,
+} from './codes.js';
 import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
 import { ByteWriter } from './writer.js';
 
@@ -85,6 +93,16 @@ export class PeerEncoder {
         writer.u8(message.priority);
         writer.flag(message.isWilling);
         writer.varint(message.index);
+        return [writer.take()];
+      case 'check-request':
+      case 'hash-request':
+      case 'hash':
+        writer.u8(PEER_CODES[message.kind]);
+        writer.varint(message.index);
+        if (message.kind === 'hash') {
+          writer.u8(codeOf(HASH_STATUSES, message.status));
+          writer.varint(message.hash);
+        }
         return [writer.take()];
       case 'date-request':
       case 'date':

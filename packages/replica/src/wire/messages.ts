@@ -80,7 +80,22 @@ export type PriorityMessage =
   /** `index` is the last entry that the sender has both applied and written to its disk. */
   | { readonly kind: 'priority'; readonly priority: number; readonly isWilling: boolean; readonly index: number };
 
+/** A member's hash of its state at a check entry. `missed` means that the member has passed the entry and has no hash for it. */
+export interface HashMessage {
+  readonly kind: 'hash';
+  readonly index: number;
+  readonly status: 'hashing' | 'done' | 'missed';
+  /** 0 unless the status is `done`. */
+  readonly hash: number;
+}
+
+/**
+ * `check-request` asks the leader for a check after `index`, and `hash-request` asks a member for its hash at `index`. Requires version 6.
+ */
+export type CheckMessage = { readonly kind: 'check-request' | 'hash-request'; readonly index: number } | HashMessage;
+
 export type PeerMessage =
+  | CheckMessage
   | RaftPeerMessage
   | Forward
   | ForwardReply

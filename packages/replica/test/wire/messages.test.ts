@@ -113,6 +113,14 @@ const PEER_MESSAGES = {
     isWilling: fc.boolean(),
     index: fc.maxSafeNat(),
   }),
+  'check-request': fc.record({ kind: fc.constant('check-request' as const), index: fc.maxSafeNat() }),
+  'hash-request': fc.record({ kind: fc.constant('hash-request' as const), index: fc.maxSafeNat() }),
+  hash: fc.record({
+    kind: fc.constant('hash' as const),
+    index: fc.maxSafeNat(),
+    status: fc.constantFrom('hashing', 'done', 'missed'),
+    hash: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+  }),
   'date-request': fc.record({ kind: fc.constant('date-request' as const), requestId: fc.maxSafeNat() }),
   date: fc.record({ kind: fc.constant('date' as const), requestId: fc.maxSafeNat(), dateMs: fc.maxSafeNat() }),
   'snapshot-ack': fc.record({

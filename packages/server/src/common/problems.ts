@@ -14,6 +14,8 @@ export const NO_LEADER: Problem = {
   remedy: `less than a majority of the members is running, or an election is under way (\`quorate status\` shows the members). ${LOST_MAJORITY_REMEDY}`,
 };
 
+export const MEMBER_DIFFERS_PAGE = 'docs/operating/emergencies/member-differs.md';
+
 export const QUOTA_REMEDY =
   'delete keys or compact, or raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
 
@@ -27,7 +29,7 @@ export function alarmProblems(
     alarm === 'corrupt'
       ? {
           title: 'alarm CORRUPT',
-          remedy: `${nameOf(member)} has other data than the other members; requests for data are refused until the alarm is cleared`,
+          remedy: `${member === 0 ? 'the members differ, and no majority agrees' : `${nameOf(member)} has other data than the other members`}; requests for data are refused until the alarm is cleared (${MEMBER_DIFFERS_PAGE})`,
         }
       : { title: `alarm NOSPACE at ${nameOf(member)}`, remedy: `the store has reached its quota: ${QUOTA_REMEDY}` },
   );

@@ -5,7 +5,9 @@
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
 import { type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
+import { type CheckConfig, checkSettings } from './check-settings.js';
 import { type HistoryConfig, historySettings } from './history-settings.js';
+
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 import { type TlsConfig, tlsSettings } from './tls-settings.js';
@@ -33,7 +35,7 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */
-export interface Config extends TlsConfig, AuthConfig, BackupConfig, HistoryConfig, UiConfig {
+export interface Config extends TlsConfig, AuthConfig, BackupConfig, CheckConfig, HistoryConfig, UiConfig {
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -267,6 +269,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ...authSettings,
   ...backupSettings,
   ...historySettings,
+  ...checkSettings,
   ...uiSettings,
   logLevel: setting(
     'QUORATE_LOG_LEVEL',

@@ -218,6 +218,8 @@ export class HttpApi implements RequestHandler {
         return decoded(segment, (member) => withMember(({ cluster }) => cluster.promote(member)));
       case 'POST /cluster/transfer-leadership':
         return withMember(({ cluster }) => cluster.transferLeadership(request.body));
+      case 'POST /cluster/check':
+        return withMember(({ cluster }) => cluster.check());
       case 'POST /cluster/raise-revision':
         return withMember(({ cluster }) => cluster.raiseRevision(request.body));
       case 'POST /cluster/rotate-token-key':

@@ -51,6 +51,7 @@ export const CLUSTER_CHANGES: Descriptions<Cluster> = {
   promote: ofMember,
   remove: ofMember,
   transferLeadership: ofMember,
+  check: () => ({}),
 };
 
 /** Returns the same APIs, which also pass each change to `note` before they make it. */

@@ -159,6 +159,14 @@ export class ClusterCalls {
     }
   }
 
+  async check(): Promise<HttpResponse> {
+    try {
+      return answers.json(200, await this.#cluster.check());
+    } catch (error) {
+      return this.#answerTo(error);
+    }
+  }
+
   /**
    * Raises the store's revision, so that clients that move here from another cluster never see the revision go backwards. See
    * RaiseRevisionOperation.

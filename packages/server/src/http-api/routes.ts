@@ -16,6 +16,7 @@ export const ROUTES = [
   ['DELETE', '/cluster/members/{member}'],
   ['POST', '/cluster/members/{member}/promote'],
   ['POST', '/cluster/transfer-leadership', 'has a body'],
+  ['POST', '/cluster/check'],
   ['POST', '/cluster/raise-revision', 'has a body'],
   ['POST', '/cluster/rotate-token-key'],
   ['GET', '/health'],

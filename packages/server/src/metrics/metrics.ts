@@ -10,6 +10,7 @@ import type { Health } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
 import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
+import { CHECK_ROWS } from './checks.js';
 import { CLUSTER_ROWS, type ClusterIdentity } from './cluster.js';
 import { LIMIT_ROWS } from './limits.js';
 import { HEALTH_ROWS, MEMBER_ROWS, type MemberReading } from './member.js';
@@ -71,6 +72,7 @@ export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>
   Member: [...MEMBER_ROWS, ...CLUSTER_ROWS],
   'Storage and background work': WORK_ROWS,
   Peers: PEER_ROWS,
+  'Comparison of members': CHECK_ROWS,
   "Requests to etcd's API": CALL_ROWS,
   'HTTP requests': REQUEST_ROWS,
   'Health checks': HEALTH_ROWS,
@@ -108,6 +110,7 @@ export class Metrics {
       ...metricsOf(MEMBER_ROWS, () => this.#reading),
       ...metricsOf(WORK_ROWS, () => this.#reading?.metrics.work),
       ...metricsOf(PEER_ROWS, () => this.#reading),
+      ...metricsOf(CHECK_ROWS, () => this.#reading),
       ...metricsOf(REQUEST_ROWS, () => this.requests),
       ...metricsOf(SCRAPE_ROWS, () => this.#scrapes),
     );

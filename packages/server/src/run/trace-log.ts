@@ -47,11 +47,17 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['halted', 'error'],
 ]);
 
+const CHECK_LEVELS = new Map<unknown, Level>([
+  ['equal', 'info'],
+  ['not-checked', 'warn'],
+  ['different', 'error'],
+]);
+
 /** Returns a sink that logs each event, and then passes the event to `next`. */
 export function traceToLog(log: Log, next?: TraceSink): TraceSink {
   return {
     event(name, data) {
-      const level = LEVELS.get(name) ?? 'debug';
+      const level = (name === 'check' ? CHECK_LEVELS.get(data['result']) : LEVELS.get(name)) ?? 'debug';
       if (log.isLevelEnabled(level)) log[level](data, name);
       next?.event(name, data);
     },

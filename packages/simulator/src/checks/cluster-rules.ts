@@ -9,6 +9,7 @@
  *   durable quorum         committed entries are durable on a majority of voters (on both majorities in a joint configuration)
  *   kept promises          everything that a member considered durable survives its restart
  *   early promise          a member sends a vote or acknowledges entries only after it has made them durable
+ *   equal hashes           no comparison of the members' states finds a difference
  *   monotonic              term, commit index, applied index and revision never decrease while a process runs
  *
  * claims.ts checks each member's view of itself and of its peers.
@@ -83,6 +84,8 @@ export class ClusterRules {
   #lastDecided = 0;
   #lastConfig = 0;
   readonly claims: Claims;
+  /** Set by a test that has damaged a member's memory. */
+  mayDiffer = false;
   /** Called once per committed entry, when it is first applied by any member. Calls are usually, but not always, in log order. */
   onDecided: (entry: Entry) => void = () => {};
   /** Called after each step that has advanced a member's state. */
@@ -276,7 +279,9 @@ export class ClusterRules {
 
   #checkPosition(id: MemberId, { state }: Replica): void {
     this.onPosition(id, state);
-    const { position, store } = state;
+    const { position, store, directory } = state;
+    if (directory.check?.result === 'different' && !this.mayDiffer)
+      violated('equal hashes', JSON.stringify(directory.check));
     const { index, term } = position;
     const decided = this.#decided[index];
     const known = this.#revisions.get(index) ?? store.revision;

@@ -5,6 +5,9 @@ import type { Scenario } from './scenario.js';
 /** How long members keep old revisions. The value is short, so that history expires during a run. */
 const HISTORY_RETENTION_MS = 5_000;
 
+/** Election timeouts between comparisons of the members' states. Each run has several, and none may find a difference. */
+const CHECK_ELECTIONS = 8;
+
 type Same = 'clientAddress' | 'priority' | 'historyMode' | 'historyRetentionMs' | 'historyRetentionRevisions';
 
 /** Options that are the same in every scenario. */
@@ -27,6 +30,7 @@ export function replicaOptions(scenario: Scenario, identity: Identity, peering: 
   // Only the scenarios of swarm/memory-run.ts have a quota.
   return {
     quotaBytes: -1,
+    checkIntervalMs: CHECK_ELECTIONS * scenario.electionTicks * scenario.tickMs,
     ...scenario,
     ...MEMBER_OPTIONS,
     ...ids,

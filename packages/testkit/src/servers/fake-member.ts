@@ -93,6 +93,7 @@ export class FakeMember implements Member {
       return this.#add(request, request.promoteWhenCaughtUp === true);
     },
     update: () => Promise.reject(new Error('not used')),
+    check: () => Promise.reject(new Error('not used')),
     promote: async (id) => {
       await this.#meet('write');
       this.members = this.members.map((one) => (one.id === id ? { ...one, voter: true } : one));

@@ -66,6 +66,10 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** Minimum log size in bytes that can trigger a snapshot. */
   readonly snapshotLogBytesMin: number;
   readonly snapshotBytesPerSecondMax: number;
+  /** Milliseconds between comparisons of the members' states; 0 for none. Default: CHECK_INTERVAL_MS. */
+  readonly checkIntervalMs?: number | undefined;
+  /** Whether this member asks for a comparison after its start. */
+  readonly checkAtStart?: boolean | undefined;
   /** Protocol versions that this member supports. Default: VERSIONS. */
   readonly versions?: Versions | undefined;
   /** Upper limit for the cluster version (see OpenOptions). Default: the highest of `versions`. */

@@ -18,6 +18,7 @@ import {
   type Shape,
   shaped,
 } from '../common/json-shape.js';
+import { type CheckRecord, withinConfig } from './check-record.js';
 import { urlsOf } from './peer-urls.js';
 import { type Branch, isTimeline, type Timeline } from './timeline.js';
 
@@ -109,6 +110,7 @@ const RECORDED: Shape<RecordedMember> = {
 export const areMembers: Check = (value) => Array.isArray(value) && value.every((member) => hasShape(member, RECORDED));
 
 interface DirectoryRecord {
+  readonly check?: CheckRecord | undefined;
   readonly members: readonly RecordedMember[];
   readonly removed: readonly MemberId[];
   /** True if `--force-new-cluster` was used (see Directory.isSevered). Omitted when false. */
@@ -167,6 +169,7 @@ export class Directory {
   readonly #members = new Map<MemberId, DirectoryMember>();
   readonly #removed = new Set<MemberId>();
   readonly #barred = new Set<MemberId>();
+  #check: CheckRecord | undefined;
   #isSevered = false;
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
@@ -200,6 +203,26 @@ export class Directory {
 
   isRemoved(id: MemberId): boolean {
     return this.#removed.has(id);
+  }
+
+  /** Sorted. */
+  removedIds(): readonly MemberId[] {
+    return [...this.#removed].toSorted((a, b) => a - b);
+  }
+
+  /** The latest comparison of the members' states (check-record.ts). */
+  get check(): CheckRecord | undefined {
+    return this.#check;
+  }
+
+  /** True if a majority has found the member's state to differ. */
+  differs(id: MemberId): boolean {
+    return this.#check?.differing.includes(id) === true;
+  }
+
+  applyCheck(record: CheckRecord, config: ConfigState): void {
+    this.#check = withinConfig(record, config, (id) => this.#members.has(id));
+    this.#changed();
   }
 
   /** True if the member was removed and may not rejoin by itself. */
@@ -255,6 +278,7 @@ export class Directory {
       this.#members.delete(id);
       this.#removed.add(id);
     }
+    if (this.#check !== undefined) this.applyCheck(this.#check, config);
   }
 
   /**
@@ -310,11 +334,12 @@ export class Directory {
   }
 
   #encode(): Uint8Array {
-    const removed = [...this.#removed].toSorted((a, b) => a - b);
+    const removed = this.removedIds();
     const barred = removed.filter((id) => this.#barred.has(id));
     const record: DirectoryRecord = {
       members: this.list(),
       removed,
+      check: this.#check,
       ...(this.#isSevered ? { severed: true } : {}),
       ...(barred.length > 0 ? { barred } : {}),
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
@@ -338,6 +363,7 @@ export class Directory {
     for (const member of record.members) directory.#members.set(member.id, complete(member));
     for (const id of record.removed) directory.#removed.add(id);
     for (const id of record.barred ?? []) directory.#barred.add(id);
+    directory.#check = record.check;
     directory.#isSevered = record.severed === true;
     directory.#firstVoters = record.firstVoters ?? [];
     directory.#timeline = record.timeline;

@@ -12,8 +12,7 @@ export const FORWARD_BULK_BYTES: number = 16 * 1024;
 export function channelOf(message: PeerMessage): Channel {
   if (message.kind === 'raft') return message.message.type === 'append' ? 'append' : 'control';
   if (message.kind === 'snapshot-begin' || message.kind === 'snapshot-chunk') return 'snapshot';
-  if (message.kind === 'snapshot-ack' || message.kind === 'date-request' || message.kind === 'date') return 'control';
-  if (message.kind === 'priority-request' || message.kind === 'priority') return 'control';
+  if (message.kind !== 'forward' && message.kind !== 'forward-reply') return 'control';
   // A `placed` reply tells a follower which log entry holds its forwarded command. The reply must arrive before that entry, so send both on
   // the same channel.
   if (message.kind === 'forward-reply' && message.reason === REPLY_REASONS.placed) return 'append';

@@ -142,6 +142,11 @@ export class Snapshots {
    * applying any more entries.
    */
   send(message: InstallSnapshotMessage): void {
+    if (this.#owner.state().directory.differs(this.#options.memberId)) {
+      // A state that differs from the majority's must not spread.
+      this.#owner.raft.reportSnapshot(message.to, 'failed');
+      return;
+    }
     const state = this.#owner.state().freeze();
     assert(
       state.metadata.index === message.snapshot.index,

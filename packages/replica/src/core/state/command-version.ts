@@ -6,6 +6,7 @@ import { readVarint, varintBytes, writeVarint } from '@quorate/common/integers';
 import { SIXTH_VERSION } from '@quorate/store';
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
+import { checkEntryKind } from '../members/check-record.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
 
 /** The version of a newly created cluster. Address updates and a new leader's empty entry require only this version. */
@@ -46,9 +47,10 @@ export function dateIn(data: Uint8Array): number | undefined {
   return second < 0 ? undefined : second;
 }
 
-/** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, a version upgrade or a date. */
+/** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, a version upgrade, a date or a check. */
 export function containsCommand(data: Uint8Array): boolean {
-  return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined && dateIn(data) === undefined;
+  if (dateIn(data) !== undefined || checkEntryKind(data) !== undefined) return false;
+  return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
 }
 
 /** Returns a failure if the cluster's version is newer than this program supports. */

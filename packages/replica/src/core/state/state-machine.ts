@@ -17,6 +17,7 @@ import {
 import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, type StoreOptions } from '@quorate/store';
 import type { Platform } from '../../seams/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
+import { checkEntryKind, decodeCheckResult } from '../members/check-record.js';
 import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
 import { dateIn, raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
@@ -118,6 +119,11 @@ export class StateMachine {
     if (data[0] === PUBLICATION_TAG) {
       const publication = decodePublication(data);
       if (publication !== undefined) this.directory.applyPublication(publication);
+      return undefined;
+    }
+    if (checkEntryKind(data) !== undefined) {
+      const record = decodeCheckResult(data);
+      if (record !== undefined) this.directory.applyCheck(record, this.#config);
       return undefined;
     }
     const version = raisedTo(data);

@@ -1,6 +1,7 @@
 /** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
 
 import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
+import type { CheckStatus } from '../../core/members/check-record.js';
 import { overlongField } from '../../core/members/membership.js';
 import type {
   AddByUrls,
@@ -114,6 +115,10 @@ export class CheckedCluster implements Cluster {
 
   async transferLeadership(target?: number): Promise<void> {
     await this.#cluster.transferLeadership(checks.optional(memberId)('target', target));
+  }
+
+  check(): Promise<CheckStatus> {
+    return this.#cluster.check();
   }
 }
 

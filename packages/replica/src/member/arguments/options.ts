@@ -4,6 +4,7 @@ import type { Check, Shape } from '@quorate/api/arguments/index';
 import { parseAddress } from '../../adapters/tcp/sockets.js';
 import { CIPHER_SUITES } from '../../adapters/tls/ciphers.js';
 import type { TlsOptions } from '../../adapters/tls/options.js';
+import { CHECK_INTERVAL_MS } from '../../core/checks/schedule.js';
 import { LEARNERS_MAX, SNAPSHOT_LOG_BYTES_MIN } from '../../core/common/limits.js';
 import type { QuotaOptions } from '../../core/common/options.js';
 import type { Trace } from '../../seams/index.js';
@@ -109,6 +110,13 @@ export interface Tuning {
   readonly snapshotLogBytesMin: number;
   /** Rate limit for sending snapshots to other members, in bytes per second. Default 256 MiB. */
   readonly snapshotBytesPerSecondMax: number;
+  /**
+   * Milliseconds between comparisons of all members' states. Only the leader's setting applies. With 0, members are compared only by
+   * `cluster.check()` and after a repair. Default one hour.
+   */
+  readonly checkIntervalMs: number;
+  /** Whether this member asks for a comparison as soon as it has caught up after its start. It serves clients meanwhile. Default false. */
+  readonly checkAtStart: boolean;
   /** Size of each log segment file, in bytes. Default 64 MiB. */
   readonly segmentBytes: number;
   /**
@@ -206,6 +214,8 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
   historyRetentionRevisions: 1_000,
   snapshotLogBytesMin: SNAPSHOT_LOG_BYTES_MIN,
   snapshotBytesPerSecondMax: 256 * MiB,
+  checkIntervalMs: CHECK_INTERVAL_MS,
+  checkAtStart: false,
   segmentBytes: SEGMENT_BYTES_DEFAULT,
   awaitDisk: 'brief',
   clusterVersionMax: VERSIONS.highest,
@@ -340,6 +350,8 @@ const OPEN: Shape<OpenOptions> = {
   historyBytesMax: checks.optional(checks.integer(0)),
   snapshotLogBytesMin: checks.optional(checks.integer(1)),
   snapshotBytesPerSecondMax: checks.optional(checks.integer(64 * KiB)),
+  checkIntervalMs: checks.optional(checks.integer(0)),
+  checkAtStart: checks.optional(checks.flag),
   segmentBytes: checks.optional(segmentBytes),
   awaitDisk: checks.optional(checks.oneOf('brief', 'never')),
   clusterVersionMax: checks.optional(checks.integer(VERSIONS.lowest, VERSIONS.highest)),

@@ -16,6 +16,7 @@ import type {
   WatchSink,
 } from '@quorate/store';
 import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
+import type { CheckResult, CheckStatus } from '../../core/members/check-record.js';
 import type { BackupStatus } from './backup.js';
 
 export type Bytes = string | Uint8Array;
@@ -247,6 +248,8 @@ export interface MemberStatus {
   readonly members: readonly MemberInfo[];
   /** The cluster version: log entries may use commands up to this version. Release 0.1.0 does not send this field. */
   readonly clusterVersion?: number;
+  /** The latest comparison of the members' states. Absent before the first one. */
+  readonly check?: CheckStatus;
   /** The host:port at which this member currently reaches each member, by member id. Early releases omit this field. */
   readonly reachedAt?: Readonly<Record<number, string>>;
   /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */
@@ -279,6 +282,11 @@ export interface Cluster {
    * `bad-transferee` if the target is not a voter.
    */
   transferLeadership(target?: number): Promise<void>;
+  /**
+   * Compares the states of all members now, and resolves when the slowest member has hashed its state. A member that differs from a
+   * majority is stopped for repair, and the lack of a majority raises the alarm `corrupt`. A lone member resolves with `not-checked`.
+   */
+  check(): Promise<CheckStatus>;
 }
 
 /** Header fields that etcd's protocol includes in every response. They are cheap to read. */
@@ -434,6 +442,8 @@ export interface Member {
 export type BareMember = Omit<Member, 'kv'>;
 
 export interface MemberMetrics {
+  /** Numbers of the comparisons of all members' states that this member has learned of, by result. Absent without Raft. */
+  readonly checks?: Readonly<Record<CheckResult, number>>;
   readonly leaderChanges: number;
   readonly proposalsCommitted: number;
   readonly proposalsApplied: number;

@@ -3,6 +3,7 @@
  * histograms count from the member's start.
  */
 import { type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import { CHECK_STATUS } from '../../core/members/check-record.js';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
 import {
   areSlowRequests,
@@ -133,6 +134,7 @@ const STATUS: Shape<ReportedStatus> = {
   logBytes: isNumber,
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
+  check: [(value) => hasShape(value, CHECK_STATUS)],
   matchIndex: areNumbers,
   backup: [isObject],
 };

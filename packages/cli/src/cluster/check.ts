@@ -1,0 +1,42 @@
+/** `quorate check`: compares the data of all members now. */
+import type { CheckStatus } from '@quorate/replica';
+import { checkProblems } from '@quorate/server/common/check-problems';
+import { memberIdText } from '@quorate/server/common/member-id';
+import { printable } from '@quorate/server/common/printable';
+import { MEMBER_DIFFERS_PAGE } from '@quorate/server/common/problems';
+import { CliFailure, EXIT, print, table } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
+import { withProgress } from '../common/progress.js';
+import type { Context } from '../connection/client-command.js';
+import { succeed } from '../connection/http.js';
+
+export async function check(context: Context): Promise<void> {
+  // The call may be repeated, because a member that turns out to differ may stop before it responds.
+  const call = { method: 'POST', path: '/cluster/check', isRepeatable: true } as const;
+  const body = await withProgress(context.io, { label: 'comparing the members' }, () => succeed(context, call));
+  const status = JSON.parse(body) as CheckStatus;
+  const rows = status.members.map(({ id, name, result, hash }) => [
+    memberIdText(id),
+    name,
+    hash?.toString(16).padStart(8, '0') ?? '-',
+    result.replace('-', ' '),
+  ]);
+  const isEqual = status.result === 'equal';
+  const summary = isEqual ? `all ${rows.length} members are equal at revision ${status.revision}\n` : '';
+  print(context.io, context, status, table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary);
+  if (!isEqual) throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, reasonOf(status));
+}
+
+function reasonOf(status: CheckStatus): string {
+  if (status.members.length < 2) return 'not checked: this cluster has one member, so there is nothing to compare';
+  const problems = checkProblems(status).map(({ title, remedy }) => `${title}: ${remedy}`);
+  const undecided = `the members differ, and no majority agrees: the alarm CORRUPT is raised (${MEMBER_DIFFERS_PAGE})`;
+  return printable(problems.length > 0 ? problems.join('; ') : undecided);
+}
+
+/** The line of `quorate status` on the latest check. */
+export function checkLine({ result, dateMs, equalDateMs, revision }: CheckStatus): string {
+  const line = `last check: ${result.replace('-', ' ')}, at revision ${revision}, ${momentOf(dateMs, 'seconds')}`;
+  if (result === 'equal') return line;
+  return `${line}; last equal: ${equalDateMs === undefined ? 'never' : momentOf(equalDateMs, 'seconds')}`;
+}

@@ -1,0 +1,45 @@
+/** Maps etcd's three corruption checks to Quorate's one comparison of the members. No flag turns that comparison off. */
+import type { CheckConfig } from '@quorate/server/config/check-settings';
+import { parseDurationMs } from '@quorate/server/config/duration';
+import { boolean } from '@quorate/server/config/kinds';
+import type { Reader } from './reader.js';
+
+const GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;
+type Gates = Partial<Record<(typeof GATES)[number], boolean>>;
+
+/** `variables` holds the values of the QUORATE_CHECK_* variables, which apply unless a flag asks for a check. */
+export function readChecks(reader: Reader, variables: CheckConfig): CheckConfig {
+  const gates = readGates(reader);
+  const isCompactChecked = gates.CompactHashCheck ?? reader.boolean('experimental-compact-hash-check-enabled');
+  const intervalsMs = [
+    readInterval(reader, 'corrupt-check-time'),
+    isCompactChecked ? readInterval(reader, 'compact-hash-check-time') : 0,
+  ].filter((intervalMs) => intervalMs > 0);
+  return {
+    checkIntervalMs: intervalsMs.length === 0 ? variables.checkIntervalMs : Math.ceil(Math.min(...intervalsMs)),
+    checkAtStart:
+      (gates.InitialCorruptCheck ?? reader.boolean('experimental-initial-corrupt-check')) || variables.checkAtStart,
+  };
+}
+
+/** Reads a flag that etcd 3.5 spells with `experimental-`. */
+function readInterval(reader: Reader, name: string): number {
+  return parseDurationMs(reader.text(reader.given(name) === undefined ? `experimental-${name}` : name)) ?? 0;
+}
+
+function readGates(reader: Reader): Gates {
+  const gates: Gates = {};
+  for (const pair of reader.text('feature-gates').split(',')) {
+    const [name = '', text = ''] = pair.split('=').map((part) => part.trim());
+    const gate = GATES.find((known) => known === name);
+    const value = boolean.parse(text);
+    if (gate === undefined) {
+      if (name !== '') reader.warnings.push(`--feature-gates=${pair} is ignored: only ${GATES.join(' and ')} count`);
+    } else if (value === undefined) {
+      reader.errors.push(`--feature-gates=${pair}: allowed is ${boolean.allowed}`);
+    } else {
+      gates[gate] = value;
+    }
+  }
+  return gates;
+}

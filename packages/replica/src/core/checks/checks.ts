@@ -1,0 +1,257 @@
+/**
+ * Compares the members' states (docs/internals/decisions/0028-members-check-each-other.md). This file is every member's part.
+ *
+ *     leader         appends a check entry                                  coordinator.ts, schedule.ts
+ *     every member   hashes its state at that entry, and sends the hash     state-hash.ts
+ *     leader         appends the result, and an alarm if need be            verdict.ts
+ *     every member   keeps the result in its member directory               members/check-record.ts
+ *
+ * A member that the result lists as differing refuses its clients, gives up leading and sends no snapshot. The member that the result names
+ * as stopped also halts, now and after every start, until a repair has given it a new id.
+ */
+import { type Entry, isVoter, type MemberId, NO_MEMBER } from '@quorate/raft';
+import { SIXTH_VERSION } from '@quorate/store';
+import type { Tracer } from '../../seams/index.js';
+import type { CheckMessage, HashMessage, PeerMessage } from '../../wire/index.js';
+import { differs, type Failure, failure, noLeader, type Result, success } from '../common/failure.js';
+import { REPLICA_LIMITS } from '../common/limits.js';
+import type { ReplicaOptions } from '../common/options.js';
+import { type CheckResult, type CheckStatus, checkEntryKind, encodeCheck } from '../members/check-record.js';
+import type { ReadDone } from '../requests/reads.js';
+import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
+import { StateHash } from './state-hash.js';
+
+/** Milliseconds for each slice of hashing. A slice takes one to two, and has a turn of its own, so requests pass in between. */
+const SLICE_PERIOD_MS = 5;
+/** Election timeouts for which a stopped leader tries to hand over before it halts. */
+const HAND_OVER_ELECTIONS = 2;
+
+// Clients answer the code `no-leader` by trying another member.
+const IN_DOUBT = failure('no-leader', 'rejected', "this member's data differs from the majority's: ask another member");
+
+export interface ChecksOwner extends CoordinatorOwner {
+  readonly trace: Tracer;
+  read(done: ReadDone): void;
+  /** Returns the reason why the cluster's version does not allow this entry, and whether that may change in a moment. */
+  versionRefusal(data: Uint8Array): { readonly refusal: Failure | undefined; readonly isEarly: boolean };
+}
+
+interface Waiter {
+  /** The caller waits for a check whose entry comes after this index. */
+  readonly afterIndex: number;
+  readonly done: (result: Result<CheckStatus>) => void;
+  /** The latest tick at which a check was possible. */
+  hopefulTick: number;
+}
+
+export class Checks {
+  /** Numbers of the results that this member has applied since its start. */
+  readonly totals: Record<CheckResult, number> = { equal: 0, different: 0, 'not-checked': 0 };
+  readonly #options: ReplicaOptions;
+  readonly #owner: ChecksOwner;
+  readonly #coordinator: Coordinator;
+  /** The hash at the latest check entry that this process has applied. */
+  #hash: StateHash | undefined;
+  #slicesLeft = 0;
+  #waiters: Waiter[] = [];
+  #nextRequestTick = 0;
+  #isStartCheckDue: boolean;
+  /** Ticks for which this member has led although it differs. */
+  #leadingTicks = 0;
+  #nowTick = 0;
+
+  constructor(options: ReplicaOptions, owner: ChecksOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#coordinator = new Coordinator(options, { ...owner, send: (to, message) => this.#send(to, message) });
+    this.#isStartCheckDue = options.checkAtStart === true;
+  }
+
+  /** The latest check, or undefined before the first. */
+  get status(): CheckStatus | undefined {
+    const record = this.#owner.state().directory.check;
+    if (record === undefined) return undefined;
+    const { clusterVersion: _version, members, differing, ...rest } = record;
+    return { ...rest, members: members.map((member) => ({ ...member })), differing: [...differing] };
+  }
+
+  /** True if a majority has found this member's state to differ. That state must reach no client, member or backup. */
+  get isInDoubt(): boolean {
+    return this.#owner.state().directory.differs(this.#options.memberId);
+  }
+
+  /** The reason why this member refuses its own clients, if it does. */
+  get refusal(): Failure | undefined {
+    return this.isInDoubt ? IN_DOUBT : undefined;
+  }
+
+  get reasonToStop(): Failure | undefined {
+    const { memberId, electionTicks } = this.#options;
+    const { check } = this.#owner.state().directory;
+    if (check?.stopped !== memberId) return undefined;
+    if (this.#owner.raft.role === 'leader' && this.#leadingTicks < HAND_OVER_ELECTIONS * electionTicks)
+      return undefined;
+    return differs(`check at index ${check.index}`);
+  }
+
+  get isBusy(): boolean {
+    return this.#coordinator.isBusy || this.#hash?.isRunning === true || this.#waiters.length > 0 || this.isInDoubt;
+  }
+
+  get hasSlice(): boolean {
+    return this.#slicesLeft > 0 && this.#hash?.isRunning === true;
+  }
+
+  /** Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member hashes. */
+  request(done: Waiter['done']): void {
+    this.#owner.read((read) => {
+      if (!read.ok) {
+        done(read);
+        return;
+      }
+      this.#waiters.push({ afterIndex: this.#owner.state().appliedIndex, done, hopefulTick: this.#nowTick });
+      this.#nextRequestTick = 0;
+    });
+  }
+
+  /** Call this for each applied entry that is no store command, before the next entry is applied. */
+  applied({ data }: Entry): void {
+    const kind = checkEntryKind(data);
+    if (kind === undefined) return;
+    this.#hash?.abort();
+    this.#hash = undefined;
+    if (kind === 'check') {
+      this.#hash = new StateHash(this.#owner.platform, this.#owner.state());
+      this.#coordinator.reached(this.#hash.index, this.#hash.revision);
+    } else {
+      this.#announce();
+    }
+  }
+
+  receive(from: MemberId, message: CheckMessage): void {
+    if (message.kind === 'check-request') this.#coordinator.want(message.index);
+    else if (message.kind === 'hash') this.#coordinator.receive(from, message);
+    else if (message.index <= this.#owner.state().appliedIndex) this.#send(from, this.#responseFor(message.index));
+  }
+
+  tick(nowTick: number): void {
+    this.#nowTick = nowTick;
+    this.#slicesLeft = Math.ceil(this.#options.tickMs / SLICE_PERIOD_MS);
+    if (this.#isStartCheckDue) this.#requestStartCheck();
+    if (this.#waiters.length > 0) this.#serveWaiters();
+    this.#coordinator.tick(nowTick);
+    if (this.#owner.raft.role === 'leader' && this.isInDoubt) this.#handOver();
+    else this.#leadingTicks = 0;
+  }
+
+  /** Hashes one slice, if one is due. */
+  turn(): void {
+    const hash = this.#hash;
+    if (hash === undefined || !this.hasSlice) return;
+    this.#slicesLeft -= 1;
+    hash.step(this.#options.limits?.snapshotSliceBytes ?? REPLICA_LIMITS.snapshotSliceBytes);
+    if (!hash.isRunning) this.#send(this.#owner.raft.leader, this.#responseFor(hash.index));
+    else if (this.hasSlice) this.#owner.requestTurn();
+  }
+
+  failAll(reason: Failure): void {
+    this.#hash?.abort();
+    for (const { done } of this.#waiters.splice(0)) done(reason);
+  }
+
+  #responseFor(index: number): HashMessage {
+    const { hash, isRunning = false } = this.#hash?.index === index ? this.#hash : {};
+    if (hash !== undefined) return { kind: 'hash', index, status: 'done', hash };
+    return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
+  }
+
+  #send(to: MemberId, message: PeerMessage): void {
+    if (to === this.#options.memberId) this.receive(to, message as CheckMessage);
+    else if (to !== NO_MEMBER) this.#owner.send(to, message);
+  }
+
+  #announce(): void {
+    const { status } = this;
+    if (status === undefined) return;
+    const { result, index, revision, members, differing, stopped } = status;
+    const names = (isMeant: (member: (typeof members)[number]) => boolean): string =>
+      members
+        .filter(isMeant)
+        .map(({ name }) => name)
+        .join(', ');
+    this.totals[result] += 1;
+    this.#owner.trace.event('check', {
+      result,
+      index,
+      revision,
+      differing: names(({ id }) => differing.includes(id)),
+      stopped: names(({ id }) => id === stopped),
+      unchecked: names(({ hash }) => hash === undefined),
+      isAlarmed: this.#owner
+        .state()
+        .store.alarms()
+        .some(({ alarm }) => alarm === 'corrupt'),
+      hashes: members.map(({ name, hash }) => `${name}=${hash?.toString(16).padStart(8, '0') ?? 'none'}`).join(' '),
+    });
+  }
+
+  #requestStartCheck(): void {
+    if (this.#owner.raft.leader === NO_MEMBER || this.#owner.state().store.clusterVersion < SIXTH_VERSION) return;
+    this.#isStartCheckDue = false;
+    this.request((result) => {
+      this.#isStartCheckDue = !result.ok && !this.isInDoubt;
+    });
+  }
+
+  #serveWaiters(): void {
+    const { raft } = this.#owner;
+    const { electionTicks, requestTimeoutTicks } = this.#options;
+    const { refusal, isEarly } = this.#owner.versionRefusal(encodeCheck());
+    const isPossible = refusal === undefined && raft.leader !== NO_MEMBER;
+    for (const waiter of this.#waiters.splice(0)) {
+      if (isPossible) waiter.hopefulTick = this.#nowTick;
+      const status = this.#resultAfter(waiter.afterIndex);
+      const isHopeless =
+        this.#nowTick - waiter.hopefulTick > requestTimeoutTicks || (refusal !== undefined && !isEarly);
+      if (status !== undefined) waiter.done(success(status));
+      else if (isHopeless) waiter.done(refusal ?? noLeader);
+      else this.#waiters.push(waiter);
+    }
+    const last = this.#waiters.at(-1);
+    if (last === undefined || !isPossible || this.#nowTick < this.#nextRequestTick) return;
+    // The request is repeated, because a message or a leader may be lost.
+    this.#nextRequestTick = this.#nowTick + electionTicks;
+    this.#send(raft.leader, { kind: 'check-request', index: last.afterIndex });
+  }
+
+  #resultAfter(index: number): CheckStatus | undefined {
+    const state = this.#owner.state();
+    if (!isAlone(state)) return (state.directory.check?.index ?? 0) > index ? this.status : undefined;
+    const { memberId: id, name } = this.#options;
+    return loneCheck({ id, name }, state.appliedIndex, state.store.revision, this.#owner.calendar.dateMs());
+  }
+
+  /** Hands leadership to the voter with the longest log among those that do not differ. */
+  #handOver(): void {
+    const { raft } = this.#owner;
+    const { config, directory } = this.#owner.state();
+    this.#leadingTicks += 1;
+    const isSound = (id: MemberId): boolean => isVoter(config, id) && !directory.differs(id);
+    const [best] = raft
+      .status()
+      .progress.filter(({ member, isActive }) => isActive && isSound(member))
+      .toSorted((one, other) => other.match - one.match);
+    if (best !== undefined && raft.transferee === NO_MEMBER) raft.transferLeadership(best.member);
+  }
+}
+
+/** The result for a member that has nobody to compare with. */
+export function loneCheck(
+  member: { readonly id: number; readonly name: string },
+  index: number,
+  revision: number,
+  dateMs: number,
+): CheckStatus {
+  const result = 'not-checked';
+  return { result, index, revision, dateMs: Math.floor(dateMs), members: [{ ...member, result }], differing: [] };
+}

@@ -1,0 +1,282 @@
+/** Members compare their states, in virtual time [V1] [V2] [V3] [V4]. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { putOf } from '@quorate/store';
+import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { StateHash } from '../../../src/core/checks/state-hash.js';
+import type { Result } from '../../../src/core/common/failure.js';
+import type { ReplicaOptions } from '../../../src/core/common/options.js';
+import { type CheckStatus, withinConfig } from '../../../src/core/members/check-record.js';
+import { Directory, type RecordedMember } from '../../../src/core/members/directory.js';
+import { StateMachine } from '../../../src/core/state/state-machine.js';
+import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+/** Settings with which hashing takes several ticks. */
+const SLOW = { limits: { snapshotSliceBytes: 2 } };
+
+/** A cluster with one key. `halts` collects the members that halt, with their reasons' codes. */
+function clusterOf(size: number, settings: Partial<ReplicaOptions> = {}): VirtualCluster & { halts: string[] } {
+  const cluster = Object.assign(new VirtualCluster(size, { checkIntervalMs: 0, ...settings }), {
+    halts: [] as string[],
+  });
+  for (const member of cluster.members) {
+    member.halted = (reason) => {
+      cluster.halts.push(`${member.id} ${'code' in reason ? reason.code : reason.message}`);
+      cluster.after(0, () => member.kill());
+    };
+  }
+  cluster.theLeader.put('key', 'value');
+  cluster.catchUp();
+  return cluster;
+}
+
+/** The store returns a view of its own memory. */
+function flip({ store }: VirtualMember, bit = 1): void {
+  const { value } = store.get('key') ?? assert.fail('the key exists');
+  value[0] = (value[0] ?? 0) ^ bit;
+}
+
+function ask(member: VirtualMember): { result?: Result<CheckStatus> } {
+  const answer: { result?: Result<CheckStatus> } = {};
+  member.replica?.checks.request((result) => {
+    answer.result = result;
+  });
+  return answer;
+}
+
+function attempt(cluster: VirtualCluster, member: VirtualMember): Result<CheckStatus> {
+  const answer = ask(member);
+  cluster.until(() => answer.result !== undefined);
+  return answer.result as Result<CheckStatus>;
+}
+
+function check(cluster: VirtualCluster, member = cluster.theLeader): CheckStatus {
+  const result = attempt(cluster, member);
+  assert.ok(result.ok, result.ok ? '' : result.message);
+  return result.value;
+}
+
+function restart(cluster: VirtualCluster, members: readonly VirtualMember[]): void {
+  for (const member of members) member.kill();
+  for (const member of members) member.start();
+  cluster.until(() => members.every(({ replica }) => replica !== undefined));
+}
+
+const latest = (cluster: VirtualCluster): CheckStatus | undefined => cluster.theLeader.replica?.checks.status;
+const pair = (cluster: VirtualCluster): [VirtualMember, VirtualMember] =>
+  cluster.followers.slice(0, 2) as [VirtualMember, VirtualMember];
+
+test('a check that a follower asks for finds all equal, and leaves no view behind', () => {
+  const cluster = clusterOf(3);
+  const status = check(cluster, pair(cluster)[0]);
+  assert.deepEqual([status.result, status.revision, status.equalDateMs], ['equal', 2, status.dateMs]);
+  assert.equal(new Set(status.members.map(({ hash }) => hash)).size, 1);
+  assert.ok(check(cluster).index > status.index);
+  cluster.catchUp();
+  for (const { replica, store } of cluster.members)
+    assert.deepEqual([replica?.checks.totals.equal, store.viewCount], [2, 0]);
+});
+
+test('a member hashes one slice in a turn, of the state at the entry, while writes go on', () => {
+  const cluster = clusterOf(3, { limits: { snapshotSliceBytes: 256 } });
+  const leader = cluster.theLeader;
+  const write = (n: number): unknown => leader.execute(putOf(`k${n % 200}`, Buffer.alloc(200, n)));
+  for (let n = 0; n < 200; n++) write(n);
+  const answer = ask(leader);
+  let writes = 0;
+  for (; answer.result === undefined; writes++) {
+    write(writes + 7);
+    if (writes === 30) leader.execute({ kind: 'compact', revision: leader.store.revision });
+    cluster.run(10);
+  }
+  assert.equal(answer.result.ok && answer.result.value.result, 'equal');
+  assert.ok(writes > 50, `the check took ${writes} writes`);
+});
+
+test('a member that is down makes the check not-checked, and the date of the last equal one stays', () => {
+  const cluster = clusterOf(3);
+  const { dateMs } = check(cluster);
+  const [down] = pair(cluster);
+  down.kill();
+  const { result, equalDateMs, members } = check(cluster);
+  assert.deepEqual([result, equalDateMs], ['not-checked', dateMs]);
+  assert.deepEqual(
+    members.filter((one) => one.result !== 'equal').map(({ id }) => id),
+    [down.id],
+  );
+});
+
+test('a lone member is not checked, and writes no entry for it', () => {
+  const cluster = clusterOf(1, { checkIntervalMs: 1_000 });
+  const { lastIndex } = cluster.theLeader.replica?.raft ?? {};
+  assert.equal(check(cluster).result, 'not-checked');
+  cluster.run(3_000);
+  assert.equal(cluster.theLeader.replica?.raft.lastIndex, lastIndex);
+});
+
+test('a differing follower halts, and halts again after a restart has healed its memory', () => {
+  const cluster = clusterOf(3);
+  const [bad] = pair(cluster);
+  flip(bad);
+  const { result, differing, stopped } = check(cluster);
+  assert.deepEqual([result, differing, stopped], ['different', [bad.id], bad.id]);
+  cluster.until(() => bad.replica === undefined);
+  bad.start();
+  cluster.until(() => cluster.halts.length === 2);
+  assert.deepEqual(cluster.halts, [`${bad.id} corrupt`, `${bad.id} corrupt`]);
+  assert.equal(cluster.theLeader.put('key', 'more').kind, 'put');
+});
+
+test('a differing leader hands over before it halts, and a caller at that leader gets the result', () => {
+  const cluster = clusterOf(3);
+  const bad = cluster.theLeader;
+  flip(bad);
+  assert.equal(check(cluster).stopped, bad.id);
+  assert.ok(cluster.until(() => cluster.leader !== undefined && cluster.leader !== bad) < 200);
+  cluster.until(() => cluster.halts.length > 0);
+  assert.deepEqual(cluster.halts, [`${bad.id} corrupt`]);
+});
+
+test('of two differing members in five, the second refuses its clients and halts only when the first has been replaced', () => {
+  const cluster = clusterOf(5);
+  const [first, second] = pair(cluster);
+  flip(first, 1);
+  flip(second, 2);
+  assert.deepEqual(check(cluster).differing, [first.id, second.id]);
+  assert.equal(check(cluster).stopped, first.id);
+  assert.deepEqual(cluster.halts, [`${first.id} corrupt`]);
+  const refusals = [attempt(cluster, second), second.execute(putOf('key', Buffer.from('v'))).result];
+  assert.deepEqual(
+    refusals.map((one) => one?.ok === false && one.code),
+    ['no-leader', 'no-leader'],
+  );
+  // Even if it is made the leader, it does not stay.
+  cluster.theLeader.replica?.administer({ kind: 'transfer', target: second.id }, () => {});
+  cluster.until(() => second.replica?.raft.role === 'leader');
+  cluster.until(() => cluster.leader !== undefined && cluster.leader !== second);
+  cluster.theLeader.replica?.administer({ kind: 'remove', id: first.id }, () => {});
+  cluster.until(() => cluster.halts.length === 2);
+  assert.equal(cluster.halts[1], `${second.id} corrupt`);
+});
+
+test('two members that differ in two ways raise the alarm, nobody halts, and an equal check clears it', () => {
+  const cluster = clusterOf(3);
+  const [one, other] = pair(cluster);
+  flip(one, 1);
+  flip(other, 2);
+  const { result, differing, stopped } = check(cluster);
+  assert.deepEqual([result, differing, stopped], ['different', [], undefined]);
+  assert.deepEqual(cluster.theLeader.store.alarms(), [{ member: 0, alarm: 'corrupt' }]);
+  assert.deepEqual(cluster.theLeader.put('key', 'more'), { kind: 'error', code: 'corrupt' });
+  // A restart reads the undamaged files. The majority that this gives names the other member, but stops nobody during the alarm.
+  restart(cluster, [one]);
+  const second = check(cluster);
+  assert.deepEqual([second.differing, second.stopped], [[other.id], undefined]);
+  restart(cluster, [other]);
+  assert.equal(check(cluster).result, 'equal');
+  assert.equal(other.replica && cluster.theLeader.put('key', 'more').kind, 'put');
+  assert.deepEqual(cluster.halts, []);
+});
+
+test('a check entry that its leader has not concluded decides nothing when it is replayed', () => {
+  const cluster = clusterOf(3, SLOW);
+  const [bad] = pair(cluster);
+  flip(bad);
+  ask(cluster.theLeader);
+  cluster.until(() => cluster.theLeader.store.viewCount > 0);
+  restart(cluster, cluster.members);
+  cluster.run(10_000);
+  assert.deepEqual([latest(cluster), cluster.halts], [undefined, []]);
+});
+
+test('a request outlasts a change of leader', () => {
+  const cluster = clusterOf(3, SLOW);
+  const leader = cluster.theLeader;
+  const answer = ask(pair(cluster)[0]);
+  cluster.until(() => leader.store.viewCount > 0);
+  restart(cluster, [leader]);
+  cluster.until(() => answer.result !== undefined);
+  assert.equal(answer.result?.ok && answer.result.value.result, 'equal');
+});
+
+test('a member that restarts while it hashes gets another check entry', () => {
+  const cluster = clusterOf(3, SLOW);
+  const [member] = pair(cluster);
+  const answer = ask(cluster.theLeader);
+  cluster.until(() => member.store.viewCount > 0);
+  // A clean stop writes the commit index, so the next start replays the entry without hashing.
+  let isClosed = false;
+  member.driver?.stop(() => {
+    isClosed = true;
+  });
+  cluster.until(() => isClosed);
+  restart(cluster, [member]);
+  cluster.until(() => answer.result !== undefined);
+  assert.equal(answer.result?.ok && answer.result.value.result, 'equal');
+});
+
+test('checks keep their interval although all members restart more often', () => {
+  const cluster = clusterOf(3, { checkIntervalMs: 10_000 });
+  cluster.until(() => latest(cluster) !== undefined);
+  const dates = new Set<number | undefined>();
+  for (let round = 0; round < 9; round++) {
+    cluster.run(3_000);
+    dates.add(latest(cluster)?.equalDateMs);
+    restart(cluster, cluster.members);
+  }
+  const [first = 0, second = 0, third = 0, ...more] = dates;
+  assert.deepEqual(more, []);
+  for (const gapMs of [second - first, third - second]) assert.ok(gapMs >= 10_000 && gapMs < 12_000, `${gapMs} ms`);
+});
+
+test('a check waits for version 6, and runs by itself after the upgrade', () => {
+  const old = { versions: { lowest: 1, highest: 5 }, checkIntervalMs: 3_600_000 };
+  const cluster = clusterOf(3, old);
+  const refused = attempt(cluster, cluster.theLeader);
+  assert.match(refused.ok ? '' : refused.message, /needs cluster version 6, and the cluster is at 5/);
+  for (const member of cluster.members) {
+    member.settings = {};
+    restart(cluster, [member]);
+    cluster.catchUp();
+  }
+  cluster.until(() => latest(cluster)?.result === 'equal', 65_000);
+});
+
+test('checkAtStart asks for a check after a start', () => {
+  const cluster = clusterOf(3);
+  const [member] = pair(cluster);
+  member.settings = { ...member.settings, checkAtStart: true };
+  restart(cluster, [member]);
+  cluster.until(() => latest(cluster)?.result === 'equal', 5_000);
+});
+
+const MEMBER: RecordedMember = {
+  id: 1,
+  name: 'a',
+  peerAddress: 'a:1',
+  clientAddress: '',
+  instance: '',
+  promoteWhenCaughtUp: false,
+};
+
+function hashOf(directory: Directory): number | undefined {
+  const hash = new StateHash(nodePlatform, new StateMachine(nodePlatform, undefined, directory));
+  while (hash.isRunning) hash.step(64);
+  return hash.hash;
+}
+
+test('the hash covers the member directory, but not what older releases have recorded differently', () => {
+  const expected = hashOf(Directory.of([MEMBER]));
+  assert.notEqual(hashOf(Directory.of([{ ...MEMBER, peerAddress: 'a:3' }])), expected);
+  const reordered = Object.fromEntries(Object.entries(MEMBER).toReversed()) as RecordedMember;
+  const directory = Directory.of([reordered]);
+  directory.applyPublication({ id: 0, firstVoters: [{ id: 1 }] });
+  assert.equal(hashOf(directory), expected);
+});
+
+test('a differing member that is forced to continue alone loses its verdict', () => {
+  const check = { result: 'different', index: 5, revision: 2, dateMs: 0, members: [], clusterVersion: 6 } as const;
+  const config = { ...new StateMachine(nodePlatform).config, voters: [3] };
+  const { differing, stopped } = withinConfig({ ...check, differing: [3], stopped: 3 }, config, (id) => id === 3);
+  assert.deepEqual([differing, stopped], [[], undefined]);
+});

@@ -1,0 +1,37 @@
+/** Metrics of the comparison of the members' states. */
+import type { CheckStatus } from '@quorate/replica';
+import type { MemberReading } from './member.js';
+import type { MetricRow, Sample } from './scraped.js';
+
+/** A lone member has no samples, because its last check would grow old and keep an alert firing. */
+function ofLatest(read: (check: CheckStatus) => number): (reading: MemberReading) => number | readonly Sample[] {
+  return ({ status: { check, members } }) => (check === undefined || members.length < 2 ? [] : read(check));
+}
+
+export const CHECK_ROWS: readonly MetricRow<MemberReading>[] = [
+  [
+    'quorate_checks_total',
+    'counter',
+    "Comparisons of all members' data, by result: equal, different or not-checked.",
+    ({ metrics }) => Object.entries(metrics.checks ?? {}).map(([result, value]) => ({ value, labels: { result } })),
+    ['result'],
+  ],
+  [
+    'quorate_check_last_timestamp_seconds',
+    'gauge',
+    'Date of the latest comparison. Absent before the first one, and at a lone member.',
+    ofLatest(({ dateMs }) => dateMs / 1000),
+  ],
+  [
+    'quorate_check_last_equal_timestamp_seconds',
+    'gauge',
+    'Date of the latest comparison that found all members equal, or 0 if none has. Absent like the one above.',
+    ofLatest(({ equalDateMs = 0 }) => equalDateMs / 1000),
+  ],
+  [
+    'quorate_check_differing_members',
+    'gauge',
+    'Members that a majority has found to differ, and that have not been replaced yet.',
+    ({ status }) => status.check?.differing.length ?? 0,
+  ],
+];

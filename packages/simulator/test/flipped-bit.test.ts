@@ -1,0 +1,115 @@
+/**
+ * A bit flips in one member's memory while clients write [V2]. The run's own checks then demand a linearizable history and equal members at
+ * the end. The bit lies in data that no client reads, because a member serves its wrong data until a check finds it.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Command, encodeCommand, putOf, type Store } from '@quorate/store';
+import type { Guests } from '../src/swarm/clients/guests.js';
+import { runInSteps, scenarioOf } from '../src/swarm/run.js';
+import type { Member } from '../src/world/member.js';
+import type { World } from '../src/world/world.js';
+
+const SEED = 2;
+const LEASE = 77n;
+const PLANTED: readonly Command['operation'][] = [
+  putOf('planted', Buffer.from('value')),
+  { kind: 'lease-grant', lease: LEASE, ttlSeconds: 1_000_000, timeMs: 0 },
+  { kind: 'auth', change: 'add-user', user: 'planted', passwordHash: 'b' },
+];
+
+/** The store returns its own objects, and views of its own memory. */
+const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
+  value: (store) => store.get('planted')?.value.fill('v'.charCodeAt(0) ^ 1, 0, 1),
+  lease: (store) => Object.assign(store.lease(LEASE) ?? {}, { ttlSeconds: 1_000_000 ^ 1 }),
+  user: (store) => Object.assign(store.auth.users.get('planted') ?? {}, { passwordHash: 'c' }),
+};
+
+/** Plants the data, flips the bit, and replaces the data directory of a member that is stopped for repair. */
+function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boolean, story: string[]): Guests {
+  const { members, scenario, schedule } = world;
+  let victim: Member | undefined;
+  const look = (): void => {
+    const { leader } = world;
+    const isFormed = world.config?.voters.length === members.length;
+    if (victim === undefined && leader !== undefined && isFormed) {
+      if (members.every(({ replica }) => replica?.state.store.auth.users.has('planted'))) {
+        victim = members.find((member) => (member === leader) === isLeader) as Member;
+        world.rules.mayDiffer = true;
+        flip(victim.replica?.state.store as Store);
+        story.push('flipped');
+      } else {
+        for (const operation of PLANTED) {
+          if (story.length === 0)
+            leader.execute(encodeCommand(world.platform, { operation, limits: undefined }), () => {});
+        }
+        story[0] = 'planted';
+      }
+    }
+    if (story.length === 3 && leader?.replica?.checks.status?.result === 'equal' && isFormed) story.push('equal');
+    schedule.after(scenario.tickMs, look);
+  };
+  return {
+    isAwake: false,
+    counts: { ok: 0, rejected: 0, unknown: 0 },
+    begin: () => {
+      for (const member of members) {
+        member.onStep = () => {
+          if (member.replica?.hasHalted !== true) return;
+          member.onStep = undefined;
+          story.push(member === victim ? 'stopped' : `stopped the healthy ${member.name}`);
+          schedule.after(0, () => member.wipe());
+        };
+      }
+      look();
+    },
+    slept: () => {},
+    complaint: () => (story.length < 4 ? `only ${story.join(', ')}` : undefined),
+    judge: (store) => assert.equal(Buffer.from(store.get('planted')?.value ?? []).toString(), 'value'),
+  };
+}
+
+function runWith(
+  invite: (world: World) => Guests,
+): ReturnType<typeof runInSteps> extends Generator<void, infer R> ? R : never {
+  const drawn = scenarioOf(SEED);
+  const electionMs = drawn.electionTicks * drawn.tickMs;
+  const calm = {
+    founding: 'alone',
+    plan: 'none',
+    faults: {},
+    dropChance: 0,
+    duplicateChance: 0,
+    storeClients: 0,
+    watchers: 0,
+  } as const;
+  const change = { ...calm, members: 3, clients: 2, thinkMs: electionMs / 4, stormMs: 30 * electionMs };
+  const steps = runInSteps({ seed: SEED, change }, drawn, invite);
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+for (const [what, flip] of Object.entries(FLIPS)) {
+  for (const role of ['follower', 'leader']) {
+    test(`a bit flipped in a ${what} at the ${role} is found, and the member is replaced`, () => {
+      const story: string[] = [];
+      const { failure, operations } = runWith((world) => saboteur(world, flip, role === 'leader', story));
+      assert.equal(failure, undefined, failure?.message);
+      assert.deepEqual(story, ['planted', 'flipped', 'stopped', 'equal']);
+      assert.ok(operations.ok > 20, `${operations.ok} operations`);
+    });
+  }
+}
+
+test('in any other run, a difference is a violation [V1]', () => {
+  const { failure } = runWith((world) => {
+    const flip = (store: Store): void => {
+      FLIPS['value']?.(store);
+      world.rules.mayDiffer = false;
+    };
+    return saboteur(world, flip, false, []);
+  });
+  assert.equal(failure?.rule, 'equal hashes');
+});
