@@ -1,6 +1,7 @@
 /** The files of a continuous backup: their formats, the buckets that hold them, and how they are read and removed. */
 export type { Bucket, ListedFile } from './bucket/bucket.js';
 export { type BucketOperation, type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
+export { type BackupTarget, checkBackupTarget, type S3Settings } from './bucket/target.js';
 export { ArchiveError, type ArchiveErrorKind, BucketError, type BucketErrorKind } from './common/errors.js';
 export { describeMoment, type Moment } from './common/moment.js';
 export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type StoredFullRecord } from './format/archive.js';
@@ -16,3 +17,20 @@ export {
   type Rehearsal,
   type TimelineRecord,
 } from './format/records.js';
+export { type OpenOptions, openArchive, readKeyFile } from './open.js';
+export { type Catalog, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
+export type { Fork } from './read/forks.js';
+export { type Full, listFulls } from './read/fulls.js';
+export { chooseTimeline, type Kin, kinOf } from './read/lineage.js';
+export type { ReadOptions, Target } from './read/plan.js';
+export { Reading } from './read/reading.js';
+export { type IndexRange, type LogEnd, logEnd, type Run } from './read/runs.js';
+export type { Batch } from './read/splice.js';
+export {
+  applyRetention,
+  deleteTimeline,
+  planPrune,
+  planRetention,
+  type RetentionPlan,
+  type RetentionResult,
+} from './retention.js';

@@ -5,8 +5,9 @@
  * because its bytes do not say which one it is.
  */
 import { isUtf8 } from 'node:buffer';
+import { decodeTextFile, encodingOf } from '@quorate/api/common/text-encoding';
 
-type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
+export { decodeTextFile };
 
 /** A file that cannot be read as text. The message continues a sentence that begins with the file's name, and never quotes the file. */
 export class TextFileError extends Error {
@@ -31,23 +32,10 @@ const NOT_TEXT: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^504b0304/, 'is a zip archive or an office document: unpack it, or save it as text'],
 ];
 
-function encodingOf(head: Buffer): Encoding {
-  const [first, second] = head;
-  // Without a byte order mark, a zero among the first two bytes reveals UTF-16. This assumes that the first character is ASCII.
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
-  return 'utf-8';
-}
-
 function refuseNotText(head: Buffer): void {
   const hex = head.toString('hex', 0, HEAD_BYTES);
   const [, problem] = NOT_TEXT.find(([pattern]) => pattern.test(hex)) ?? [];
   if (problem !== undefined) throw new TextFileError(problem);
-}
-
-/** Decodes a file's contents. Invalid bytes become U+FFFD, which isDecoded() detects, so that they may stand in a comment. */
-export function decodeTextFile(bytes: Buffer): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
 /** Whether the text decoded cleanly. False if the file had invalid UTF-8, for example from a legacy code page. */

@@ -1,0 +1,72 @@
+/** Finds the credentials for S3: in the settings, in a file, or in Amazon's variables. No metadata service is ever asked. */
+import { readSettingFile } from './setting-file.js';
+import { type Environment, invalidSetting, type S3Settings } from './target.js';
+
+export interface Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+/** Returns the current credentials. */
+export type CredentialSource = () => Promise<Credentials>;
+
+function checked(source: string, id: unknown, secret: unknown, token: unknown): Credentials {
+  const word = (what: string, value: unknown): string => {
+    if (value === undefined || value === '') throw invalidSetting(`the ${what} for S3 is missing from ${source}`);
+    // A header that cannot be sent would be quoted by the error of Node.js.
+    if (typeof value !== 'string' || !/^[!-~]+$/.test(value))
+      throw invalidSetting(`the ${what} in ${source} must be ASCII without spaces`);
+    return value;
+  };
+  const pair = { accessKeyId: word('access key id', id), secretAccessKey: word('secret access key', secret) };
+  return token ? { ...pair, sessionToken: word('session token', token) } : pair;
+}
+
+function jsonPairs(text: string, source: string): [string, unknown][] {
+  try {
+    const parsed = JSON.parse(text) as { Credentials?: object };
+    return Object.entries(parsed.Credentials ?? parsed);
+  } catch {
+    throw invalidSetting(`${source} is not valid JSON`);
+  }
+}
+
+/** Takes the lines outside any section, and those of the profile. A file with one section needs no name for it. */
+function linePairs(text: string, profile: string): [string, unknown][] {
+  const [outside = '', ...rest] = text.split(/^[ \t]*\[(?:profile )?([^\]\n]*)\]/m);
+  const at = rest.length === 2 ? 0 : rest.findIndex((piece, place) => place % 2 === 0 && piece.trim() === profile);
+  const lines = `${outside}\n${at === -1 ? '' : rest[at + 1]}`;
+  const pairs = lines.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=[ \t]*["']?([^\s"']*)/gm);
+  return [...pairs].map(([, name = '', value]) => [name, value]);
+}
+
+/** Reads Amazon's credentials file, lines such as `AWS_ACCESS_KEY_ID=...`, or the JSON that Amazon's tools print. */
+export function parseCredentials(text: string, source: string, profile: string): Credentials {
+  const pairs = text.trimStart().startsWith('{') ? jsonPairs(text, source) : linePairs(text, profile);
+  const fields = new Map(pairs.map(([name, value]) => [name.toLowerCase().replaceAll(/^aws|_/g, ''), value]));
+  const token = fields.get('sessiontoken') ?? fields.get('token');
+  return checked(source, fields.get('accesskeyid'), fields.get('secretaccesskey'), token);
+}
+
+/** A file is read for every request, so that a change takes effect at once. */
+export function credentialSource(s3: S3Settings, env: Environment): CredentialSource {
+  const hasKey = (s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken) !== undefined;
+  if (hasKey && s3.credentialsFile !== undefined)
+    throw invalidSetting('give S3 either an access key or a credentials file, not both');
+  const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
+  const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);
+  if (file) {
+    const profile = env['AWS_PROFILE'] || 'default';
+    return async () => parseCredentials(await readSettingFile('credentials file', file), file, profile);
+  }
+  if (!hasKey && !hasVariables) {
+    const places =
+      'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
+    throw invalidSetting(`S3 needs credentials: ${places}`);
+  }
+  const credentials = hasKey
+    ? checked('the backup settings', s3.accessKeyId, s3.secretAccessKey, s3.sessionToken)
+    : checked('the AWS_ variables', env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY'], env['AWS_SESSION_TOKEN']);
+  return () => Promise.resolve(credentials);
+}

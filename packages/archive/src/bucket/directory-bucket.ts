@@ -1,0 +1,187 @@
+/** A bucket in a directory. A file appears whole or not at all, is durable when put() resolves, and is never replaced. */
+import { randomUUID } from 'node:crypto';
+import { link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { BucketError, type BucketErrorKind } from '../common/errors.js';
+import { type Bucket, type ListedFile, PAGE_FILES_MAX } from './bucket.js';
+import { DiskQueue } from './disk-queue.js';
+import { sortedNames } from './sorted-names.js';
+
+/** Files are written here first. Listings skip names that start with a dot. */
+const INCOMING = '.incoming';
+/** A temporary file of this age is left from a crash. */
+const ABANDONED_MS = 86_400_000;
+/** Codes of file systems that lack hard links, or cannot sync a directory. */
+const UNSUPPORTED: readonly string[] = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EISDIR'];
+const KINDS: Readonly<Record<string, BucketErrorKind>> = {
+  EACCES: 'denied',
+  EPERM: 'denied',
+  EROFS: 'denied',
+  ENOTDIR: 'no-bucket',
+};
+
+/** Returns undefined if the operation fails with one of the codes. */
+async function unless<Result>(codes: readonly string[], operation: Promise<Result>): Promise<Result | undefined> {
+  try {
+    return await operation;
+  } catch (error) {
+    if (codes.includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw error;
+  }
+}
+
+function ifExists<Result>(operation: Promise<Result>): Promise<Result | undefined> {
+  return unless(['ENOENT'], operation);
+}
+
+/** Syncs a directory, or writes and syncs a new file. */
+async function sync(path: string, bytes?: Uint8Array): Promise<void> {
+  const handle = await open(path, bytes === undefined ? 'r' : 'wx', 0o600);
+  try {
+    if (bytes !== undefined) await handle.writeFile(bytes);
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Creates a directory and its parents durably. */
+async function makeDirectory(path: string): Promise<void> {
+  if (dirname(path) === path || (await ifExists(stat(path))) !== undefined) return;
+  await makeDirectory(dirname(path));
+  await unless(['EEXIST'], mkdir(path, 0o700));
+  await unless(UNSUPPORTED, sync(dirname(path)));
+}
+
+/** Gives the temporary file its name. Returns false if the name is taken. */
+async function publish(temporary: string, path: string): Promise<boolean> {
+  try {
+    await link(temporary, path);
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    if (code !== 'EEXIST' && !UNSUPPORTED.includes(code)) throw error;
+    if ((await ifExists(stat(path))) !== undefined) return false;
+    await rename(temporary, path);
+  }
+  return true;
+}
+
+export class DirectoryBucket implements Bucket {
+  readonly url: string;
+  readonly #root: string;
+  readonly #queue: DiskQueue;
+  #mustExist: boolean;
+  #isSwept = false;
+
+  /** Unless `mustExist` is set, a missing directory counts as empty, and the first put creates it. */
+  constructor(url: string, directory: string, mustExist: boolean) {
+    this.url = url;
+    this.#root = resolve(directory);
+    this.#queue = DiskQueue.of(this.#root);
+    this.#mustExist = mustExist;
+  }
+
+  put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
+    return this.#run(`writing ${name}`, signal, async () => {
+      const path = join(this.#root, name);
+      const temporary = join(this.#root, INCOMING, randomUUID());
+      await this.#checkRoot();
+      await makeDirectory(dirname(temporary));
+      this.#mustExist = true;
+      await this.#sweep();
+      try {
+        await sync(temporary, bytes);
+        await makeDirectory(dirname(path));
+        if (!(await publish(temporary, path)) && !(await readFile(path)).equals(bytes))
+          throw new BucketError('exists', `${name} exists in ${this.url} with other bytes`);
+        await unless(UNSUPPORTED, sync(dirname(path)));
+      } finally {
+        await rm(temporary, { force: true });
+      }
+    });
+  }
+
+  get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    return this.#run(`reading ${name}`, signal, async () => {
+      const path = join(this.#root, name);
+      const found = await ifExists(stat(path));
+      // Reading a pipe would wait for ever.
+      if (found?.isFile() !== true) return void (await this.#checkRoot());
+      if (found.size > bytesMax) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
+      return ifExists(readFile(path));
+    });
+  }
+
+  async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
+    const what = `listing ${folder || 'the directory'}`;
+    const isWanted = (name: string): boolean =>
+      !/^(?:\.|lost\+found\/)/.test(name) &&
+      (folder + name > after || (name.endsWith('/') && after.startsWith(folder + name)));
+    const names = await this.#run(what, signal, async () => {
+      const found = await ifExists(sortedNames(join(this.#root, folder), isWanted));
+      await this.#checkRoot();
+      return found ?? [];
+    });
+    const page: string[] = [];
+    const flush = (): Promise<ListedFile[]> => this.#run(what, signal, () => this.#measure(page.splice(0)));
+    for (const name of names) {
+      if (name.endsWith('/')) {
+        if (page.length > 0) yield await flush();
+        yield* this.list(folder + name, after, signal);
+      } else if (page.push(folder + name) === PAGE_FILES_MAX) {
+        yield await flush();
+      }
+    }
+    if (page.length > 0) yield await flush();
+  }
+
+  delete(name: string, signal?: AbortSignal): Promise<void> {
+    return this.#run(`deleting ${name}`, signal, async () => {
+      const path = join(this.#root, name);
+      await ifExists(unlink(path));
+      try {
+        for (let folder = dirname(path); folder.length > this.#root.length; folder = dirname(folder))
+          await rmdir(folder);
+      } catch {
+        // The folder still has files.
+      }
+    });
+  }
+
+  async #measure(names: readonly string[]): Promise<ListedFile[]> {
+    const files: ListedFile[] = [];
+    for (const name of names) {
+      const found = await ifExists(stat(join(this.#root, name)));
+      if (found?.isFile()) files.push({ name, bytes: found.size });
+    }
+    return files;
+  }
+
+  /** A directory that has vanished is not created again: its disk is probably not mounted, and new files would lack their full. */
+  async #checkRoot(): Promise<void> {
+    if ((await ifExists(stat(this.#root))) !== undefined) this.#mustExist = true;
+    else if (this.#mustExist)
+      throw new BucketError('no-bucket', `the directory ${this.#root} does not exist: mount its disk, or create it`);
+  }
+
+  async #sweep(): Promise<void> {
+    if (this.#isSwept) return;
+    this.#isSwept = true;
+    const incoming = join(this.#root, INCOMING);
+    for (const name of await readdir(incoming)) {
+      const found = await ifExists(stat(join(incoming, name)));
+      if (found?.isFile() && found.mtimeMs < Date.now() - ABANDONED_MS) await rm(join(incoming, name), { force: true });
+    }
+  }
+
+  async #run<Result>(what: string, signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
+    try {
+      return await this.#queue.run(work, signal);
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (error instanceof BucketError) throw error;
+      const { code = '', message } = error as NodeJS.ErrnoException;
+      throw new BucketError(KINDS[code] ?? 'unavailable', `${what} in ${this.url} failed: ${message}`);
+    }
+  }
+}

@@ -1,0 +1,79 @@
+/** One HTTP request with bounded time and size. It uses node:http, because fetch() takes no CA and follows redirects. */
+import { once } from 'node:events';
+import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
+import { Agent as SecureAgent, request as secureRequest } from 'node:https';
+
+/** A request may take this many timeouts in all, so that a trickle of bytes cannot hold it for ever. */
+const TIMEOUTS_MAX = 30;
+const ERROR_BYTES_MAX = 64 * 1024;
+/** Connections are dropped before servers drop them. An idle connection does not keep the process alive. */
+const AGENT = { keepAlive: true, timeout: 4000 };
+const PLAIN = new Agent(AGENT);
+const SECURE = new SecureAgent(AGENT);
+
+export interface HttpRequest {
+  readonly method: string;
+  readonly url: URL;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array | undefined;
+  readonly ca: string | undefined;
+  /** The limit for the body of a successful response. */
+  readonly bytesMax: number;
+  /** Milliseconds without any progress after which the request fails. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+export interface HttpResponse {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  /** Undefined if the body exceeds its limit. */
+  readonly body: Buffer | undefined;
+}
+
+async function bodyOf(response: IncomingMessage, bytesMax: number): Promise<Buffer | undefined> {
+  const announced = Number(response.headers['content-length'] ?? 0);
+  if (announced > bytesMax) return void response.destroy();
+  // With a known length, each piece is copied as it arrives, and no long copy holds up the event loop.
+  const whole = announced > 0 ? Buffer.allocUnsafeSlow(announced) : undefined;
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  for await (const piece of response as AsyncIterable<Buffer>) {
+    if (bytes + piece.length > bytesMax) return undefined;
+    if (whole === undefined) pieces.push(piece);
+    else whole.set(piece, bytes);
+    bytes += piece.length;
+  }
+  return whole?.subarray(0, bytes) ?? Buffer.concat(pieces);
+}
+
+export async function send(options: HttpRequest): Promise<HttpResponse> {
+  const { method, url, headers, body, ca, timeoutMs, signal } = options;
+  const common = { method, headers, timeout: timeoutMs, signal };
+  const outgoing =
+    url.protocol === 'https:'
+      ? secureRequest(url, { ...common, agent: SECURE, ca })
+      : request(url, { ...common, agent: PLAIN });
+  let timeout: Error | undefined;
+  const giveUp = (problem: string): void => {
+    timeout = new Error(problem);
+    outgoing.destroy(timeout);
+  };
+  const totalMs = timeoutMs * TIMEOUTS_MAX;
+  const deadline = setTimeout(giveUp, totalMs, `the request did not finish within ${totalMs} ms`);
+  outgoing.on('timeout', () => giveUp(`no response for ${timeoutMs} ms`));
+  // An error after the response has begun reaches the reader of the body too.
+  outgoing.on('error', () => undefined);
+  try {
+    const [response] = (await once(outgoing.end(body), 'response')) as [IncomingMessage];
+    const status = response.statusCode ?? 0;
+    const received = await bodyOf(response, status === 200 ? options.bytesMax : ERROR_BYTES_MAX);
+    // A server may refuse a request before it has read the body.
+    if (!outgoing.writableFinished) outgoing.destroy();
+    return { status, headers: response.headers, body: received };
+  } catch (error) {
+    throw timeout ?? error;
+  } finally {
+    clearTimeout(deadline);
+  }
+}

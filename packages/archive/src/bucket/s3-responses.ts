@@ -1,0 +1,68 @@
+/** Reads S3's two kinds of XML, listings and errors. Both are flat, so patterns suffice. */
+import type { BucketErrorKind } from '../common/errors.js';
+import type { ListedFile } from './bucket.js';
+import type { HttpResponse } from './http.js';
+
+const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+const CODE_POINT_MAX = 0x10ffff;
+
+/** Returns the text of the first element with that name. */
+export function element(xml: string, name: string): string | undefined {
+  const start = xml.indexOf(`<${name}>`);
+  const end = xml.indexOf(`</${name}>`, start);
+  if (start === -1 || end === -1) return undefined;
+  return xml.slice(start + name.length + 2, end).replaceAll(/&(?:#(\d+|x[\da-f]+)|(\w+));/gi, (all, code, entity) => {
+    if (code === undefined) return ENTITIES[entity as string] ?? all;
+    return String.fromCodePoint(Math.min(Number(`0${code}`), CODE_POINT_MAX));
+  });
+}
+
+export interface Listing {
+  readonly files: readonly ListedFile[];
+  /** The token of the next page, if there is one. */
+  readonly next: string | undefined;
+}
+
+/** Returns undefined unless the text is a whole listing. Anything else must not pass for an empty or shorter bucket. */
+export function parseListing(xml: string): Listing | undefined {
+  if (!/<\/ListBucketResult>\s*$/.test(xml.slice(-100))) return undefined;
+  const files: ListedFile[] = [];
+  for (const item of xml.split('<Contents>').slice(1)) {
+    const name = element(item, 'Key');
+    const bytes = Number(element(item, 'Size'));
+    if (name === undefined || !Number.isSafeInteger(bytes) || bytes < 0) return undefined;
+    files.push({ name, bytes });
+  }
+  if (element(xml, 'IsTruncated') !== 'true') return { files, next: undefined };
+  const next = element(xml, 'NextContinuationToken');
+  return next ? { files, next } : undefined;
+}
+
+const ADVICE: Readonly<Record<string, string>> = {
+  AccessDenied: 'the credentials need permission to put, get, list and delete below the prefix',
+  ExpiredToken: 'renew the session token',
+  InvalidAccessKeyId: 'check the access key id and the endpoint',
+  NoSuchBucket: 'create the bucket, or check its name and the endpoint',
+  RequestTimeTooSkewed: "set this machine's clock",
+  SignatureDoesNotMatch: 'check the secret access key and the region',
+};
+
+export interface Failure {
+  readonly kind: BucketErrorKind;
+  readonly code: string | undefined;
+  readonly problem: string;
+}
+
+/** Describes a response that is not a success. The server's own message is left out, because servers quote credentials in it. */
+export function failureOf({ status, headers, body }: HttpResponse): Failure {
+  const xml = body?.toString() ?? '';
+  const code = /^[A-Za-z.]{1,60}$/.exec(element(xml, 'Code') ?? '')?.[0];
+  const region = /^[a-z\d-]{1,30}$/.exec(element(xml, 'Region') ?? String(headers['x-amz-bucket-region'] ?? ''))?.[0];
+  const isMoved = status >= 300 && status < 400;
+  let advice = code === undefined ? undefined : Object.hasOwn(ADVICE, code) && ADVICE[code];
+  if (!advice && region !== undefined && status <= 400) advice = `the bucket is in the region ${region}`;
+  if (!advice && (isMoved || (code === undefined && status < 500))) advice = 'check the endpoint and the region';
+  const isPassing = status >= 500 || status === 408 || status === 429 || code === 'RequestTimeout';
+  const kind = isPassing ? 'unavailable' : status === 404 || isMoved ? 'no-bucket' : 'denied';
+  return { kind, code, problem: `status ${status}${code ? ` ${code}` : ''}${advice ? `: ${advice}` : ''}` };
+}

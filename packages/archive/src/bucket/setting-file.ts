@@ -1,0 +1,21 @@
+/** Reads the small files that settings name: keys, credentials and certificate authorities. */
+import { createReadStream } from 'node:fs';
+import { decodeTextFile } from '@quorate/api/common/text-encoding';
+import { invalidSetting } from './target.js';
+
+const BYTES_MAX = 1024 * 1024;
+
+/** `what` names the file's purpose in errors. */
+export async function readSettingFile(what: string, path: string): Promise<string> {
+  const pieces: Buffer[] = [];
+  try {
+    for await (const piece of createReadStream(path, { end: BYTES_MAX })) pieces.push(piece as Buffer);
+  } catch (error) {
+    // People put the secret itself where the path belongs.
+    const shown = /^[\w+/=-]{40,}$/.test(path) && !path.startsWith('/') ? '(its path looks like a secret)' : path;
+    throw invalidSetting(`the ${what} ${shown} cannot be read: ${(error as NodeJS.ErrnoException).code}`);
+  }
+  const bytes = Buffer.concat(pieces);
+  if (bytes.length > BYTES_MAX) throw invalidSetting(`the ${what} ${path} has more than ${BYTES_MAX} bytes`);
+  return decodeTextFile(bytes);
+}

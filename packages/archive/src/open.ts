@@ -1,0 +1,49 @@
+/** Opens the archive that a cluster's settings name. */
+import { anchorsIn } from '@quorate/api/common/tls-files';
+import type { Bucket } from './bucket/bucket.js';
+import { credentialSource } from './bucket/credentials.js';
+import { DirectoryBucket } from './bucket/directory-bucket.js';
+import { readSettingFile } from './bucket/setting-file.js';
+import { type BackupTarget, checkBackupTarget, type Environment, invalidSetting } from './bucket/target.js';
+import { Archive } from './format/archive.js';
+import { type BackupKey, parseKeys } from './format/keys.js';
+
+export interface OpenOptions {
+  /** True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted. */
+  readonly mustExist?: boolean;
+  /** The source of Amazon's variables. The default is the process's environment. */
+  readonly env?: Environment;
+}
+
+/** Returns no keys for `none` and for undefined. */
+export async function readKeyFile(path: string | undefined): Promise<BackupKey[]> {
+  return path === undefined || path === 'none' ? [] : parseKeys(await readSettingFile('key file', path), path);
+}
+
+async function readAuthorities(name: string): Promise<string> {
+  const content = await readSettingFile('CA file', name);
+  try {
+    return anchorsIn({ name, content });
+  } catch (error) {
+    throw invalidSetting((error as Error).message);
+  }
+}
+
+async function openBucket(
+  target: BackupTarget,
+  { mustExist = false, env = process.env }: OpenOptions,
+): Promise<Bucket> {
+  const location = checkBackupTarget(target, env);
+  if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist);
+  const { s3 = {} } = target;
+  const credentials = credentialSource(s3, env);
+  await credentials();
+  const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);
+  const { S3Bucket } = await import('./bucket/s3-bucket.js');
+  return new S3Bucket(location, { credentials, ca });
+}
+
+/** Reads the files that the settings name, and rejects with an `invalid-setting` if one is unusable. It does not contact the bucket. */
+export async function openArchive(target: BackupTarget, options: OpenOptions = {}): Promise<Archive> {
+  return new Archive({ bucket: await openBucket(target, options), keys: await readKeyFile(target.keyFile) });
+}

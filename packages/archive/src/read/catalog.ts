@@ -1,0 +1,134 @@
+/** Surveys everything below a prefix. A damaged file or a wrong key does not end the survey: the catalog records it as a problem. */
+import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
+import { type Moment, momentOf } from '../common/moment.js';
+import { mapInParallel } from '../common/prefetch.js';
+import type { Archive } from '../format/archive.js';
+import { isId, parseTimelineName, TIMELINES_FOLDER, timelineName } from '../format/names.js';
+import type { Rehearsal, TimelineRecord } from '../format/records.js';
+import { type Fork, findForks } from './forks.js';
+import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
+import { gapsIn, type IndexRange, listRuns, type Run } from './runs.js';
+
+export interface Timeline {
+  readonly id: string;
+  /** Undefined if neither the timeline's own record nor a full is readable. */
+  readonly record: TimelineRecord | undefined;
+  readonly children: readonly string[];
+  readonly fulls: readonly Full[];
+  readonly runs: readonly Run[];
+  /** Entries after the oldest full that no log file has. */
+  readonly gaps: readonly IndexRange[];
+  readonly forks: readonly Fork[];
+  /** The highest index of a log file or a finished full, or 0. */
+  readonly lastIndex: number;
+  /** The highest revision that a readable record, full or last log file states. */
+  readonly highestRevision: number;
+  /** Stored bytes of fulls and log files. */
+  readonly bytes: number;
+  /** The moment of the oldest usable full. */
+  readonly earliest: Moment | undefined;
+  /** The moment up to which the log continues the newest usable full. Undefined also if the last file is unreadable. */
+  readonly latest: Moment | undefined;
+  readonly rehearsal: Rehearsal | undefined;
+  /** Faults in the files that the survey has read. It reads no part, and few log files. */
+  readonly problems: readonly ArchiveError[];
+}
+
+export interface Catalog {
+  readonly url: string;
+  /** The timelines, oldest first. */
+  readonly timelines: readonly Timeline[];
+  /** The highest revision of any timeline. The cluster may have been further when it stopped, so raise a revision far above this. */
+  readonly highestRevision: number;
+}
+
+async function recordedIds(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
+  const ids: string[] = [];
+  for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal))
+    ids.push(...page.flatMap(({ name }) => parseTimelineName(name) ?? []));
+  return ids;
+}
+
+/** Returns the first folder of the prefix that has a file after `after`. */
+async function nextFolder(
+  archive: Archive,
+  after: string,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  for await (const page of archive.bucket.list('', after, signal)) {
+    const name = page.find((file) => file.name.includes('/'))?.name;
+    if (name !== undefined) return name.slice(0, name.indexOf('/'));
+  }
+  return undefined;
+}
+
+/** Finds timelines by their files. Otherwise a lost record would hide a timeline, and a restore would silently take its parent. */
+async function folderIds(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
+  const ids: string[] = [];
+  // `0` follows `/` in ASCII, so each listing skips a whole folder. No id starts with a letter after `f`.
+  let folder = await nextFolder(archive, '', signal);
+  for (; folder !== undefined && folder < 'g'; folder = await nextFolder(archive, `${folder}0`, signal))
+    if (isId(folder)) ids.push(folder);
+  return ids;
+}
+
+/** Reads only the timelines' own records, which needs no key. Rejects if one is damaged. */
+export async function readTimelines(archive: Archive, signal?: AbortSignal): Promise<TimelineRecord[]> {
+  const ids = await recordedIds(archive, signal);
+  const records = await mapInParallel(ids, (id, each) => archive.readTimeline(id, each), signal);
+  return records.filter((record) => record !== undefined);
+}
+
+async function survey(archive: Archive, id: string, signal?: AbortSignal): Promise<Omit<Timeline, 'children'>> {
+  const problems: ArchiveError[] = [];
+  const note = (error: unknown): undefined => void problems.push(asProblem(error));
+  const own = await archive.readTimeline(id, signal).catch(note);
+  if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
+  // The rehearsal is read before the listings, so that it never knows more than they do.
+  const rehearsal = await archive.readRehearsal(id, signal);
+  const fulls = await listFulls(archive, id, signal);
+  problems.push(...fulls.flatMap(({ problem }) => problem ?? []));
+  const finished = fulls.filter(isFinished).map(({ index }) => index);
+  const usable = fulls.filter(isUsable).map(({ record }) => record);
+  const runs = await listRuns(archive, id, finished, signal);
+  const forks = await findForks(archive, runs, signal);
+  const lastIndex = runs.reduce((highest, { last }) => Math.max(highest, last), finished.at(-1) ?? 0);
+
+  const newest = usable.at(-1);
+  const end = newest && (gapsIn(runs, newest.index, lastIndex)[0]?.first ?? lastIndex + 1) - 1;
+  const marks: Moment[] = [];
+  for (const { writer, last, lastFile } of runs) {
+    if (last !== end && last !== lastIndex && !forks.some(({ writers }) => writers.includes(writer))) continue;
+    marks.push(...((await archive.readLog(lastFile, signal).catch(note))?.marks.slice(-1) ?? []));
+  }
+  const record = newest?.timeline ?? own;
+  const latest = [...usable.slice(-1), ...marks].find(({ index }) => index === end);
+  return {
+    id,
+    record,
+    fulls,
+    runs,
+    gaps: gapsIn(runs, finished[0] ?? lastIndex, lastIndex),
+    forks,
+    lastIndex,
+    highestRevision: Math.max(record?.revision ?? 0, ...[...usable, ...marks].map(({ revision }) => revision)),
+    bytes: [...fulls, ...runs].reduce((sum, { bytes }) => sum + bytes, 0),
+    earliest: usable[0] && momentOf(usable[0]),
+    latest: latest && momentOf(latest),
+    rehearsal,
+    problems,
+  };
+}
+
+export async function readCatalog(archive: Archive, signal?: AbortSignal): Promise<Catalog> {
+  const ids = new Set([...(await recordedIds(archive, signal)), ...(await folderIds(archive, signal))]);
+  const surveys: Omit<Timeline, 'children'>[] = [];
+  for (const id of ids) surveys.push(await survey(archive, id, signal));
+  surveys.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
+  const timelines = surveys.map((timeline) => ({
+    ...timeline,
+    children: surveys.filter(({ record }) => record?.parent?.timeline === timeline.id).map(({ id }) => id),
+  }));
+  const highestRevision = Math.max(0, ...timelines.map((timeline) => timeline.highestRevision));
+  return { url: archive.bucket.url, timelines, highestRevision };
+}

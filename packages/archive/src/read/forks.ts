@@ -1,0 +1,126 @@
+/**
+ * Finds and resolves forks. The files of two writers overlap after a change of leader, and then have equal entries. If the entries differ,
+ * two clusters have written to one timeline, for example from cloned volumes.
+ */
+import { ArchiveError, asProblem } from '../common/errors.js';
+import type { Archive, LogFile } from '../format/archive.js';
+import type { LogEntry } from '../format/log-file.js';
+import { parseLogName } from '../format/names.js';
+import type { IndexRange, Run } from './runs.js';
+
+export interface Fork {
+  /** The first entry that differs. */
+  readonly index: number;
+  readonly writers: readonly [string, string];
+  /** Each writer's file with that entry. */
+  readonly files: readonly [string, string];
+}
+
+export function isSameEntry(one: LogEntry, other: LogEntry): boolean {
+  return one.term === other.term && one.type === other.type && Buffer.compare(one.data, other.data) === 0;
+}
+
+export function forkError({ index, writers, files }: Fork): ArchiveError {
+  const sides = `the writers ${writers[0]} (${files[0]}) and ${writers[1]} (${files[1]})`;
+  const problem = `the timeline has a fork: ${sides} differ from entry ${index} on; choose the writer to follow`;
+  return new ArchiveError('fork', problem, { file: files[1], choices: writers });
+}
+
+/** Yields the files of a run that have entries in `range`. */
+async function* filesOf(archive: Archive, run: Run, range: IndexRange, signal?: AbortSignal): AsyncGenerator<LogFile> {
+  for await (const file of archive.listLogs(run.lastFile.timeline, range.first - 1, signal)) {
+    if (file.writer !== run.writer) continue;
+    try {
+      yield await archive.readLog(file, signal);
+    } catch (error) {
+      // A restore reports an unreadable file if it needs that file.
+      asProblem(error);
+    }
+    if (file.last >= range.last) return;
+  }
+}
+
+function differenceOf(one: LogFile, other: LogFile): Fork | undefined {
+  for (let index = Math.max(one.first, other.first); index <= Math.min(one.last, other.last); index++) {
+    if (!isSameEntry(one.entries[index - one.first] as LogEntry, other.entries[index - other.first] as LogEntry))
+      return { index, writers: [one.writer, other.writer], files: [one.name, other.name] };
+  }
+  return undefined;
+}
+
+/** Compares an overlap up to its first difference. That is cheap: a harmless overlap is short, and a fork differs early. */
+async function compare(archive: Archive, earlier: Run, later: Run, signal?: AbortSignal): Promise<Fork | undefined> {
+  const range = { first: later.first, last: Math.min(earlier.last, later.last) };
+  const ones = filesOf(archive, earlier, range, signal);
+  const others = filesOf(archive, later, range, signal);
+  try {
+    let one = await ones.next();
+    let other = await others.next();
+    while (!one.done && !other.done) {
+      const fork = differenceOf(one.value, other.value);
+      if (fork !== undefined) return fork;
+      if (one.value.last <= other.value.last) one = await ones.next();
+      else other = await others.next();
+    }
+    return undefined;
+  } finally {
+    await ones.return(undefined);
+    await others.return(undefined);
+  }
+}
+
+/** Returns the forks in the order of their indexes. `runs` are in the order of their first entries. */
+export async function findForks(archive: Archive, runs: readonly Run[], signal?: AbortSignal): Promise<Fork[]> {
+  const forks: Fork[] = [];
+  let open: Run[] = [];
+  for (const run of runs) {
+    open = open.filter(({ last }) => last >= run.first);
+    for (const earlier of open) {
+      const fork = await compare(archive, earlier, run, signal);
+      if (fork !== undefined) forks.push(fork);
+    }
+    open.push(run);
+  }
+  return forks.toSorted((one, other) => one.index - other.index);
+}
+
+/** One history through a timeline's forks. */
+export interface Side {
+  /** Returns the last index at which the writer's files belong to this history. */
+  readonly limitOf: (writer: string) => number;
+  /** The first fork that the choice of writers leaves open. */
+  readonly fork: Fork | undefined;
+}
+
+/**
+ * Follows the `chosen` writers. Their opponents count only up to the fork. A writer that began after the fork counts only if its first
+ * file continues a file that counts.
+ */
+export async function chooseSide(
+  archive: Archive,
+  { runs, forks }: { readonly runs: readonly Run[]; readonly forks: readonly Fork[] },
+  chosen: readonly string[],
+  signal?: AbortSignal,
+): Promise<Side> {
+  const limits = new Map<string, number>();
+  const limit = (writer: string, index: number): unknown =>
+    limits.set(writer, Math.min(index, limits.get(writer) ?? index));
+  for (const { index, writers } of forks) {
+    const [loser, otherLoser] = writers.filter((writer) => !chosen.includes(writer));
+    if (loser !== undefined && otherLoser === undefined) limit(loser, index - 1);
+  }
+  const common = Math.min(...limits.values());
+  // A writer without log files has only a full, and nothing shows the side of that full.
+  const limitOf = (writer: string): number => limits.get(writer) ?? common;
+  for (const { writer, first, firstFile } of runs) {
+    if (limits.has(writer)) continue;
+    let counts = first <= common || chosen.includes(writer);
+    if (!counts) {
+      const previous = parseLogName((await archive.readLog(firstFile, signal)).previous?.name ?? '');
+      counts = previous !== undefined && previous.last <= limitOf(previous.writer);
+    }
+    limit(writer, counts ? Infinity : common);
+  }
+  for (const writer of chosen) limit(writer, Infinity);
+  return { limitOf, fork: forks.find(({ index, writers }) => writers.every((writer) => limitOf(writer) >= index)) };
+}

@@ -1,0 +1,96 @@
+/** The family of timelines in a prefix: which belong together, and which one is current. */
+import { ArchiveError, fileError } from '../common/errors.js';
+import { describeMoment } from '../common/moment.js';
+import { doneName, fullsFolder } from '../format/names.js';
+import type { TimelineRecord } from '../format/records.js';
+import type { Catalog, Timeline } from './catalog.js';
+import { isFinished } from './fulls.js';
+
+export interface Kin {
+  /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
+  readonly unrelated: readonly string[];
+  /** Timelines that have branched from the own one. */
+  readonly children: readonly string[];
+}
+
+type Link = Pick<TimelineRecord, 'id'> & { readonly parent?: { readonly timeline: string } | undefined };
+
+/** Compares the timelines of a prefix with a cluster's own, which need not be among `records` yet. */
+export function kinOf(records: readonly Link[], own: Link): Kin {
+  const parents = new Map([...records, own].map(({ id, parent }) => [id, parent?.timeline]));
+  // A pruned parent still joins its children, because it is the root of each.
+  const rootOf = (id: string): string | undefined => {
+    const seen = new Set([id]);
+    for (const one of seen) seen.add(parents.get(one) ?? one);
+    return [...seen].at(-1);
+  };
+  return {
+    unrelated: records.filter(({ id }) => rootOf(id) !== rootOf(own.id)).map(({ id }) => id),
+    children: records.filter(({ parent }) => parent?.timeline === own.id).map(({ id }) => id),
+  };
+}
+
+/** Returns the parent, its parent and so on, as far as the prefix holds them. */
+export function ancestorsOf(catalog: Catalog, timeline: Timeline): Timeline[] {
+  // A set ends the loop even if forged records form a circle.
+  const line = new Set([timeline]);
+  for (const one of line) line.add(catalog.timelines.find(({ id }) => id === one.record?.parent?.timeline) ?? one);
+  return [...line].slice(1);
+}
+
+/** False for a timeline whose cluster stopped before it had uploaded a full or a log file. */
+export function hasData({ fulls, runs }: Timeline): boolean {
+  return runs.length > 0 || fulls.some(isFinished);
+}
+
+/** Explains why a timeline has no usable full. */
+export function noFullError({ id, fulls }: Timeline): ArchiveError {
+  const newest = fulls.at(-1);
+  const problem = fulls.findLast(isFinished)?.problem;
+  const file = newest === undefined ? fullsFolder(id) : doneName(newest);
+  return (problem ?? fileError('missing', file, `is missing, so timeline ${id} has no full`)).after(undefined);
+}
+
+function ambiguous(problem: string, timelines: readonly Timeline[]): ArchiveError {
+  const list = timelines.map(
+    ({ id, latest }) => `${id}, ${latest ? `up to ${describeMoment(latest)}` : 'not restorable'}`,
+  );
+  const choices = timelines.map(({ id }) => id);
+  return new ArchiveError('ambiguous', `${problem}; choose a timeline: ${list.join('; ')}`, { choices });
+}
+
+/** A timeline without data is passed over, unless it shows that somebody went back to an earlier moment or began anew. */
+function checkWithoutData(catalog: Catalog, current: Timeline): void {
+  for (const timeline of catalog.timelines) {
+    const { record } = timeline;
+    if (hasData(timeline) || record === undefined || record.timeMs < (current.record?.timeMs ?? 0)) continue;
+    if (ancestorsOf(catalog, current).includes(timeline)) continue;
+    const line = [timeline, ...ancestorsOf(catalog, timeline)];
+    const branch = line.map((one) => one.record?.parent).find((parent) => parent?.timeline === current.id);
+    if (branch !== undefined && branch.index >= current.lastIndex) continue;
+    throw ambiguous(`timeline ${timeline.id} has no full, and does not continue the end of ${current.id}`, [current]);
+  }
+}
+
+/** Returns the one timeline without children. Throws if there are none or several, or if an ancestor has grown since its branch. */
+export function chooseTimeline(catalog: Catalog): Timeline {
+  const newest = catalog.timelines.at(-1);
+  if (newest === undefined) throw new ArchiveError('empty', `${catalog.url} holds no backup`);
+  const withData = catalog.timelines.filter(hasData);
+  const [unknown] = withData.flatMap(({ record, problems }) => (record === undefined ? problems : []));
+  if (unknown !== undefined) throw unknown.after(undefined);
+  const ancestors = new Set(withData.flatMap((timeline) => ancestorsOf(catalog, timeline)));
+  const leaves = withData.filter((timeline) => !ancestors.has(timeline));
+  const [current] = leaves;
+  if (withData.length === 0) throw noFullError(newest);
+  if (current === undefined) throw ambiguous('the timelines name each other as parents', withData);
+  if (leaves.length > 1) throw ambiguous(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
+  let child = current;
+  for (const parent of ancestorsOf(catalog, current)) {
+    if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
+      throw ambiguous(`timeline ${parent.id} has grown since ${child.id} branched from it`, [parent, current]);
+    child = parent;
+  }
+  checkWithoutData(catalog, current);
+  return current;
+}

@@ -1,0 +1,204 @@
+/** Chooses the timeline, the full and the log files that lead to a time, a revision or the latest moment. */
+import { ArchiveError } from '../common/errors.js';
+import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
+import type { Archive } from '../format/archive.js';
+import { doneName, type LogRef } from '../format/names.js';
+import type { Catalog, Timeline } from './catalog.js';
+import { chooseSide, forkError, type Side } from './forks.js';
+import { type Full, isFinished, isUsable, type UsableFull } from './fulls.js';
+import { ancestorsOf, chooseTimeline, hasData, noFullError } from './lineage.js';
+
+export type Target =
+  | { readonly kind: 'latest' }
+  /** The last mark at or before this time. */
+  | { readonly kind: 'time'; readonly timeMs: number }
+  | { readonly kind: 'revision'; readonly revision: number };
+
+export interface ReadOptions {
+  /** Id of the timeline. The default is the one that chooseTimeline() returns. */
+  readonly timeline?: string | undefined;
+  /** The writers to follow at forks. */
+  readonly writers?: readonly string[] | undefined;
+  /** Name of the full to start from. The default is the newest one before the target. */
+  readonly full?: string | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface PlannedLog extends LogRef {
+  readonly bytes: number;
+  /** The last entry to use. It is less than `last` if a fork lies inside the file. */
+  readonly through: number;
+}
+
+/** Shows that the timeline had entries up to `index`. */
+export interface Proof {
+  readonly index: number;
+  readonly source: string;
+}
+
+export interface Plan {
+  readonly timeline: Timeline;
+  readonly full: UsableFull;
+  /** The usable full before `full`. */
+  readonly olderFull: UsableFull | undefined;
+  /** The files to read. Each starts at or before the entry that follows the files before it. */
+  readonly files: readonly PlannedLog[];
+  /** The first file after a gap that ends `files`. */
+  readonly afterGap: LogRef | undefined;
+  /** The error of an open fork that ends `files`. */
+  readonly fork: ArchiveError | undefined;
+  readonly proofs: readonly Proof[];
+  readonly warnings: readonly string[];
+}
+
+export function isAfter(moment: Pick<Moment, 'timeMs' | 'revision'>, target: Target): boolean {
+  if (target.kind === 'latest') return false;
+  return target.kind === 'time' ? moment.timeMs > target.timeMs : moment.revision > target.revision;
+}
+
+function describeTarget(target: Target): string {
+  if (target.kind === 'latest') return 'the latest moment';
+  return target.kind === 'time' ? describeTime(target.timeMs) : `revision ${target.revision}`;
+}
+
+/** A target before a timeline began belongs to the parent, even past the branch: the parent was the cluster at that time. */
+function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Timeline {
+  const id = options.timeline ?? options.full?.split('/')[0];
+  const named = id === undefined ? chooseTimeline(catalog) : catalog.timelines.find((timeline) => timeline.id === id);
+  if (named === undefined) {
+    const ids = catalog.timelines.map((timeline) => timeline.id).join(', ');
+    throw new ArchiveError('out-of-range', `${catalog.url} has no timeline ${id}; its timelines are: ${ids || 'none'}`);
+  }
+  const line = [named, ...ancestorsOf(catalog, named)];
+  const hasBegun = ({ record, earliest }: Timeline): boolean =>
+    record === undefined || !isAfter(record, target) || (earliest !== undefined && !isAfter(earliest, target));
+  return line.find(hasBegun) ?? line.findLast(({ earliest }) => earliest !== undefined) ?? named;
+}
+
+/** Adds to the error of a full how to restore without that full. */
+export function withoutFull(problem: ArchiveError, older: UsableFull | undefined): ArchiveError {
+  if (older === undefined) return problem.after(undefined);
+  const advice = `${problem.message}; a restore that starts from the older full ${older.name} does not need this file`;
+  return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(older.record) });
+}
+
+function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, name: string | undefined): UsableFull {
+  const candidates = fulls.filter((full) => name === undefined || full.name === name);
+  if (name !== undefined && !candidates.some(isFinished)) {
+    const names = fulls.filter(isUsable).map((full) => full.name);
+    throw new ArchiveError('out-of-range', `${name} is not one of the usable fulls: ${names.join(', ') || 'none'}`);
+  }
+  const usable = candidates.filter(isUsable);
+  const [oldest] = usable;
+  if (oldest === undefined) throw noFullError({ ...timeline, fulls: candidates });
+  const full = usable.findLast(({ record }) => !isAfter(record, target));
+  if (full === undefined) {
+    const problem = candidates.findLast((one) => one.index < oldest.index && one.problem)?.problem;
+    const earliest = `the earliest moment is ${describeMoment(oldest.record)}`;
+    if (problem !== undefined)
+      throw new ArchiveError(problem.kind, `${problem.message}; without it, ${earliest}`, { file: problem.file });
+    throw new ArchiveError('out-of-range', `the backup does not reach back to ${describeTarget(target)}: ${earliest}`);
+  }
+  const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
+  if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
+  return full;
+}
+
+async function filesFor(
+  archive: Archive,
+  full: Full,
+  side: Side,
+  signal: AbortSignal | undefined,
+): Promise<Pick<Plan, 'files' | 'afterGap'>> {
+  const { timeline } = full;
+  const end = (side.fork?.index ?? Infinity) - 1;
+  const listed: PlannedLog[] = [];
+  // One string for each writer, because a string that is cut from a listing keeps the whole page in memory.
+  const writers = new Map<string, string>();
+  for await (const { writer: id, first, last, bytes } of archive.listLogs(timeline, full.index, signal)) {
+    const writer = writers.get(id) ?? id;
+    writers.set(id, writer);
+    const through = Math.min(last, end, side.limitOf(writer));
+    if (through >= first && through > full.index) listed.push({ timeline, writer, first, last, bytes, through });
+  }
+  // Short files come first, so that the marks of an old leader date its entries, and not the later marks of its successor.
+  listed.sort((one, other) => one.through - other.through);
+  const files: PlannedLog[] = [];
+  const waiting: PlannedLog[] = [];
+  let covered = full.index;
+  for (const file of listed) {
+    if (file.first > covered + 1) {
+      waiting.push(file);
+    } else {
+      covered = file.through;
+      files.push(file);
+      for (const bridged of waiting.splice(0)) files.push(bridged);
+    }
+  }
+  return { files, afterGap: waiting.toSorted((one, other) => one.first - other.first)[0] };
+}
+
+function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]): Proof[] {
+  const proofs = fulls.filter(isFinished).map(({ index, name }) => ({ index, source: `the full ${name}` }));
+  // After a fork, a rehearsal or a child may know the other side.
+  if (timeline.forks.length > 0) return proofs;
+  if (timeline.rehearsal !== undefined) proofs.push({ index: timeline.rehearsal.index, source: 'the last rehearsal' });
+  for (const { id, record, earliest } of catalog.timelines) {
+    // Only a full vouches for a record.
+    if (earliest !== undefined && record?.parent?.timeline === timeline.id)
+      proofs.push({ index: record.parent.lastIndex, source: `the record of timeline ${id}` });
+  }
+  return proofs;
+}
+
+function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target): Generator<string> {
+  for (const { message } of timeline.problems) yield message;
+  for (const { writer, first, last } of timeline.runs) {
+    const from = Math.max(first, side.limitOf(writer) + 1);
+    if (from <= last)
+      yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
+  }
+  if (target.kind !== 'latest') return;
+  for (const full of timeline.fulls) {
+    if (full.index > timeline.lastIndex)
+      yield `${doneName(full)} is missing: the cluster had reached entry ${full.index}, but the backup ends at ${timeline.lastIndex}`;
+  }
+  for (const child of catalog.timelines) {
+    if (timeline.children.includes(child.id) && !hasData(child))
+      yield `timeline ${child.id} continued this one but has no full, so any writes that it took are not in the backup`;
+  }
+}
+
+export async function planRead(
+  archive: Archive,
+  catalog: Catalog,
+  target: Target,
+  options: ReadOptions,
+): Promise<Plan> {
+  const { writers = [], signal } = options;
+  const known = new Set(
+    catalog.timelines.flatMap(({ runs, fulls }) => [...runs, ...fulls].map(({ writer }) => writer)),
+  );
+  const unknown = writers.find((writer) => !known.has(writer));
+  if (unknown !== undefined) throw new ArchiveError('out-of-range', `${catalog.url} has no file of writer ${unknown}`);
+  const timeline = timelineFor(catalog, target, options);
+  const side = await chooseSide(archive, timeline, writers, signal);
+  const fork = side.fork && forkError(side.fork);
+  const forkIndex = side.fork?.index ?? Infinity;
+  const fulls = timeline.fulls.filter(({ index, writer }) => index <= side.limitOf(writer));
+  const full = fullFor(timeline, fulls, target, options.full);
+  const usable = fulls.filter(isUsable);
+  if (fork !== undefined && (target.kind === 'latest' || full.index >= forkIndex)) {
+    const common = usable.findLast(({ index }) => index < forkIndex);
+    throw fork.after(common && momentOf(common.record));
+  }
+  return {
+    timeline,
+    full,
+    olderFull: usable[usable.indexOf(full) - 1],
+    ...(await filesFor(archive, full, side, signal)),
+    fork,
+    proofs: proofsOf(catalog, timeline, fulls),
+    warnings: [...warningsOf(catalog, timeline, side, target)],
+  };
+}

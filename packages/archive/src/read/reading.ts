@@ -1,0 +1,124 @@
+/**
+ * Reads a backup up to a target: the bytes of a full, and then the entries that follow it.
+ *
+ * A reading either reaches its target or throws. Only the loss of a timeline's very last files can go unnoticed, because nothing is written
+ * after them. A later full, a rehearsal or a child timeline reveals even that.
+ */
+import { ArchiveError, asProblem, fileError } from '../common/errors.js';
+import { describeMoment, type Moment, momentOf } from '../common/moment.js';
+import { prefetch } from '../common/prefetch.js';
+import type { Archive, StoredFullRecord } from '../format/archive.js';
+import { ENVELOPE_BYTES } from '../format/envelope.js';
+import { type LogRef, logFolder, logName, parseLogName, partName } from '../format/names.js';
+import type { Catalog, Timeline } from './catalog.js';
+import { isAfter, type Plan, type PlannedLog, planRead, type ReadOptions, type Target, withoutFull } from './plan.js';
+import { type Batch, Splice } from './splice.js';
+
+export class Reading {
+  /** The timeline that holds the target. It may be an ancestor of the requested one. */
+  readonly timeline: Timeline;
+  readonly full: StoredFullRecord & { readonly name: string };
+  /** Stored bytes of the full and of the log files after it. A target before the end needs fewer. */
+  readonly bytes: number;
+  /** Findings that do not change the result. Show them to the operator. */
+  readonly warnings: readonly string[];
+  bytesRead = 0;
+  /** The moment of the last batch, or of the full. */
+  reached: Moment;
+  /** True if the log has ended before the target's time. The cluster was idle since `reached`, or its last files never arrived. */
+  isPastEnd = false;
+  readonly #archive: Archive;
+  readonly #plan: Plan;
+  readonly #target: Target;
+  readonly #signal: AbortSignal | undefined;
+
+  private constructor(archive: Archive, plan: Plan, target: Target, signal: AbortSignal | undefined) {
+    this.#archive = archive;
+    this.#plan = plan;
+    this.#target = target;
+    this.#signal = signal;
+    this.timeline = plan.timeline;
+    this.full = { ...plan.full.record, name: plan.full.name };
+    this.bytes = plan.files.reduce((sum, { bytes }) => sum + bytes, plan.full.bytes);
+    this.warnings = plan.warnings;
+    this.reached = momentOf(this.full);
+  }
+
+  /** Chooses the files. It reads no part and no entries yet. */
+  static async open(archive: Archive, catalog: Catalog, target: Target, options: ReadOptions = {}): Promise<Reading> {
+    return new Reading(archive, await planRead(archive, catalog, target, options), target, options.signal);
+  }
+
+  /** Yields the full's bytes, a part at a time. */
+  async *state(): AsyncGenerator<Uint8Array> {
+    const { full, olderFull } = this.#plan;
+    const parts = full.record.parts.map((part, at) => ({ ...part, name: partName(full, at) }));
+    const load = async (part: (typeof parts)[number], signal: AbortSignal): Promise<Uint8Array> => {
+      const stored = await this.#archive.fetch(part.name, part.contentBytes + ENVELOPE_BYTES, signal);
+      this.bytesRead += stored.length;
+      return this.#archive.openPart(part.name, part, stored);
+    };
+    try {
+      for await (const [, bytes] of prefetch(parts, (part) => part.contentBytes, load, this.#signal)) yield bytes;
+    } catch (error) {
+      throw withoutFull(asProblem(error), olderFull);
+    }
+  }
+
+  /** Yields the entries after the full. For a revision, the last batch may go past the target, and the caller stops within it. */
+  async *log(): AsyncGenerator<Batch> {
+    const target = this.#target;
+    const hasRevision = (): boolean => target.kind === 'revision' && this.reached.revision >= target.revision;
+    if (hasRevision()) return;
+    try {
+      for await (const batch of this.#batches()) {
+        if (target.kind === 'time' && isAfter(batch.moment, target)) return;
+        this.reached = batch.moment;
+        yield batch;
+        if (hasRevision()) return;
+      }
+    } catch (error) {
+      const problem = asProblem(error);
+      if (problem.lastGood !== undefined && problem.lastGood.index < this.reached.index) throw problem;
+      // The last good moment of an error must itself be restorable.
+      if (target.kind === 'time' && target.timeMs === this.reached.timeMs) return;
+      throw problem.after(this.reached);
+    }
+    if (target.kind === 'revision') {
+      const problem = `the backup has no revision ${target.revision}: timeline ${this.timeline.id} ends at ${describeMoment(this.reached)}`;
+      throw new ArchiveError('out-of-range', problem);
+    }
+    const isDated = this.timeline.fulls.some(({ record }) => record !== undefined && isAfter(record, target));
+    this.isPastEnd = target.kind === 'time' && target.timeMs > this.reached.timeMs && !isDated;
+  }
+
+  /** Yields all planned entries, and then throws if the timeline is known to have had more. */
+  async *#batches(): AsyncGenerator<Batch> {
+    const { files, fork, afterGap, proofs } = this.#plan;
+    const splice = new Splice(files, momentOf(this.full), this.full.term);
+    const load = (file: PlannedLog, signal: AbortSignal): Promise<Uint8Array> =>
+      this.#archive.fetch(logName(file), file.bytes, signal);
+    // Files wait compressed, because only their stored size is known in advance.
+    for await (const [file, stored] of prefetch(files, ({ bytes }) => bytes, load, this.#signal)) {
+      this.bytesRead += stored.length;
+      yield* splice.add(await this.#archive.openLog(file, stored));
+    }
+    const first = splice.covered + 1;
+    if (afterGap !== undefined) throw await this.#gapError(first, afterGap);
+    if (fork !== undefined) throw fork;
+    const proof = proofs.find(({ index }) => index >= first);
+    if (proof === undefined) return;
+    const problem = `lacks the files with entries ${first} to ${proof.index}, which existed according to ${proof.source}`;
+    throw fileError('missing', logFolder(this.timeline.id), problem);
+  }
+
+  /** The file after a gap names the file that it continues. */
+  async #gapError(first: number, next: LogRef): Promise<ArchiveError> {
+    const file = await this.#archive.readLog(next, this.#signal).catch((error: unknown) => void asProblem(error));
+    const previous = parseLogName(file?.previous?.name ?? '');
+    const entries = `entries ${first} to ${next.first - 1}`;
+    if (previous !== undefined && previous.last >= first)
+      return fileError('missing', logName(previous), `is missing, and no file has ${entries}`);
+    return fileError('missing', logName(next), `follows a gap: ${entries} are missing, or were never uploaded`);
+  }
+}

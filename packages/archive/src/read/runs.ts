@@ -1,0 +1,86 @@
+/** Sums up a timeline's log files from their names. A week has 600,000 files but few runs, so only the runs stay in memory. */
+import { mapInParallel } from '../common/prefetch.js';
+import type { Archive, ListedLog } from '../format/archive.js';
+import type { LogRef } from '../format/names.js';
+
+const LISTINGS_MAX = 4;
+
+/** Entries from `first` to `last`, both included. */
+export interface IndexRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** Log files of one writer that follow each other without a gap. */
+export interface Run extends IndexRange {
+  readonly writer: string;
+  readonly files: number;
+  readonly bytes: number;
+  readonly firstFile: LogRef;
+  readonly lastFile: LogRef;
+}
+
+/** Adds a run to its writer's runs, none of which may end later. */
+function add(byWriter: Map<string, Run[]>, added: Run): void {
+  const runs = byWriter.get(added.writer) ?? [];
+  byWriter.set(added.writer, runs);
+  let run = added;
+  for (let before = runs.at(-1); before !== undefined && run.first <= before.last + 1; before = runs.at(-1)) {
+    const { first, firstFile } = before.first <= run.first ? before : run;
+    run = { ...run, first, firstFile, files: before.files + run.files, bytes: before.bytes + run.bytes };
+    runs.pop();
+  }
+  runs.push(run);
+}
+
+async function runsIn(archive: Archive, timeline: string, range: IndexRange, signal: AbortSignal): Promise<Run[]> {
+  const byWriter = new Map<string, Run[]>();
+  for await (const file of archive.listLogs(timeline, range.first - 1, signal)) {
+    const { writer, first, last, bytes } = file;
+    if (last > range.last) break;
+    add(byWriter, { writer, first, last, bytes, files: 1, firstFile: file, lastFile: file });
+  }
+  return [...byWriter.values()].flat();
+}
+
+/** Returns the runs in the order of their first entries. The listing is split at some of the rising `indexes`, to run in parallel. */
+export async function listRuns(
+  archive: Archive,
+  timeline: string,
+  indexes: readonly number[],
+  signal: AbortSignal | undefined,
+): Promise<Run[]> {
+  const step = Math.ceil(indexes.length / LISTINGS_MAX);
+  const ends = [...indexes.filter((_index, at) => at > 0 && at % step === 0), Infinity];
+  const ranges = ends.map((last, at) => ({ first: (ends[at - 1] ?? 0) + 1, last }));
+  const pieces = await mapInParallel(ranges, (range, each) => runsIn(archive, timeline, range, each), signal);
+  const byWriter = new Map<string, Run[]>();
+  for (const run of pieces.flat()) add(byWriter, run);
+  return [...byWriter.values()].flat().toSorted((one, other) => one.first - other.first);
+}
+
+/** Returns the entries after `start` and up to `end` that no run has. */
+export function gapsIn(runs: readonly Run[], start: number, end: number): IndexRange[] {
+  const gaps: IndexRange[] = [];
+  let covered = start;
+  for (const { first, last } of [...runs, { first: end + 1, last: end }]) {
+    if (first > covered + 1) gaps.push({ first: covered + 1, last: first - 1 });
+    covered = Math.max(covered, last);
+  }
+  return gaps;
+}
+
+export interface LogEnd {
+  /** The last index up to which the log has no gap. */
+  readonly index: number;
+  /** A file that ends at `index`, if there is one. */
+  readonly file: ListedLog | undefined;
+}
+
+/** Finds how far the log continues from `index` without a gap. A new leader goes on from there. */
+export async function logEnd(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<LogEnd> {
+  let end: LogEnd = { index, file: undefined };
+  for await (const file of archive.listLogs(timeline, index - 1, signal))
+    if (file.first <= end.index + 1) end = { index: file.last, file };
+  return end;
+}

@@ -1,0 +1,120 @@
+/** Joins log files into one sequence of entries, and checks that they belong to one history. */
+import { ArchiveError } from '../common/errors.js';
+import type { Moment } from '../common/moment.js';
+import type { LogFile } from '../format/archive.js';
+import type { LogEntry } from '../format/log-file.js';
+import { isSameEntry } from './forks.js';
+import type { PlannedLog } from './plan.js';
+
+/** The number of files whose hashes are kept. A writer continues one of the last files that it has seen. */
+const HASHES_MAX = 1024;
+
+/** The entries up to one mark. */
+export interface Batch {
+  readonly entries: readonly LogEntry[];
+  /** The state after the last entry. Its time is never before that of the batch before. */
+  readonly moment: Moment;
+  readonly clusterVersion: number;
+}
+
+interface Used {
+  readonly file: LogFile;
+  readonly through: number;
+  /** The last moment before the file's new entries. */
+  readonly before: Moment;
+}
+
+export class Splice {
+  readonly #planned: readonly PlannedLog[];
+  /** For each planned file, the lowest index in it or in any later file. */
+  readonly #needed: Float64Array;
+  readonly #hashes = new Map<string, { readonly sha256: string; readonly writer: string; readonly before: Moment }>();
+  /** The files that a later file overlaps. */
+  #used: Used[] = [];
+  /** Entries that no mark has dated yet, because a fork cut their file. */
+  #pending: LogEntry[] = [];
+  #added = 0;
+  #covered: number;
+  #term: number;
+  #moment: Moment;
+
+  /** `start` and `term` describe the full that the files continue. */
+  constructor(planned: readonly PlannedLog[], start: Moment, term: number) {
+    this.#planned = planned;
+    this.#needed = new Float64Array(planned.length);
+    let lowest = Infinity;
+    for (let at = planned.length - 1; at >= 0; at--) {
+      lowest = Math.min(lowest, (planned[at] as PlannedLog).first);
+      this.#needed[at] = lowest;
+    }
+    this.#covered = start.index;
+    this.#term = term;
+    this.#moment = start;
+  }
+
+  /** The last index of the files so far. */
+  get covered(): number {
+    return this.#covered;
+  }
+
+  /** Takes the next planned file, and returns its new entries. Throws a `fork` with its last good moment if the file does not fit. */
+  add(file: LogFile): Batch[] {
+    const { through } = this.#planned[this.#added++] as PlannedLog;
+    this.#checkLink(file);
+    for (const used of this.#used) checkOverlap(used, file, through);
+    const before = this.#moment;
+    const batches = through > this.#covered ? this.#batchesOf(file, through) : [];
+    const needed = this.#needed[this.#added] ?? Infinity;
+    this.#used = [...this.#used, { file, through, before }].filter((used) => used.through >= needed);
+    this.#hashes.set(file.name, { sha256: file.sha256, writer: file.writer, before });
+    if (this.#hashes.size > HASHES_MAX) this.#hashes.delete(this.#hashes.keys().next().value as string);
+    return batches;
+  }
+
+  #checkLink(file: LogFile): void {
+    const { previous } = file;
+    const read = previous && this.#hashes.get(previous.name);
+    if (previous === undefined || read === undefined || read.sha256 === previous.sha256) return;
+    throw fork(file, read.writer, `continues another version of ${previous.name} than the bucket holds`, read.before);
+  }
+
+  #batchesOf(file: LogFile, through: number): Batch[] {
+    const { entries, first, clusterVersion } = file;
+    const upTo = (index: number): LogEntry[] => entries.slice(this.#covered + 1 - first, index + 1 - first);
+    // Terms never fall in one history, and equal indexes have equal terms.
+    const next = entries[this.#covered + 1 - first] as LogEntry;
+    if (next.term < this.#term || (entries[this.#covered - first]?.term ?? this.#term) !== this.#term)
+      throw fork(
+        file,
+        file.writer,
+        `does not continue entry ${this.#covered}, which has term ${this.#term}`,
+        this.#moment,
+      );
+    const batches: Batch[] = [];
+    for (const mark of file.marks) {
+      if (mark.index <= this.#covered || mark.index > through) continue;
+      // A new leader's clock may be behind.
+      this.#moment = { ...mark, timeMs: Math.max(mark.timeMs, this.#moment.timeMs) };
+      batches.push({ entries: this.#pending.concat(upTo(mark.index)), moment: this.#moment, clusterVersion });
+      this.#pending = [];
+      this.#covered = mark.index;
+    }
+    this.#pending = this.#pending.concat(upTo(through));
+    this.#covered = through;
+    this.#term = (entries[through - first] as LogEntry).term;
+    return batches;
+  }
+}
+
+function fork(file: LogFile, otherWriter: string, problem: string, lastGood: Moment): ArchiveError {
+  const choices = [...new Set([otherWriter, file.writer])];
+  const message = `the timeline has a fork, written by ${choices.join(' and ')}: ${file.name} ${problem}`;
+  return new ArchiveError('fork', message, { file: file.name, choices, lastGood });
+}
+
+function checkOverlap({ file: earlier, through: earlierThrough, before }: Used, file: LogFile, through: number): void {
+  for (let index = Math.max(earlier.first, file.first); index <= Math.min(earlierThrough, through); index++) {
+    if (!isSameEntry(earlier.entries[index - earlier.first] as LogEntry, file.entries[index - file.first] as LogEntry))
+      throw fork(file, earlier.writer, `differs from ${earlier.name} in entry ${index}`, before);
+  }
+}

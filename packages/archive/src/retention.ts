@@ -1,0 +1,148 @@
+/** Removes what no restore needs any more: old files of a cluster's own timeline, and whole timelines that have been replaced. */
+import { BucketError } from './common/errors.js';
+import { type Moment, momentOf } from './common/moment.js';
+import { mapInParallel } from './common/prefetch.js';
+import type { Archive } from './format/archive.js';
+import { doneName, timelineName } from './format/names.js';
+import type { Catalog } from './read/catalog.js';
+import { type Full, isFinished, isUsable, listFulls } from './read/fulls.js';
+import { ancestorsOf } from './read/lineage.js';
+
+const FULLS_MIN = 2;
+/** Deletions at a time. The number is small, because the uploads share the connection. */
+const DELETIONS_MAX = 8;
+
+export interface Window {
+  readonly nowMs: number;
+  /** Milliseconds before `nowMs` for which every moment stays restorable. */
+  readonly keepMs: number;
+}
+
+export interface RetentionPlan {
+  /** The fulls to delete, oldest first. */
+  readonly fulls: readonly Full[];
+  /** Log files that end at or before this index are deleted. */
+  readonly logsThrough: number;
+  /** The moment of the oldest full that stays. */
+  readonly earliest: Moment | undefined;
+}
+
+/**
+ * Keeps the newest usable full before the window, everything after that full, and always two usable fulls. `writer` is the caller's own id:
+ * its unfinished fulls go as soon as a later one is usable. Another writer may still be finishing its full.
+ */
+export function planRetention(fulls: readonly Full[], window: Window & { readonly writer?: string }): RetentionPlan {
+  const usable = fulls.filter(isUsable);
+  const base = usable.slice(0, 1 - FULLS_MIN).findLast(({ record }) => record.timeMs <= window.nowMs - window.keepMs);
+  const isAbandoned = (full: Full): boolean =>
+    !isFinished(full) && full.writer === window.writer && full.index < (usable.at(-1)?.index ?? 0);
+  const oldest = base ?? usable[0];
+  return {
+    fulls: fulls.filter((full) => full.index < (base?.index ?? 0) || isAbandoned(full)),
+    // The file that ends at the full stays, because an idle cluster's next leader continues it.
+    logsThrough: Math.max(0, (base?.index ?? 0) - 1),
+    earliest: oldest && momentOf(oldest.record),
+  };
+}
+
+class Deletions {
+  count = 0;
+  readonly #archive: Archive;
+  readonly #signal: AbortSignal | undefined;
+
+  constructor(archive: Archive, signal: AbortSignal | undefined) {
+    this.#archive = archive;
+    this.#signal = signal;
+  }
+
+  async files(names: readonly string[]): Promise<void> {
+    const remove = async (name: string, signal: AbortSignal): Promise<void> => {
+      await this.#archive.bucket.delete(name, signal);
+      this.count++;
+    };
+    for (let at = 0; at < names.length; at += DELETIONS_MAX)
+      await mapInParallel(names.slice(at, at + DELETIONS_MAX), remove, this.#signal);
+  }
+
+  /** `done` goes first, so that no reader takes a full that has lost parts. */
+  async full(full: Full): Promise<void> {
+    const names = full.files.map(({ name }) => name);
+    await this.files(names.filter((name) => name === doneName(full)));
+    await this.files(names.filter((name) => name !== doneName(full)));
+  }
+
+  async logs(timeline: string, through: number): Promise<void> {
+    const names: string[] = [];
+    for await (const { name, last } of this.#archive.listLogs(timeline, 0, this.#signal)) {
+      if (last > through) break;
+      if (names.push(name) === DELETIONS_MAX) await this.files(names.splice(0));
+    }
+    await this.files(names);
+  }
+
+  async folder(folder: string): Promise<void> {
+    for await (const page of this.#archive.bucket.list(folder, '', this.#signal))
+      await this.files(page.map(({ name }) => name));
+  }
+}
+
+export interface RetentionResult {
+  readonly deleted: number;
+  /** The failure that ended the clean-up, as in a bucket that locks its files. The next clean-up tries again. */
+  readonly refused: BucketError | undefined;
+}
+
+/** Deletes fulls before log files, so that every full that is left can still be continued, wherever the clean-up stops. */
+export async function applyRetention(
+  archive: Archive,
+  timeline: string,
+  plan: RetentionPlan,
+  signal?: AbortSignal,
+): Promise<RetentionResult> {
+  const deletions = new Deletions(archive, signal);
+  try {
+    for (const full of plan.fulls) await deletions.full(full);
+    if (plan.logsThrough > 0) await deletions.logs(timeline, plan.logsThrough);
+  } catch (error) {
+    if (!(error instanceof BucketError)) throw error;
+    return { deleted: deletions.count, refused: error };
+  }
+  return { deleted: deletions.count, refused: undefined };
+}
+
+/**
+ * Returns the timelines that no moment of the window needs, ancestors first. Such a timeline has a descendant whose oldest full lies before
+ * the window, has no later moment itself, and has no ancestor that stays.
+ */
+export function planPrune(catalog: Catalog, { nowMs, keepMs }: Window): string[] {
+  const startMs = nowMs - keepMs;
+  const replaced = new Set(
+    catalog.timelines
+      .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
+      .flatMap((timeline) => ancestorsOf(catalog, timeline)),
+  );
+  for (const timeline of replaced) {
+    const isInUse = catalog.timelines.some(({ record }) => {
+      if (record?.parent?.timeline !== timeline.id) return false;
+      // A child that began inside the window finds its earlier moments here.
+      if (record.timeMs > startMs) return true;
+      return (timeline.latest?.timeMs ?? Infinity) > startMs && timeline.lastIndex > record.parent.lastIndex;
+    });
+    if (isInUse) replaced.delete(timeline);
+  }
+  // Without the timeline between them, an ancestor would look unrelated to its descendants.
+  return [...replaced]
+    .map((timeline) => ({ id: timeline.id, ancestors: ancestorsOf(catalog, timeline) }))
+    .filter(({ ancestors }) => ancestors.every((ancestor) => replaced.has(ancestor)))
+    .toSorted((one, other) => one.ancestors.length - other.ancestors.length)
+    .map(({ id }) => id);
+}
+
+/** Deletes a whole timeline, and returns the number of its files. The record goes last, so an interrupted deletion can be repeated. */
+export async function deleteTimeline(archive: Archive, timeline: string, signal?: AbortSignal): Promise<number> {
+  const deletions = new Deletions(archive, signal);
+  for (const full of await listFulls(archive, timeline, signal)) await deletions.full(full);
+  await deletions.folder(`${timeline}/`);
+  await deletions.files([timelineName(timeline)]);
+  return deletions.count;
+}
