@@ -46,12 +46,17 @@ test('the status line fits the terminal, and gives way to output and to a failur
   const write = (text: string): void => {
     screen += text;
   };
-  const io = withStatusLine({ env: {}, out: write, err: write }, () => 6);
+  const io = withStatusLine(
+    { env: {}, out: write, err: write, outBytes: () => Promise.resolve() },
+    { columns: () => 6, hasOutput: false },
+  );
   const failing = withProgress(io, { label: 'any' }, () => {
     io.status?.('0123456789');
     io.out('one\n');
     io.err('two\n');
     io.status?.('again');
+    void io.outBytes?.(Buffer.from('for a file'));
+    assert.ok(screen.includes('again') && !screen.endsWith('\r\u001B[K'));
     return Promise.reject(new Error('broken'));
   });
   await assert.rejects(failing, /broken/);

@@ -5,14 +5,21 @@ const ERASE_REST = '\u001B[K';
 /** Assumed width of a terminal that reports none, as the one of `docker run -t` does at first. */
 const COLUMNS_DEFAULT = 80;
 
-/** Adds `status` to the I/O of a program whose standard error is a terminal. `columns` returns the terminal's current width. */
-export function withStatusLine(io: CliIo, columns: () => number): CliIo {
+export interface Terminal {
+  /** The current width. */
+  columns(): number;
+  /** Whether standard output is a terminal too. */
+  readonly hasOutput: boolean;
+}
+
+/** Adds `status` to the I/O of a program whose standard error is a terminal. */
+export function withStatusLine(io: CliIo, terminal: Terminal): CliIo {
   let isShown = false;
   const status = (text: string): void => {
     if (text === '' && !isShown) return;
     isShown = text !== '';
     // A line that reaches the last column wraps, and the carriage return would then miss its beginning.
-    io.err(`\r${text.slice(0, (columns() || COLUMNS_DEFAULT) - 1)}${ERASE_REST}`);
+    io.err(`\r${text.slice(0, (terminal.columns() || COLUMNS_DEFAULT) - 1)}${ERASE_REST}`);
   };
   const erasing =
     <Data, Result>(write: (data: Data) => Result) =>
@@ -20,7 +27,8 @@ export function withStatusLine(io: CliIo, columns: () => number): CliIo {
       status('');
       return write(data);
     };
-  const bytes = io.outBytes === undefined ? {} : { outBytes: erasing(io.outBytes) };
+  // An export to a file writes all the time, so erasing for its sake would hide the line.
+  const bytes = io.outBytes === undefined || !terminal.hasOutput ? {} : { outBytes: erasing(io.outBytes) };
   const out = erasing((text: string) => io.out(text));
   const err = erasing((text: string) => io.err(text));
   return { ...io, ...bytes, out, err, status };

@@ -28,7 +28,9 @@ export async function runProgram(
     input: () => (isatty(0) ? undefined : process.stdin),
   };
   const isTerminal = isatty(2) && process.env['TERM'] !== 'dumb';
-  const io = isTerminal ? withStatusLine(plain, () => process.stderr.columns) : plain;
+  const io = isTerminal
+    ? withStatusLine(plain, { columns: () => process.stderr.columns, hasOutput: isatty(1) })
+    : plain;
   const exitCode = await command(programArguments(), io, loadMemberModules);
   // Exit after all output is written, even if a stopped server left handles open.
   process.stdout.write('', () => {
