@@ -33,7 +33,7 @@ const ORDER: Readonly<Record<string, string>> = {
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
     metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes cli .',
-  cli: 'common connection cluster backup keys queue schedule users certificates migrate serve playground etcd-command sharing .',
+  cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command sharing .',
   testkit: 'common contracts processes . servers',
 };
 

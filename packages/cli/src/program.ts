@@ -12,16 +12,18 @@ import { type ClientOptions, clientCommand, contextOf, examples } from './connec
 import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-option.js';
 import { neighbours } from './connection/endpoints.js';
 import { chooseLoginFirst } from './connection/login.js';
+import { addPastOptions, type PastOptions } from './keys/past-options.js';
 import { addStoreCommands } from './keys/store-program.js';
 import { addPlayground } from './playground/playground-program.js';
 import { addQueues } from './queue/queue-program.js';
 import { addSchedules } from './schedule/schedule-program.js';
 import type { ServeModules } from './serve/serve.js';
 import { addUi } from './serve/ui-program.js';
+import { addUndo } from './undo/undo-program.js';
 import { addUsers } from './users/users-program.js';
 
 /** Commands whose arguments may contain arbitrary bytes, including invalid UTF-8. */
-const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'history', 'export']);
+const TAKES_BYTES: ReadonlySet<string> = new Set(['put', 'get', 'del', 'ls', 'watch', 'history', 'export', 'undo']);
 
 const EXIT_CODES = `
 Exit codes: 0 done; 1 the operation failed; 2 wrong arguments or configuration; 3 not found;
@@ -88,12 +90,14 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addPlayground(program, io, parsePort);
   addServe(program, io, loadServe);
   addKeys(program, io);
+  addDel(program, io);
   addCluster(program, io);
   addUi(program, io, parsePort);
   addBackups(program, io);
   addCertificates(program, io);
   addUsers(program, io);
   addStoreCommands(program, io, exit);
+  addUndo(program, io);
   addQueues(program, io);
   addSchedules(program, io);
   addSimulate(program, io, exit);
@@ -215,7 +219,7 @@ function parsePort(value: string): string {
   return value;
 }
 
-interface GetCommandOptions extends ClientOptions {
+interface GetCommandOptions extends ClientOptions, PastOptions {
   readonly consistency: string;
   readonly raw?: boolean;
   readonly prefix?: boolean;
@@ -265,11 +269,13 @@ function addKeys(program: Command, io: CliIo): void {
         return;
       }
       const keys = await import('./keys/keys.js');
-      await keys.get(contextOf(io, options), key, { consistency: options.consistency, raw: options.raw === true });
+      await keys.get(contextOf(io, options), key, { ...options, raw: options.raw === true });
     });
+  addPastOptions(get, 'read the state');
   examples(
     get,
     'quorate get colour',
+    'quorate get colour --at 14:03',
     'quorate get --json --consistency serializable colour',
     'quorate get --raw logo > logo.png',
   );
@@ -281,13 +287,22 @@ function addKeys(program: Command, io: CliIo): void {
       await show(contextOf(io, options), key);
     });
   examples(history, 'quorate history colour');
+}
+
+function addDel(program: Command, io: CliIo): void {
   const del = clientCommand(program, 'del', 'Delete a key.')
     .argument('<key>')
-    .action(async (key: string, options: ClientOptions) => {
+    .option('--prefix', 'all keys that begin with it, in one revision')
+    .action(async (key: string, options: ClientOptions & { readonly prefix?: boolean }) => {
+      if (options.prefix === true) {
+        const { deletePrefix } = await import('./keys/removal.js');
+        await deletePrefix(io, key, options);
+        return;
+      }
       const keys = await import('./keys/keys.js');
       await keys.del(contextOf(io, options), key);
     });
-  examples(del, 'quorate del colour');
+  examples(del, 'quorate del colour', 'quorate del --prefix cache/');
 }
 
 async function valueFromInput(io: CliIo, command: Command): Promise<Buffer> {

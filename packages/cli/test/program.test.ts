@@ -70,7 +70,10 @@ testModes('status says what is wrong with a cluster', async (t, mode) => {
   const { address } = await run(t, mode, member);
   member.alarms = [{ member: 1, alarm: 'no-space' }];
   const full = await mode.quorate(['status', '-e', address]);
-  assert.match(full.out, /^alarm NOSPACE at node1: .*: delete keys or compact, or raise QUORATE_QUOTA_BYTES/m);
+  assert.match(
+    full.out,
+    /^alarm NOSPACE at node1: .*: run `quorate del --prefix PREFIX` and then `quorate compact`, or raise QUORATE_QUOTA_BYTES/m,
+  );
   member.alarms = [];
   member.trouble = 'no-leader';
   assert.match((await mode.quorate(['status', '-e', address])).out, /^no leader: less than a majority /m);

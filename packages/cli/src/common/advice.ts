@@ -9,6 +9,7 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
     'a request may have at most 1572864 bytes, or the value of --max-request-bytes (quorate-etcd): store larger values in parts',
   ],
   ['mvcc: database space exceeded', `the store has reached its quota: ${QUOTA_REMEDY}`],
+  ['mvcc: required revision has been compacted', 'QUORATE_HISTORY_KEEP says how long revisions stay readable'],
   ['rpc not supported for learner', 'this member is a learner: ask another one'],
 ]);
 

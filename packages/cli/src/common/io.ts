@@ -11,6 +11,8 @@ export interface CliIo {
   readonly status?: (text: string) => void;
   /** Standard input, or undefined if it is not redirected. */
   input?(): AsyncIterable<Uint8Array> | undefined;
+  /** Asks on standard error, and resolves with the typed line. Absent unless standard input is a terminal. */
+  readonly ask?: (question: string) => Promise<string>;
 }
 
 /** Exit codes. `quorate --help` documents them, and scripts rely on them. */

@@ -48,10 +48,14 @@ export async function withStore<Result>(
     return await work(store);
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
-    throw new CliFailure(exitCodeOf(error), withAdvice(error.message), { cause: error });
+    throw storeFailure(error);
   } finally {
     await store?.close();
   }
+}
+
+export function storeFailure(error: StoreError): CliFailure {
+  return new CliFailure(exitCodeOf(error), withAdvice(error.message), { cause: error });
 }
 
 function exitCodeOf({ kind }: StoreError): ExitCode {

@@ -1,6 +1,7 @@
-/** `quorate history`: prints a key's retained changes and the user who made each change. */
+/** `quorate history`: prints a key's retained changes, each with its time and its user. */
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, EXIT, table } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
 import type { Context } from '../connection/client-command.js';
 import { succeed } from '../connection/http.js';
 
@@ -10,6 +11,7 @@ interface Answer {
     readonly change: 'put' | 'delete';
     readonly version?: number;
     readonly user?: string;
+    readonly dateMs?: number;
   }[];
 }
 
@@ -18,11 +20,12 @@ export async function history(context: Context, key: string): Promise<void> {
   const segment = [...bytesOfArgument(key)].map((byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
   const body = await succeed(context, { method: 'GET', path: `/key/${segment}?history=true` });
   const { changes } = JSON.parse(body) as Answer;
-  const rows = changes.map(({ revision, change, version, user }) => [
+  const rows = changes.map(({ revision, change, version, user, dateMs }) => [
     String(revision),
     change,
     String(version ?? '-'),
     user ?? '-',
+    dateMs === undefined ? '-' : momentOf(dateMs),
   ]);
-  context.io.out(context.json ? `${body}\n` : table([['REVISION', 'CHANGE', 'VERSION', 'USER'], ...rows]));
+  context.io.out(context.json ? `${body}\n` : table([['REVISION', 'CHANGE', 'VERSION', 'USER', 'TIME'], ...rows]));
 }

@@ -6,6 +6,8 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { callOnce } from '../connection/client.js';
 import type { Context } from '../connection/client-command.js';
+import { revisionOf } from './past.js';
+import type { PastOptions } from './past-options.js';
 
 const { Range, Txn, DeleteRange } = SERVICES['etcdserverpb.KV'];
 
@@ -30,7 +32,7 @@ export async function put(context: Context, key: string, value: string | Buffer,
   print(context.io, context, { ...named('key', keyBytes), created }, created ? 'created\n' : 'updated\n');
 }
 
-export interface GetOptions {
+export interface GetOptions extends PastOptions {
   readonly consistency: string;
   /** Whether to print only the value's bytes, without a line break. */
   readonly raw: boolean;
@@ -39,7 +41,8 @@ export interface GetOptions {
 export async function get(context: Context, key: string, options: GetOptions): Promise<void> {
   const keyBytes = keyOf(key);
   const serializable = options.consistency === 'serializable';
-  const [found] = (await callOnce(context, Range, { key: keyBytes, serializable })).kvs;
+  const revision = await revisionOf(context, options);
+  const [found] = (await callOnce(context, Range, { key: keyBytes, serializable, revision })).kvs;
   if (found === undefined) throw notFound();
   const value = Buffer.from(found.value);
   if (context.json) {

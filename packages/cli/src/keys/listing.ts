@@ -5,14 +5,28 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import { type ClientOptions, contextOf } from '../connection/client-command.js';
 import type { Entry } from './batches.js';
 import { named } from './keys.js';
+import { revisionOf } from './past.js';
+import type { PastOptions } from './past-options.js';
+
+export type ListOptions = ClientOptions & PastOptions;
+
+/** The keys and the revision to read. Revision 0 is the latest. */
+async function selectionOf(
+  io: CliIo,
+  prefix: string,
+  options: ListOptions,
+): Promise<{ prefix: Buffer; revision: number }> {
+  return { prefix: bytesOfArgument(prefix), revision: (await revisionOf(contextOf(io, options), options)) ?? 0 };
+}
 
 /** Prints the names of all keys with the prefix. */
-export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+export async function list(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
+  const selection = await selectionOf(io, prefix, options);
   await withStore(io, options, async (store) => {
-    const found = store.kv.scan({ prefix: bytesOfArgument(prefix), keysOnly: true });
+    const found = store.kv.scan({ ...selection, keysOnly: true });
     await printLines(io, found, ({ key }) =>
       options.json === true ? JSON.stringify(named('key', key)) : printable(key.toString()),
     );
@@ -20,14 +34,11 @@ export async function list(io: CliIo, prefix: string, options: ClientOptions): P
 }
 
 /** Prints the key and value of every key that starts with the prefix. */
-export async function getAll(
-  io: CliIo,
-  prefix: string,
-  options: ClientOptions & { consistency: string },
-): Promise<void> {
+export async function getAll(io: CliIo, prefix: string, options: ListOptions & { consistency: string }): Promise<void> {
+  const selection = await selectionOf(io, prefix, options);
   const consistency = options.consistency === 'serializable' ? 'serializable' : 'linearizable';
   await withStore(io, options, async (store) => {
-    const found = store.kv.scan({ prefix: bytesOfArgument(prefix), consistency });
+    const found = store.kv.scan({ ...selection, consistency });
     const count = await printLines(io, found, ({ key, value }) =>
       options.json === true ? JSON.stringify(pair(key, value)) : shown(key, value),
     );
@@ -57,26 +68,35 @@ export async function watch(io: CliIo, name: string, options: WatchCommandOption
 }
 
 /** Prints one JSON object for each key that starts with the prefix. All keys are read at the same revision. */
-export async function exportKeys(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+export async function exportKeys(io: CliIo, prefix: string, options: ListOptions): Promise<void> {
+  const selection = await selectionOf(io, prefix, options);
+  const omitted = { count: 0 };
   await withStore(io, options, async (store) => {
-    const found = store.kv.scan({ prefix: bytesOfArgument(prefix) });
+    const found = store.kv.scan(selection);
     const count = await withProgress(io, { label: 'exporting', unit: 'keys' }, async (progress) => {
-      if (progress.isShown)
-        progress.set(0, (await store.kv.range({ prefix: bytesOfArgument(prefix), countOnly: true })).count);
-      return await printLines(io, withExpiry(store, found), ({ key, value, ttlMs, lease }) => {
+      if (progress.isShown) progress.set(0, (await store.kv.range({ ...selection, countOnly: true })).count);
+      return await printLines(io, withExpiry(store, found, omitted), ({ key, value, ttlMs, lease }) => {
         progress.add(1);
         return JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString() });
       });
     });
     io.err(`exported ${count} keys\n`);
+    if (selection.revision > 0 && omitted.count > 0)
+      io.err(
+        `quorate: warning: left out ${omitted.count} keys whose leases have ended; \`quorate get --prefix\` shows them\n`,
+      );
   });
 }
 
 /** Number of keys whose leases are looked up concurrently. */
 const LOOKUPS_MAX = 64;
 
-/** Annotates each leased key with its remaining TTL. Skips keys whose lease has ended since the keys were read. */
-async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): AsyncGenerator<Entry> {
+/** Annotates each leased key with its remaining TTL. Skips and counts the keys whose lease has ended. */
+async function* withExpiry(
+  store: ClientStore,
+  found: AsyncIterable<KeyValue>,
+  omitted: { count: number },
+): AsyncGenerator<Entry> {
   const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly Entry[]> => {
     const ids = [...new Set(keyValues.map(({ lease }) => lease))].filter((id) => id !== 0n);
     const times = new Map(await Promise.all(ids.map(async (id) => [id, await store.leases.timeToLive(id)] as const)));
@@ -85,7 +105,9 @@ async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): 
       if (time === undefined) return { key, value };
       // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
       const seconds = Math.min(time.remainingSeconds + 1, time.grantedSeconds);
-      return seconds > 0 ? { key, value, lease, ttlMs: 1000 * seconds } : [];
+      if (seconds > 0) return { key, value, lease, ttlMs: 1000 * seconds };
+      omitted.count += 1;
+      return [];
     });
   };
   const group: KeyValue[] = [];
@@ -99,9 +121,9 @@ async function* withExpiry(store: ClientStore, found: AsyncIterable<KeyValue>): 
 const WRITE_CHARS = 64 * 1024;
 
 /** Prints one line per key, with backpressure from standard output. Returns the number of keys. */
-async function printLines<Item>(
+export async function printLines<Item>(
   io: CliIo,
-  found: AsyncIterable<Item>,
+  found: AsyncIterable<Item> | Iterable<Item>,
   lineOf: (keyValue: Item) => string,
 ): Promise<number> {
   let text = '';

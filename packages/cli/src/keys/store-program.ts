@@ -1,15 +1,17 @@
-/** Defines the options and help text for the commands in listing.ts, import.ts, holding.ts and transaction.ts. */
+/** Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, holding.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { type ClientOptions, clientCommand, examples, parseDuration } from '../connection/client-command.js';
 import type { ElectOptions, HoldOptions } from './holding.js';
-import type { WatchCommandOptions } from './listing.js';
+import type { ListOptions, WatchCommandOptions } from './listing.js';
+import { addPastOptions, type PastOptions } from './past-options.js';
 import type { TxnOptions } from './transaction.js';
 
 type Exit = (code: number) => void;
 
 export function addStoreCommands(program: Command, io: CliIo, exit: Exit): void {
   addListing(program, io);
+  addCompact(program, io);
   addHolding(program, io, exit);
   addTxn(program, io, exit);
   addCompletion(program, io);
@@ -18,11 +20,12 @@ export function addStoreCommands(program: Command, io: CliIo, exit: Exit): void 
 function addListing(program: Command, io: CliIo): void {
   const list = clientCommand(program, 'ls', 'List keys.')
     .argument('[prefix]', 'beginning of the keys', '')
-    .action(async (prefix: string, options: ClientOptions) => {
+    .action(async (prefix: string, options: ListOptions) => {
       const listing = await import('./listing.js');
       await listing.list(io, prefix, options);
     });
-  examples(list, 'quorate ls', 'quorate ls users/');
+  addPastOptions(list, 'read the state');
+  examples(list, 'quorate ls', 'quorate ls users/', 'quorate ls users/ --at "10m ago"');
   const watch = clientCommand(program, 'watch', 'Print the changes of a key, until Ctrl-C.')
     .argument('<key>')
     .option('--prefix', 'all keys that begin with it')
@@ -34,10 +37,11 @@ function addListing(program: Command, io: CliIo): void {
   examples(watch, 'quorate watch colour', 'quorate watch --prefix users/ --json');
   const exported = clientCommand(program, 'export', 'Print keys and values as lines of JSON, all of one revision.')
     .argument('[prefix]', 'beginning of the keys', '')
-    .action(async (prefix: string, options: ClientOptions) => {
+    .action(async (prefix: string, options: ListOptions) => {
       const listing = await import('./listing.js');
       await listing.exportKeys(io, prefix, options);
     });
+  addPastOptions(exported, 'read the state');
   examples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
   exported.addHelpText(
     'after',
@@ -59,6 +63,23 @@ function addListing(program: Command, io: CliIo): void {
   imported.addHelpText(
     'after',
     "\nThe input is JSON in UTF-8 or UTF-16. Keys of etcd's leases and Consul's sessions are left out.",
+  );
+}
+
+function addCompact(program: Command, io: CliIo): void {
+  const command = clientCommand(
+    program,
+    'compact',
+    'Discard the history, to free its memory. Present values stay.',
+  ).action(async (options: ClientOptions & PastOptions) => {
+    const { compact } = await import('./removal.js');
+    await compact(io, options);
+  });
+  addPastOptions(command, 'keep the history from the state');
+  examples(command, 'quorate compact', 'quorate compact --at "10m ago"');
+  command.addHelpText(
+    'after',
+    '\nAfterwards only a backup can undo earlier changes, and watches that are behind fail.',
   );
 }
 

@@ -10,6 +10,13 @@ import type { ServeModules } from './serve.js';
 
 const STANDARD_STREAMS = [0, 1, 2] as const;
 
+/** The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty line. */
+async function ask(question: string): Promise<string> {
+  process.stderr.write(question);
+  for await (const line of process.stdin) return String(line);
+  return '';
+}
+
 /** Runs the command with this process's arguments, environment and output. The command's result becomes the exit code. */
 export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
@@ -26,6 +33,7 @@ export async function runProgram(
     }),
     err: (text) => void process.stderr.write(text),
     input: () => (isatty(0) ? undefined : process.stdin),
+    ...(isatty(0) && { ask }),
   };
   const isTerminal = isatty(2) && process.env['TERM'] !== 'dumb';
   const io = isTerminal

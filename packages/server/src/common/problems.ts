@@ -16,8 +16,8 @@ export const NO_LEADER: Problem = {
 
 export const MEMBER_DIFFERS_PAGE = 'docs/operating/emergencies/member-differs.md';
 
-export const QUOTA_REMEDY =
-  'delete keys or compact, or raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
+export const MAKE_ROOM = 'run `quorate del --prefix PREFIX` and then `quorate compact`';
+export const QUOTA_REMEDY: string = `${MAKE_ROOM}, or raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)`;
 
 /** Returns one problem for each alarm that any of the members knows. */
 export function alarmProblems(

@@ -2,8 +2,10 @@
  * Checks a running member every few seconds and logs problems that its operator must solve: a full store, a dead follower, no leader, a
  * second process on a copy of a data directory. Each line has the reason and advice. Another line follows when the problem is over.
  */
+
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
+import { MAKE_ROOM } from '../common/problems.js';
 import { type MemberAccess, statusAt } from '../http-api/member-status.js';
 import type { Log } from './log.js';
 
@@ -101,7 +103,7 @@ export class MemberWatch {
       // If the store refuses writes although it is well below its quota, the JavaScript heap is full. The key tree and leases live on
       // that heap, which has its own limit.
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
-      const advice = `delete keys or compact, or ${more}`;
+      const advice = `${MAKE_ROOM}, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
     }
   }

@@ -1,0 +1,25 @@
+/** The options with which a command names a past state. past.ts turns them into a revision. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { atOption, TIME_HELP } from '../common/moment.js';
+
+export interface PastOptions {
+  readonly revision?: number;
+  /** Milliseconds since 1970. */
+  readonly at?: number;
+}
+
+/** Adds `--revision` and `--at`. `purpose` begins the description of both, as in `read the state`. */
+export function addPastOptions(command: Command, purpose: string): Command {
+  return command
+    .addOption(
+      new Option('--revision <number>', `${purpose} of this revision`).argParser(parseRevision).conflicts('at'),
+    )
+    .addOption(atOption(`${purpose} at the start of this second`))
+    .addHelpText('after', TIME_HELP);
+}
+
+function parseRevision(value: string): number {
+  const revision = /^\d+$/.test(value) ? Number(value) : 0;
+  if (revision < 1 || !Number.isSafeInteger(revision)) throw new InvalidArgumentError('A whole number from 1.');
+  return revision;
+}

@@ -1,0 +1,47 @@
+/** Finds the revision that `--revision` or `--at` names. */
+import { CliFailure, EXIT } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
+import type { Context } from '../connection/client-command.js';
+import type { PastOptions } from './past-options.js';
+
+/** The time lies before the cluster's history. */
+export class BeforeHistory extends CliFailure {}
+
+interface Response {
+  readonly revision?: unknown;
+  readonly earliestMs?: unknown;
+}
+
+/** Returns the start of the second, because revisions have their dates to the second. */
+export function wholeSecond(dateMs: number): number {
+  return dateMs - (dateMs % 1000);
+}
+
+/** Returns undefined for the present. For `--at`, prints the moment that was understood and its revision on standard error. */
+export async function revisionOf(context: Context, { revision, at }: PastOptions): Promise<number | undefined> {
+  if (at === undefined) return revision;
+  const moment = momentOf(wholeSecond(at));
+  const { messageOf, request } = await import('../connection/http.js');
+  const response = await request(context, { method: 'GET', path: `/cluster/revision?at=${at}` });
+  const { revision: found, earliestMs } = fieldsOf(response.body);
+  if (response.status === 200 && typeof found === 'number') {
+    context.io.err(`at ${moment}: revision ${found}\n`);
+    return found;
+  }
+  if (typeof earliestMs === 'number') {
+    throw new BeforeHistory(EXIT.failed, `the history does not reach ${moment}: it begins at ${momentOf(earliestMs)}`);
+  }
+  // Earlier releases keep every route that they do not know for root, so they refuse other users.
+  const reason = [200, 403, 404].includes(response.status)
+    ? `--at needs Quorate 0.6.0 or later, and this server tells no times (${response.status === 403 ? messageOf(response) : `HTTP ${response.status}`})`
+    : messageOf(response);
+  throw new CliFailure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);
+}
+
+function fieldsOf(body: string): Response {
+  try {
+    return { ...JSON.parse(body) };
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,30 @@
+/** `quorate del --prefix` and `quorate compact`: the two steps that make room in a store. */
+import { bytesOfArgument } from '../common/argument-bytes.js';
+import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
+import { withStore } from '../connection/client.js';
+import { type ClientOptions, contextOf } from '../connection/client-command.js';
+import { named } from './keys.js';
+import { revisionOf } from './past.js';
+import type { PastOptions } from './past-options.js';
+
+/** Deletes all keys with the prefix, in one revision. */
+export async function deletePrefix(io: CliIo, argument: string, options: ClientOptions): Promise<void> {
+  // A variable that a script forgot to set must not empty the store.
+  if (argument === '') throw new CliFailure(EXIT.usage, 'the prefix is empty, which would delete every key');
+  const prefix = bytesOfArgument(argument);
+  const { deleted, revision } = await withStore(io, options, (store) => store.kv.deleteRange({ prefix }));
+  if (deleted === 0) throw new CliFailure(EXIT.notFound, 'no key has this prefix');
+  const text = `deleted ${deleted} keys, which last existed at revision ${revision - 1}\n`;
+  print(io, options, { ...named('prefix', prefix), deleted, revision }, text);
+}
+
+/** Discards the history before a revision, by default all of it. */
+export async function compact(io: CliIo, options: ClientOptions & PastOptions): Promise<void> {
+  const given = await revisionOf(contextOf(io, options), options);
+  const revision = await withStore(io, options, async ({ kv }) => {
+    const first = given ?? (await kv.range({ key: '\0', countOnly: true })).revision;
+    await kv.compact(first);
+    return first;
+  });
+  print(io, options, { revision }, `compacted the history before revision ${revision}\n`);
+}

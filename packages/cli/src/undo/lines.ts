@@ -1,0 +1,52 @@
+/** Shows a plan: one line for each key, safe for a terminal. */
+import { isUtf8 } from 'node:buffer';
+import { printable } from '@quorate/server/common/printable';
+import { textOfBytes } from '../common/argument-bytes.js';
+import { named } from '../keys/keys.js';
+import { type Difference, type Plan, SHOWN_BYTES } from './plan.js';
+
+/** The characters of a value that a line shows. SHOWN_BYTES has room for more than these. */
+const VALUE_START = /^.{0,32}/su;
+
+/** Bytes that are not UTF-8 appear as `\xff`. */
+export function keyText(key: Buffer): string {
+  return escaped(isUtf8(key) ? key.toString() : textOfBytes(key));
+}
+
+function escaped(text: string): string {
+  return printable(text.replace(/[\udc80-\udcff]/gu, (byte) => `\\x${byte.charCodeAt(0).toString(16).slice(2)}`));
+}
+
+function valueText(value: Buffer): string {
+  const bytes = value.subarray(0, SHOWN_BYTES);
+  const text = isUtf8(bytes) ? bytes.toString() : textOfBytes(bytes);
+  const start = VALUE_START.exec(text)?.[0] ?? '';
+  return `"${escaped(start)}"${start === text ? '' : '...'}`;
+}
+
+export function lineOf({ kind, key, value, present }: Difference): string {
+  switch (kind) {
+    case 'create':
+      return `+ ${keyText(key)}  ${valueText(value)}`;
+    case 'change':
+      return `~ ${keyText(key)}  ${valueText(present)} -> ${valueText(value)}`;
+    case 'delete':
+      return `- ${keyText(key)}  ${valueText(present)}`;
+    case 'leased':
+      return `! ${keyText(key)}  skipped: has or had a lease`;
+    case 'recipe':
+      return `! ${keyText(key)}  skipped: a record of Quorate's recipes`;
+    default:
+      return kind satisfies never;
+  }
+}
+
+export function jsonOf({ kind, key, value }: Difference): string {
+  const hasValue = kind === 'create' || kind === 'change';
+  return JSON.stringify({ kind, ...named('key', key), ...(hasValue && named('value', value)) });
+}
+
+export function summaryOf({ counts }: Plan): string {
+  const skipped = counts.leased + counts.recipe;
+  return `${counts.create} to bring back, ${counts.change} to change, ${counts.delete} to delete, ${skipped} skipped`;
+}

@@ -1,0 +1,153 @@
+/**
+ * The difference between the present and a past state of a prefix.
+ *
+ * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
+ * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
+ */
+
+/** A key in one of the two states. */
+export interface Stored {
+  readonly key: Buffer;
+  readonly value: Buffer;
+  readonly modRevision: number;
+  readonly lease: bigint;
+}
+
+/** The keys of one state, in ascending order. */
+export type Keys = AsyncIterable<Stored>;
+
+const KINDS = ['create', 'change', 'delete', 'leased', 'recipe'] as const;
+/** The write that puts a key back. `leased` and `recipe` are the reasons for which a key is skipped. */
+export type Kind = (typeof KINDS)[number];
+
+export interface Difference {
+  readonly kind: Kind;
+  readonly key: Buffer;
+  /** The value to write. Empty unless the key is created or changed. */
+  readonly value: Buffer;
+  /** The beginning of the present value. */
+  readonly present: Buffer;
+  /** The key's present revision, or 0 if the key does not exist. */
+  readonly modRevision: number;
+}
+
+export interface Scope {
+  readonly prefix: Buffer;
+  readonly isOnlyMissing: boolean;
+}
+
+/** Keys in one transaction. Servers allow 128 operations by default. */
+const BATCH_KEYS_MAX = 100;
+/** Bytes in one batch, unless it has a single key. Its transaction has each key twice, and must stay below 1.5 MiB. */
+const BATCH_BYTES_MAX = 512 * 1024;
+/** Bytes of a present value that are kept for display. */
+export const SHOWN_BYTES = 160;
+/** Fixed bytes of a packed difference: kind u8 | revision f64 | key, value and present value, each after its length u32. */
+const HEAD_BYTES = 21;
+const NOTHING = Buffer.alloc(0);
+/** The records of schedules, rate limits and `once`. Old records would make work happen twice. */
+const RECIPES = Buffer.from('quorate/');
+
+export function isWrite({ kind }: Difference): boolean {
+  return kind !== 'leased' && kind !== 'recipe';
+}
+
+export class Plan {
+  readonly counts: Record<Kind, number> = { create: 0, change: 0, delete: 0, leased: 0, recipe: 0 };
+  readonly #packed: Buffer[] = [];
+  #open: Difference[] = [];
+  #openBytes = 0;
+
+  /** Compares two states. `compared` is called for each key. */
+  static async of(past: Keys, present: Keys, scope: Scope, compared: () => void): Promise<Plan> {
+    const plan = new Plan();
+    const [thens, nows] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
+    let [then, now] = [await next(thens), await next(nows)];
+    while (then !== undefined || now !== undefined) {
+      const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
+      const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
+      if (difference !== undefined) plan.#add(difference);
+      compared();
+      if (order <= 0) then = await next(thens);
+      if (order >= 0) now = await next(nows);
+    }
+    plan.#pack();
+    return plan;
+  }
+
+  /** Number of keys to write. */
+  get writes(): number {
+    return this.counts.create + this.counts.change + this.counts.delete;
+  }
+
+  /** The differences in ascending order of keys, in groups that each fit into a transaction. */
+  *batches(): Generator<readonly Difference[]> {
+    for (const packed of this.#packed) yield unpack(packed);
+  }
+
+  *[Symbol.iterator](): Generator<Difference> {
+    for (const batch of this.batches()) yield* batch;
+  }
+
+  #add(difference: Difference): void {
+    const { kind, key, value, present } = difference;
+    const bytes = HEAD_BYTES + key.length + value.length + present.length;
+    if (this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX) this.#pack();
+    this.counts[kind] += 1;
+    this.#open.push(difference);
+    this.#openBytes += bytes;
+  }
+
+  #pack(): void {
+    if (this.#open.length === 0) return;
+    const packed = Buffer.allocUnsafeSlow(this.#openBytes);
+    let at = 0;
+    for (const { kind, key, value, present, modRevision } of this.#open) {
+      at = packed.writeDoubleLE(modRevision, packed.writeUInt8(KINDS.indexOf(kind), at));
+      for (const part of [key, value, present]) {
+        at = packed.writeUInt32LE(part.length, at);
+        at += part.copy(packed, at);
+      }
+    }
+    this.#packed.push(packed);
+    this.#open = [];
+    this.#openBytes = 0;
+  }
+}
+
+async function next(keys: AsyncIterator<Stored, unknown>): Promise<Stored | undefined> {
+  const step = await keys.next();
+  return step.done === true ? undefined : step.value;
+}
+
+function unpack(packed: Buffer): Difference[] {
+  const differences: Difference[] = [];
+  let at = 0;
+  const part = (): Buffer => {
+    const start = at + 4;
+    at = start + packed.readUInt32LE(at);
+    return packed.subarray(start, at);
+  };
+  while (at < packed.length) {
+    const [kind, modRevision] = [KINDS[packed.readUInt8(at)] as Kind, packed.readDoubleLE(at + 1)];
+    at += 9;
+    differences.push({ kind, modRevision, key: part(), value: part(), present: part() });
+  }
+  return differences;
+}
+
+function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: Scope): Difference | undefined {
+  const isSame = then !== undefined && now?.lease === then.lease && now.value.equals(then.value);
+  if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
+  const { key } = (then ?? now) as Stored;
+  const skipped = { key, value: NOTHING, present: NOTHING, modRevision: now?.modRevision ?? 0 };
+  if (isRecipes(key) && !isRecipes(scope.prefix)) return { ...skipped, kind: 'recipe' };
+  // A lock or a session that came back would have no owner, and one that was deleted would still have one.
+  if ((then?.lease ?? 0n) !== 0n || (now?.lease ?? 0n) !== 0n) return { ...skipped, kind: 'leased' };
+  const kind = now === undefined ? 'create' : then === undefined ? 'delete' : 'change';
+  return { ...skipped, kind, value: then?.value ?? NOTHING, present: now?.value.subarray(0, SHOWN_BYTES) ?? NOTHING };
+}
+
+function isRecipes(key: Buffer): boolean {
+  return key[0] === RECIPES[0] && RECIPES.equals(key.subarray(0, RECIPES.length));
+}

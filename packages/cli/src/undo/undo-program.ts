@@ -1,0 +1,35 @@
+/** Defines the options and help text of `quorate undo`. */
+import type { Command } from 'commander';
+import type { CliIo } from '../common/io.js';
+import { clientCommand, examples } from '../connection/client-command.js';
+import { addPastOptions } from '../keys/past-options.js';
+import type { UndoOptions } from './undo.js';
+
+export function addUndo(program: Command, io: CliIo): void {
+  const command = clientCommand(
+    program,
+    'undo',
+    'Put the keys below a prefix back as they were, while the cluster runs.',
+  )
+    .requiredOption('--prefix <prefix>', "beginning of the keys; '' for all keys")
+    .option('--only-missing', 'only bring back deleted keys; leave every key that exists now as it is')
+    .option('--dry-run', 'list every difference, and change nothing')
+    .option('-y, --yes', 'do not ask')
+    .action(async (options: UndoOptions, self: Command) => {
+      if (options.at === undefined && options.revision === undefined) self.error('error: give --at or --revision');
+      const { undo } = await import('./undo.js');
+      await undo(io, options);
+    });
+  addPastOptions(command, 'go back to the state');
+  examples(
+    command,
+    'quorate undo --prefix config/ --at 14:03',
+    'quorate undo --prefix users/ --at "10m ago" --only-missing --dry-run',
+    'quorate undo --prefix config/ --revision 1207 --yes',
+  );
+  command.addHelpText(
+    'after',
+    `
+Keys with a lease are skipped. A key that somebody changes meanwhile keeps that change; the exit code is then 1.`,
+  );
+}

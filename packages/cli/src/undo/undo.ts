@@ -1,0 +1,191 @@
+/** `quorate undo`: compares a prefix with its past, shows the difference, asks, and writes it as new revisions. */
+import { type ClientStore, op, StoreError } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { bytesOfArgument } from '../common/argument-bytes.js';
+import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
+import { type Progress, withProgress } from '../common/progress.js';
+import { onStopSignals } from '../common/signals.js';
+import { storeFailure, withStore } from '../connection/client.js';
+import { type ClientOptions, type Context, contextOf } from '../connection/client-command.js';
+import { printLines } from '../keys/listing.js';
+import { BeforeHistory, revisionOf } from '../keys/past.js';
+import type { PastOptions } from '../keys/past-options.js';
+import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
+import { type Difference, isWrite, type Keys, type Kind, Plan } from './plan.js';
+import { write } from './writing.js';
+
+export interface UndoOptions extends ClientOptions, PastOptions {
+  readonly prefix: string;
+  readonly onlyMissing?: boolean;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+/** Number of keys of each kind that are shown before the question. */
+const SHOWN_MAX = 20;
+
+interface Run {
+  readonly context: Context;
+  readonly options: UndoOptions;
+  readonly store: ClientStore;
+  readonly prefix: Buffer;
+}
+
+interface Comparison {
+  readonly plan: Plan;
+  readonly source: 'history' | 'backup';
+  /** The revision to go back to. */
+  readonly revision: number;
+  /** The revision with which the past was compared. */
+  readonly presentRevision: number;
+}
+
+export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
+  const context = contextOf(io, options);
+  const prefix = bytesOfArgument(options.prefix);
+  await withStore(io, options, async (store) => {
+    const run = { context, options, store, prefix };
+    await checkPermissions(run);
+    const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
+      compare(run, progress),
+    );
+    const { plan, ...revisions } = comparison;
+    await show(run, comparison);
+    if (options.dryRun === true || plan.writes === 0) {
+      const text = plan.writes === 0 ? 'nothing to undo\n' : 'nothing was changed (--dry-run)\n';
+      print(io, options, { ...revisions, ...plan.counts, written: 0, conflicts: 0 }, text);
+      return;
+    }
+    await warnOfQueues(run, plan);
+    if (options.yes !== true) await confirm(io, plan);
+    await carryOut(run, comparison);
+  });
+}
+
+/** A user who may read or write only a part of the prefix is refused at once, instead of half-way. */
+async function checkPermissions({ store, prefix, options }: Run): Promise<void> {
+  const needed = [op.range({ prefix, countOnly: true }), ...(options.dryRun === true ? [] : [op.delete({ prefix })])];
+  try {
+    // A server checks the permissions of both branches, and a transaction without conditions never runs the second.
+    await store
+      .txn()
+      .otherwise(...needed)
+      .commit();
+  } catch (cause) {
+    if (!(cause instanceof StoreError) || cause.code !== 'permission-denied') throw cause;
+    const verbs = options.dryRun === true ? 'read' : 'read and write';
+    const message = `permission denied: you must be allowed to ${verbs} every key below "${keyText(prefix)}"; nothing was changed`;
+    throw new CliFailure(EXIT.failed, message, { cause });
+  }
+}
+
+async function compare({ context, options, store, prefix }: Run, progress: Progress): Promise<Comparison> {
+  const against = async (source: Comparison['source'], revision: number, past: Keys): Promise<Comparison> => {
+    progress.begin({ label: 'comparing', unit: 'keys' });
+    const { revision: presentRevision } = await store.kv.range({ prefix, limit: 1, keysOnly: true });
+    const present = store.kv.scan({ prefix, revision: presentRevision });
+    const scope = { prefix, isOnlyMissing: options.onlyMissing === true };
+    return { plan: await Plan.of(past, present, scope, () => progress.add(1)), source, revision, presentRevision };
+  };
+  let revision: number | undefined;
+  let shortfall: string;
+  try {
+    revision = (await revisionOf(context, options)) as number;
+    return await against('history', revision, store.kv.scan({ prefix, revision }));
+  } catch (error) {
+    if (error instanceof BeforeHistory) shortfall = error.message;
+    else if (error instanceof StoreError && error.code === 'compacted')
+      shortfall = `revision ${revision} has been compacted`;
+    else throw error;
+  }
+  throw new CliFailure(EXIT.failed, shortfall);
+}
+
+async function show(
+  { context: { io }, options }: Run,
+  { plan, source, revision, presentRevision }: Comparison,
+): Promise<void> {
+  if (options.json === true) {
+    await printLines(io, plan, jsonOf);
+    return;
+  }
+  const shown = await printLines(io, options.dryRun === true ? plan : firstOfEachKind(plan), lineOf);
+  const hidden = plan.writes + plan.counts.leased + plan.counts.recipe - shown;
+  if (hidden > 0) io.out(`and ${hidden} more, which --dry-run lists\n`);
+  io.out(`from revision ${presentRevision} back to ${revision}, read from the ${source}: ${summaryOf(plan)}\n`);
+}
+
+/** A deletion must not hide behind a thousand keys that come back. */
+function* firstOfEachKind(plan: Plan): Generator<Difference> {
+  const seen: Partial<Record<Kind, number>> = {};
+  for (const difference of plan) {
+    const count = (seen[difference.kind] ?? 0) + 1;
+    seen[difference.kind] = count;
+    if (count <= SHOWN_MAX) yield difference;
+  }
+}
+
+async function warnOfQueues({ context, store, prefix }: Run, plan: Plan): Promise<void> {
+  // The list of queues only informs, so a user who may not read it gets no warning.
+  const names = await store.queues({ prefix: prefix.toString() }).catch(() => []);
+  if (names.length === 0) return;
+  const untouched = new Set(names);
+  for (const difference of plan) {
+    const key = difference.key.toString();
+    const end = key.lastIndexOf('/jobs/');
+    if (end < 0 || !isWrite(difference) || !untouched.delete(key.slice(0, end))) continue;
+    context.io.err(
+      `quorate: warning: ${printable(key.slice(0, end))} is a queue: jobs that come back run again, and deleted jobs never run\n`,
+    );
+  }
+}
+
+async function confirm(io: CliIo, plan: Plan): Promise<void> {
+  if (io.ask === undefined) throw new CliFailure(EXIT.usage, 'nothing was changed: without a terminal, add --yes');
+  const reply = await io.ask(`Write ${plan.writes} keys? [y/N] `);
+  if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
+}
+
+async function carryOut({ context: { io }, options, store }: Run, { plan, ...revisions }: Comparison): Promise<void> {
+  let [written, conflicts, isStopped] = [0, 0, false];
+  const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], () => {
+    isStopped = true;
+  });
+  // A time such as `10m ago` would name another state at the next run.
+  const rest = (): string =>
+    `${written} of ${plan.writes} keys were put back; for the rest, run this command again with --revision ${revisions.revision}`;
+  try {
+    await withProgress(io, { label: 'writing', unit: 'keys', total: plan.writes }, (progress) =>
+      write(store, plan, {
+        isStopped: () => isStopped,
+        wrote: (count, changed) => {
+          written += count;
+          conflicts += changed.length;
+          progress.add(count + changed.length);
+          for (const { key } of changed) io.err(`! ${keyText(key)}  skipped: changed meanwhile\n`);
+        },
+      }),
+    );
+  } catch (cause) {
+    if (!(cause instanceof StoreError)) throw cause;
+    const { exitCode, message } = storeFailure(cause);
+    // The usual advice for a full store is a compaction, which would discard the state that the rest needs.
+    const reason =
+      cause.code === 'no-space'
+        ? 'the store has reached its quota: raise QUORATE_QUOTA_BYTES, and do not compact'
+        : message;
+    // The exit code for an unreachable cluster promises that nothing was changed.
+    throw new CliFailure(
+      written > 0 && exitCode === EXIT.unavailable ? EXIT.failed : exitCode,
+      `${reason}. ${rest()}`,
+      { cause },
+    );
+  } finally {
+    removeHandlers();
+  }
+  if (written + conflicts < plan.writes) throw new CliFailure(EXIT.failed, `interrupted. ${rest()}`);
+  const text = `put back ${written} keys; the state before this undo is revision ${revisions.presentRevision}\n`;
+  print(io, options, { ...revisions, ...plan.counts, written, conflicts }, text);
+  if (conflicts > 0)
+    throw new CliFailure(EXIT.failed, `${conflicts} keys were changed meanwhile, and keep that change`);
+}

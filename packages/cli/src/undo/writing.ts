@@ -1,0 +1,65 @@
+/** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
+import { type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
+import { type Difference, isWrite, type Plan } from './plan.js';
+
+const AT_ONCE_MAX = 8;
+const ATTEMPTS_MAX = 5;
+
+export interface WritingListener {
+  /** Whether to begin no further transaction. */
+  isStopped(): boolean;
+  /** Called for each transaction, with the number of keys that are as they were, and the keys that somebody has changed meanwhile. */
+  wrote(count: number, conflicts: readonly Difference[]): void;
+}
+
+/** Settles when no transaction is in progress any more. */
+export async function write(store: ClientStore, plan: Plan, listener: WritingListener): Promise<void> {
+  const batches = plan.batches();
+  const errors: unknown[] = [];
+  const work = async (): Promise<void> => {
+    while (errors.length === 0 && !listener.isStopped()) {
+      const step = batches.next();
+      if (step.done === true) return;
+      const changes = step.value.filter(isWrite);
+      const refused = await unmet(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
+      // An attempt whose response was lost may have written the key.
+      const conflicts = await unmet(store, refused, (one) => op.txn([isDone(one)], []));
+      listener.wrote(changes.length - conflicts.length, conflicts);
+    }
+  };
+  await Promise.all(Array.from({ length: AT_ONCE_MAX }, () => work().catch((error: unknown) => errors.push(error))));
+  if (errors.length > 0) throw errors[0];
+}
+
+/** Runs a conditional transaction for each difference, all in one revision. Returns the differences whose condition was false. */
+async function unmet(
+  store: ClientStore,
+  differences: readonly Difference[],
+  transactionOf: (difference: Difference) => Operation,
+): Promise<readonly Difference[]> {
+  if (differences.length === 0) return [];
+  const transaction = store.txn().do(...differences.map(transactionOf));
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      const { results } = await transaction.commit();
+      return differences.filter((_, at) => {
+        const result = results[at];
+        return result?.kind !== 'txn' || !result.succeeded;
+      });
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.kind !== 'outcome-unknown' || attempt === ATTEMPTS_MAX) throw error;
+    }
+  }
+}
+
+function isUnchanged({ key, modRevision }: Difference): Condition {
+  return when.modRevision(key, '=', modRevision);
+}
+
+function operationOf({ kind, key, value }: Difference): Operation {
+  return kind === 'delete' ? op.delete(key) : op.put(key, value);
+}
+
+function isDone({ kind, key, value }: Difference): Condition {
+  return kind === 'delete' ? when.absent(key) : when.value(key, '=', value);
+}

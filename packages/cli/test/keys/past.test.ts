@@ -1,0 +1,72 @@
+/** Tests the commands that read and discard the past: `--at`, `--revision`, `history`, `del --prefix` and `compact`. */
+import assert from 'node:assert/strict';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { test } from 'node:test';
+import { momentAt } from '@quorate/server/common/moments';
+import { RevisionDates } from '@quorate/store/write/revision-dates';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { runEtcd } from '@quorate/testkit/servers/server';
+
+test('the time of a deletion reads the keys from before it, until a compaction', async (t) => {
+  const { address } = await runEtcd(t);
+  const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address]);
+  for (const key of ['a/1', 'a/2', 'b']) await run('put', key, 'old');
+  const second = Math.floor(Date.now() / 1000);
+  await waitUntil(() => Date.now() >= 1000 * (second + 1));
+  assert.equal((await run('del', '--prefix', 'a/')).out, 'deleted 2 keys, which last existed at revision 4\n');
+  assert.deepEqual([(await run('del', '--prefix', 'a/')).code, (await run('del', '--prefix', '')).code], [3, 2]);
+  assert.equal((await run('ls')).out, 'b\n');
+  const [, time = ''] = /^5 +delete +- +- +(\S+)$/m.exec((await run('history', 'a/1')).out) ?? [];
+  assert.deepEqual(await run('get', 'a/1', '--at', time), { code: 0, out: 'old\n', err: `at ${time}: revision 4\n` });
+  assert.equal((await run('ls', '--at', time)).out, 'a/1\na/2\nb\n');
+  assert.equal((await run('get', '--prefix', 'a/', '--revision', '2')).out, 'a/1 old\n');
+  assert.equal((await run('export', 'a/2', '--at', time)).out, '{"key":"a/2","value":"old"}\n');
+  assert.match((await run('undo', '--prefix', 'a/', '--at', time, '--yes')).out, /put back 2 keys/);
+  assert.equal((await run('compact', '--revision', '3')).out, 'compacted the history before revision 3\n');
+  assert.equal((await run('ls', '--revision', '3')).out, 'a/1\na/2\n');
+  assert.equal((await run('compact')).out, 'compacted the history before revision 6\n');
+  assert.equal((await run('compact')).code, 0);
+  for (const [argv, code, cause] of [
+    [['ls', '--at', time], 1, /the history does not reach .*: it begins at /],
+    [['get', 'b', '--revision', '4'], 1, /has been compacted: QUORATE_HISTORY_KEEP/],
+    [['export', '--revision', '99'], 1, /future revision/],
+    [['compact', '--revision', '99'], 1, /future revision/],
+    [['undo', '--prefix', 'a/', '--revision', '4'], 1, /revision 4 has been compacted/],
+    [['undo', '--prefix', 'a/'], 2, /give --at or --revision/],
+    [['ls', '--revision', '0'], 2, /whole number from 1/],
+    [['ls', '--revision', '2', '--at', time], 2, /cannot be used with/],
+  ] as const) {
+    const ran = await run(...argv);
+    assert.equal(ran.code, code, argv.join(' '));
+    assert.match(ran.err, cause);
+  }
+  assert.equal((await fetch(`http://${address}/cluster/revision?at=noon`)).status, 400);
+});
+
+test('--at fails clearly at a server without times', async (t) => {
+  const server = createServer((_, response) => response.writeHead(404).end('404 page not found'));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => server.close());
+  const { code, err } = await quorate([
+    'get',
+    'a',
+    '--at',
+    '1m ago',
+    '-e',
+    `127.0.0.1:${(server.address() as AddressInfo).port}`,
+  ]);
+  assert.equal(code, 1);
+  assert.match(err, /--at needs Quorate 0\.6\.0 or later.*; use --revision/);
+});
+
+test('a time has no revision without dates, or if the changes after it are dated in the future', () => {
+  const dates = new RevisionDates();
+  const errorAt = (dateMs: number): unknown => Reflect.get(momentAt({ dates, revision: 9 }, dateMs), 'error');
+  assert.equal(errorAt(5_000), 'no-dates');
+  dates.note(1, { revision: 1, compactRevision: 0 });
+  dates.note(10, { revision: 3, compactRevision: 0 });
+  dates.note(Math.floor(Date.now() / 1000) + 86_400, { revision: 5, compactRevision: 0 });
+  assert.deepEqual([500, 5_000, 20_000].map(errorAt), ['compacted', undefined, 'wrong-clock']);
+});

@@ -1,0 +1,211 @@
+/** Tests `quorate undo` with the cluster's own history. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type ClientStore, connect, op, StoreError } from '@quorate/client';
+import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { runEtcd } from '@quorate/testkit/servers/server';
+import type { CliIo } from '../../src/common/io.js';
+import { Plan } from '../../src/undo/plan.js';
+import { write } from '../../src/undo/writing.js';
+
+async function started(t: TestContext) {
+  const running = await runEtcd(t);
+  const store = await connect({ endpoints: [running.address] });
+  t.after(() => store.close());
+  const undo = (revision: number, flags: readonly string[], io: Partial<CliIo> = {}, prefix = 'a/'): Promise<Ran> =>
+    quorate(['undo', '--prefix', prefix, '--revision', String(revision), ...flags, '-e', running.address], {}, io);
+  return { ...running, store, undo };
+}
+
+/** Puts the keys, and returns the revision. */
+async function fill(store: ClientStore, values: Readonly<Record<string, string>>): Promise<number> {
+  const puts = Object.entries(values).map(([key, value]) => op.put(key, value));
+  let revision = 0;
+  while (puts.length > 0)
+    ({ revision } = await store
+      .txn()
+      .do(...puts.splice(0, 100))
+      .commit());
+  return revision;
+}
+
+function many(count: number): Record<string, string> {
+  return Object.fromEntries(Array.from({ length: count }, (_, n) => [`a/${String(n).padStart(4, '0')}`, `v${n}`]));
+}
+
+async function contents(store: ClientStore): Promise<Record<string, string>> {
+  const { keyValues } = await store.kv.range({ prefix: '' });
+  return Object.fromEntries(keyValues.map(({ key, value }) => [key.toString('latin1'), value.toString('latin1')]));
+}
+
+test('an undo shows the difference, asks, writes it in one revision, and can be undone', async (t) => {
+  const { store, undo } = await started(t);
+  const revision = await fill(store, { 'a/changed': 'old', 'a/deleted': 'gone', 'a/same': '', b: 'old' });
+  await store.kv.delete('a/deleted');
+  const latest = await fill(store, { 'a/changed': 'new', 'a/new': 'x'.repeat(999), 'a/same': '', b: 'new' });
+  const before = await contents(store);
+  const shown = `~ a/changed  "new" -> "old"
++ a/deleted  "gone"
+- a/new  "${'x'.repeat(32)}"...
+from revision ${latest} back to ${revision}, read from the history: 1 to bring back, 1 to change, 1 to delete, 0 skipped
+`;
+  assert.deepEqual(await undo(revision, ['--dry-run', '--yes']), {
+    code: 0,
+    out: `${shown}nothing was changed (--dry-run)\n`,
+    err: '',
+  });
+  assert.deepEqual(await undo(revision, []), {
+    code: 2,
+    out: shown,
+    err: 'quorate: nothing was changed: without a terminal, add --yes\n',
+  });
+  assert.equal((await undo(revision, [], { ask: async () => '\n' })).code, 1);
+  assert.equal((await store.kv.range({ key: 'b' })).revision, latest);
+  const { out } = await undo(revision, [], { ask: async () => 'y\n' });
+  assert.equal(out, `${shown}put back 3 keys; the state before this undo is revision ${latest}\n`);
+  assert.deepEqual(await contents(store), { 'a/changed': 'old', 'a/deleted': 'gone', 'a/same': '', b: 'new' });
+  assert.equal((await store.kv.range({ key: 'b' })).revision, latest + 1);
+  assert.match((await undo(revision, [])).out, /nothing to undo/);
+  await undo(latest, ['--yes']);
+  assert.deepEqual(await contents(store), before);
+  await undo(revision, ['--yes', '--only-missing']);
+  assert.deepEqual(await contents(store), { ...before, 'a/deleted': 'gone' });
+});
+
+test('a write during the question is kept, and a compaction then takes nothing from the undo', async (t) => {
+  const { store, undo } = await started(t);
+  const revision = await fill(store, many(250));
+  await store.kv.deleteRange({ prefix: 'a/' });
+  await fill(store, { 'a/new': 'seen' });
+  const concurrent = { 'a/0007': 'theirs', 'a/0008': 'v8', 'a/new': 'unseen' };
+  const ask = async (): Promise<string> => {
+    await store.kv.compact(await fill(store, concurrent));
+    return 'yes';
+  };
+  const { code, out, err } = await undo(revision, [], { ask });
+  assert.match(out, /^\+ a\/0019 .*\n- a\/new .*\nand 230 more, .*\n.*\nput back 249 keys/m);
+  assert.deepEqual(err.split('\n').toSorted().slice(1), [
+    '! a/0007  skipped: changed meanwhile',
+    '! a/new  skipped: changed meanwhile',
+    'quorate: 2 keys were changed meanwhile, and keep that change',
+  ]);
+  assert.deepEqual([code, await contents(store)], [1, { ...many(250), ...concurrent }]);
+});
+
+test("keys with leases and the recipes' records are skipped and named, and a queue gets a warning", async (t) => {
+  const { store, undo } = await started(t);
+  await store.queue('mail').add('hello', { id: 'one' });
+  await store.kv.put('was-leased', '', { ttlMs: 600_000 });
+  const revision = await fill(store, { 'is-leased': 'old', 'quorate/schedules/daily/last': 'monday' });
+  await store.kv.deleteRange({ prefix: 'mail/' });
+  await store.kv.delete('was-leased');
+  await store.kv.put('is-leased', 'new', { ttlMs: 600_000 });
+  await fill(store, { 'quorate/schedules/daily/last': 'tuesday' });
+  const { out, err } = await undo(revision, ['--yes'], {}, '');
+  assert.deepEqual(out.match(/^. \S+/gm), [
+    '! is-leased',
+    '+ mail/jobs/one',
+    '! quorate/schedules/daily/last',
+    '! was-leased',
+  ]);
+  assert.match(err, /mail is a queue: jobs that come back run again/);
+  const after = await contents(store);
+  assert.deepEqual(
+    [after['is-leased'], after['was-leased'], after['quorate/schedules/daily/last']],
+    ['new', undefined, 'tuesday'],
+  );
+  await undo(revision, ['--yes'], {}, 'quorate/schedules/');
+  assert.equal((await contents(store))['quorate/schedules/daily/last'], 'monday');
+});
+
+test('binary keys and large values come back whole, and reach the terminal escaped', async (t) => {
+  const { store, undo } = await started(t);
+  await store.kv.put(Buffer.from('a/\xff\x1b[2J', 'latin1'), Buffer.from('\xfe\n', 'latin1'));
+  await fill(store, { 'a/x': 'x'.repeat(500_000) });
+  const revision = await fill(store, { 'a/y': 'y'.repeat(1_400_000) });
+  const before = await contents(store);
+  await store.kv.deleteRange({ prefix: 'a/' });
+  const [first, summary] = (await undo(revision, ['--dry-run', '--json'], {}, 'a/\udcff')).out.split('\n');
+  assert.equal(first, '{"kind":"create","keyBase64":"YS//G1sySg==","valueBase64":"/go="}');
+  assert.match(summary ?? '', /"source":"history".*"create":1,.*"written":0/);
+  assert.match((await undo(revision, ['--yes'])).out, /^\+ a\/\\xff\\x1b\[2J {2}"\\xfe\\n"$/m);
+  assert.deepEqual(await contents(store), before);
+});
+
+test('a full store stops an undo with advice that keeps the history, and the next run does the rest', async (t) => {
+  const { store, member, undo } = await started(t);
+  const alarm = (action: 'activate' | 'deactivate'): void =>
+    member.door.execute(
+      { operation: { kind: 'alarm', action, alarm: 'no-space', member: 1 }, limits: undefined },
+      () => {},
+    );
+  const revision = await fill(store, many(3));
+  await store.kv.deleteRange({ prefix: 'a/' });
+  alarm('activate');
+  const { code, err } = await undo(revision, ['--yes']);
+  assert.equal(code, 1);
+  assert.match(err, new RegExp(`do not compact. 0 of 3 keys were put back; .* --revision ${revision}\n`));
+  alarm('deactivate');
+  await undo(revision, ['--yes']);
+  assert.deepEqual(await contents(store), many(3));
+});
+
+test('an interrupted undo finishes its transactions, and a lost response is no conflict', async (t) => {
+  const { store, undo } = await started(t);
+  const revision = await fill(store, many(1000));
+  await store.kv.deleteRange({ prefix: 'a/' });
+  const prefix = Buffer.from('a/');
+  const plan = await Plan.of(
+    store.kv.scan({ prefix, revision }),
+    store.kv.scan({ prefix }),
+    { prefix, isOnlyMissing: false },
+    () => {},
+  );
+  let isLost = true;
+  const losing = {
+    txn: () => {
+      const transaction = store.txn();
+      const commit = transaction.commit.bind(transaction);
+      transaction.commit = async () => {
+        const result = await commit();
+        if (!isLost) return result;
+        isLost = false;
+        throw new StoreError('outcome-unknown', 'unknown', 'the response was lost');
+      };
+      return transaction;
+    },
+  };
+  let written = 0;
+  const wrote = (count: number): void => void (written += count);
+  await write(losing as ClientStore, plan, { isStopped: () => written > 0, wrote });
+  assert.deepEqual([written, await contents(store)], [800, many(800)]);
+  assert.match((await undo(revision, ['--yes'])).out, /put back 200 keys/);
+});
+
+test('a user must be allowed to write the whole prefix, and may ask for times', async (t) => {
+  const { store, member, address } = await started(t);
+  const revision = await fill(store, { 'a/mine/1': 'x', 'a/other': 'x' });
+  await store.kv.deleteRange({ prefix: 'a/' });
+  for (const change of [
+    ...['root', 'anna'].map((user) => ({ change: 'add-user', user, passwordHash: CHEAP_HASH }) as const),
+    { change: 'add-role', role: 'app' },
+    { change: 'grant-permission', role: 'app', type: 'read', key: 'a/', rangeEnd: 'a0' },
+    { change: 'grant-permission', role: 'app', type: 'write', key: 'a/mine/', rangeEnd: 'a/mine0' },
+    { change: 'grant-role', user: 'anna', role: 'app' },
+    { change: 'grant-role', user: 'root', role: 'root' },
+    { change: 'enable', tokenKey: Buffer.alloc(32, 1) },
+  ] as const) {
+    member.door.execute({ operation: { kind: 'auth', ...change }, limits: undefined }, () => {});
+  }
+  const anna = (...argv: readonly string[]): Promise<Ran> =>
+    quorate([...argv, '-e', address], { QUORATE_USER: 'anna', QUORATE_PASSWORD: PASSWORD });
+  const undo = (prefix: string, flag: string): Promise<Ran> =>
+    anna('undo', '--prefix', prefix, '--revision', `${revision}`, flag);
+  assert.match((await undo('', '--dry-run')).err, /allowed to read every key below ""/);
+  assert.match((await undo('a/', '--yes')).err, /allowed to read and write every key below "a\/"; nothing was changed/);
+  assert.match((await undo('a/', '--dry-run')).out, /2 to bring back/);
+  assert.match((await undo('a/mine/', '--yes')).out, /put back 1 keys/);
+  assert.match((await anna('ls', 'a/', '--at', '1d ago')).err, /the history does not reach/);
+  assert.equal((await fetch(`http://${address}/cluster/revision?at=1`)).status, 401);
+});
