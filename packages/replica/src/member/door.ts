@@ -133,7 +133,7 @@ export class ReplicaDoor implements ServedDoor {
       return;
     }
     this.#replica.reads.serializableTotal += 1;
-    done(this.#replica.hasHalted ? stopping : success(undefined));
+    done(this.#replica.hasHalted ? stopping : (this.#replica.checks.refusal ?? success(undefined)));
   }
 
   get behind(): Behind | undefined {

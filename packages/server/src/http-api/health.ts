@@ -30,7 +30,14 @@ function readCheck(options: ReadOptions): Check {
   };
 }
 
-const serializableRead = readCheck({ consistency: 'serializable' });
+const localRead = readCheck({ consistency: 'serializable' });
+/** A member that differs from the majority refuses reads. It still counts as alive, because the quorum may need its vote. */
+const serializableRead: Check = async (member) => {
+  const reason = await localRead(member);
+  if (reason === undefined) return undefined;
+  const { id, check } = member.cluster.status();
+  return check?.differing.includes(id) === true ? undefined : reason;
+};
 const linearizableRead = readCheck({ consistency: 'linearizable' });
 
 /**

@@ -43,6 +43,8 @@ export interface EtcdOptions extends Partial<EtcdSettings> {
    * Wraps the member's low-level interface. Tests use this to simulate behaviour that a standalone member (one without Raft) never shows.
    */
   readonly door?: (door: MemberDoor) => MemberDoor;
+  /** Serves the routes under /cluster from another member. */
+  readonly cluster?: Member['cluster'];
   readonly callsMax?: number;
   readonly receiveTimeoutMs?: number;
   readonly waitingBytesMax?: number;
@@ -58,6 +60,7 @@ export interface EtcdOptions extends Partial<EtcdSettings> {
 export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promise<RunningEtcd> {
   const {
     door = (same) => same,
+    cluster,
     callsMax = 100,
     receiveTimeoutMs = 10_000,
     waitingBytesMax,
@@ -72,7 +75,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   const alone = openStandalone();
   const member: RunningEtcd['member'] = {
     door: door(directDoor(alone.door)) as ServedDoor,
-    cluster: alone.cluster,
+    cluster: cluster ?? alone.cluster,
     kv: alone.kv,
     stopped: alone.stopped,
     metrics: () => alone.metrics(),

@@ -34,7 +34,7 @@ export interface CheckStatus {
   /** `dateMs` of the latest check whose result was `equal`. Absent if there has been none. */
   readonly equalDateMs?: number | undefined;
   readonly members: readonly CheckedMember[];
-  /** Ids of the present members that a majority has found to differ. These members refuse writes and linearizable reads. */
+  /** Ids of the present members that a majority has found to differ. These members refuse reads and writes. */
   readonly differing: readonly number[];
   /** Id of the one differing member that has been stopped for repair. Absent once the member has been replaced. */
   readonly stopped?: number | undefined;

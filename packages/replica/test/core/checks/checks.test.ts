@@ -159,6 +159,29 @@ test('of two differing members in five, the second refuses its clients and halts
   assert.equal(cluster.halts[1], `${second.id} corrupt`);
 });
 
+test('a differing leader sends no snapshot, even if it is the only member that could', () => {
+  const cluster = clusterOf(3, { limits: { logMemoryStepBytes: 64 } });
+  const bad = cluster.theLeader;
+  const [lagging, other] = pair(cluster);
+  // The alarm keeps the differing member running.
+  bad.ask({ kind: 'alarm', action: 'activate', alarm: 'corrupt', member: other.id });
+  flip(bad);
+  assert.deepEqual(check(cluster).differing, [bad.id]);
+  cluster.until(() => cluster.leader !== undefined && cluster.leader !== bad);
+  const sound = cluster.theLeader;
+  const behind = sound === lagging ? other : lagging;
+  behind.kill();
+  for (let n = 0; n < 400; n++) sound.put('refused', 'x'.repeat(100));
+  cluster.run(1_000);
+  sound.kill();
+  behind.start();
+  cluster.until(() => bad.replica?.raft.role === 'leader');
+  cluster.run(5_000);
+  assert.equal(behind.replica?.snapshots.exchangedWith(bad.id).received, 0);
+  sound.start();
+  cluster.until(() => behind.replica?.snapshots.exchangedWith(sound.id).received === 1);
+});
+
 test('two members that differ in two ways raise the alarm, nobody halts, and an equal check clears it', () => {
   const cluster = clusterOf(3);
   const [one, other] = pair(cluster);

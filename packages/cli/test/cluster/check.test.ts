@@ -1,0 +1,92 @@
+/** `quorate check`, and what `quorate status`, the probes and the metrics say about a member that differs. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { directDoor, type Member, type OpenOptions, open } from '@quorate/replica';
+import { Health } from '@quorate/server/http-api/health';
+import { Metrics } from '@quorate/server/metrics/metrics';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { runEtcd } from '@quorate/testkit/servers/server';
+
+async function openThree(t: TestContext): Promise<readonly [Member, Member, Member]> {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-check-'));
+  const members: Member[] = [];
+  t.after(async () => {
+    await Promise.all(members.map((member) => member.close({ timeoutMs: 100 })));
+    rmSync(folder, { recursive: true, force: true });
+  });
+  for (const name of ['a', 'b', 'c']) {
+    const [first] = members;
+    const joining: Partial<OpenOptions> = first === undefined ? {} : { join: (request) => first.cluster.join(request) };
+    const common = { peer: { listen: '127.0.0.1:0' }, electionMs: STEADY_ELECTION_MS, checkIntervalMs: 0 };
+    const member = await open({ dir: path.join(folder, name), name, ...common, ...joining });
+    members.push(member);
+    await member.ready();
+    await waitUntil(() => member.cluster.status().role !== 'learner', `${name} votes`);
+  }
+  return members as [Member, Member, Member];
+}
+
+/** Flips a bit in the member's memory: the store returns a view of its own bytes. */
+async function flip(member: Member, bit: number): Promise<void> {
+  await member.kv.get('key');
+  const { value } = directDoor(member.door).store().get('key') ?? assert.fail('the key exists');
+  value[0] = (value[0] ?? 0) ^ bit;
+}
+
+test('a lone member is not checked', async (t) => {
+  const { address } = await runEtcd(t);
+  const { code, err } = await quorate(['check', '-e', address]);
+  assert.deepEqual(
+    [code, err],
+    [4, 'quorate: not checked: this cluster has one member, so there is nothing to compare\n'],
+  );
+});
+
+test('from equal members to an alarm, and to one member that differs', async (t) => {
+  const [a, b, c] = await openThree(t);
+  const { address } = await runEtcd(t, { cluster: a.cluster });
+  await a.kv.put('key', 'value');
+  const equal = await quorate(['check', '-e', address]);
+  assert.match(
+    equal.out,
+    /^ID +NAME +HASH +RESULT\n(\w+ +[abc] +[\da-f]{8} +equal\n){3}all 3 members are equal at revision 2\n$/,
+  );
+  assert.equal(equal.code, 0);
+  const equalDateMs = a.cluster.status().check?.dateMs ?? 0;
+
+  await flip(b, 1);
+  await flip(c, 2);
+  const undecided = await quorate(['check', '-e', address]);
+  assert.match(undecided.err, /no majority agrees: the alarm CORRUPT is raised/);
+  assert.equal(undecided.code, 1);
+  await assert.rejects(a.kv.put('key', 'more'), { code: 'corrupt' });
+
+  // The alarm keeps the remaining differing member running.
+  await flip(b, 1);
+  const named = await quorate(['check', '-e', address]);
+  assert.match(named.err, /^quorate: c has other data than the majority: it refuses requests/);
+  const { out } = await quorate(['status', '-e', address]);
+  assert.match(
+    out,
+    /\nlast check: different, at revision 2, .+; last equal: \d.+\nalarm CORRUPT: the members differ.+\nc has other data/,
+  );
+
+  await waitUntil(() => c.cluster.status().check?.differing.length === 1, 'c knows the result');
+  await assert.rejects(c.kv.get('key', { consistency: 'serializable' }), /differs from the majority/);
+  // A restart would not help, and would take a vote away.
+  assert.equal((await new Health().livez({ member: c, stopping: false }, undefined, ''))?.status, 200);
+  const samples = (await new Metrics(() => a, { process: false }).render()).match(
+    /^quorate_check(s_total|_last_equal|_diff).*/gm,
+  );
+  assert.deepEqual(samples, [
+    'quorate_checks_total{result="equal"} 1',
+    'quorate_checks_total{result="different"} 2',
+    'quorate_checks_total{result="not-checked"} 0',
+    `quorate_check_last_equal_timestamp_seconds ${equalDateMs / 1000}`,
+    'quorate_check_differing_members 1',
+  ]);
+});
