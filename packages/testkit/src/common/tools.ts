@@ -22,6 +22,7 @@ const INSTALLERS: Readonly<Record<string, string>> = {
   helm: 'micromamba',
   nghttp: 'apt-get',
   shellcheck: 'micromamba',
+  weed: 'micromamba',
 };
 
 process.env['PATH'] = [path.join(TOOLS, 'bin'), process.env['PATH'] ?? ''].join(path.delimiter);
