@@ -1,5 +1,6 @@
 /** `quorate status`: shows the status that each member reports, and which members do not answer. */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
+import { backupProblems, backupSummary } from '@quorate/server/common/backup-problems';
 import { checkProblems } from '@quorate/server/common/check-problems';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
@@ -71,7 +72,11 @@ export async function status(context: Context, neighbours: readonly string[]): P
   const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
   if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
   const check = latestCheck(rows);
-  const lines = [...(check === undefined ? [] : [checkLine(check)]), ...remarks];
+  const lines = [
+    ...(check === undefined ? [] : [checkLine(check)]),
+    backupSummary(viewsOf(rows)) ?? [],
+    ...remarks,
+  ].flat();
   if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor, check })}\n`);
   else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
 }
@@ -134,7 +139,7 @@ function remarkOf({ title, remedy }: Problem): string {
 function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const views = viewsOf(rows);
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
-  const remarks = alarmProblems(views, nameOf).map(remarkOf);
+  const remarks = [...alarmProblems(views, nameOf), ...backupProblems(views)].map(remarkOf);
   const check = latestCheck(rows);
   if (check !== undefined) remarks.push(...checkProblems(check).map(remarkOf));
   for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
@@ -216,6 +221,7 @@ function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): un
     quotaBytes,
     alarms,
     clusterVersion,
+    backup: view.backup,
   };
   return { id, name, address, reachable: true, ...shown };
 }

@@ -10,7 +10,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { linked, onAbort } from '@quorate/api';
-import { type OpenOptions, QuorateError } from '@quorate/replica';
+import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { DirectoryInUse } from '@quorate/replica/adapters/disk/directory-lock';
 import { memberSettings } from '@quorate/replica/member/arguments/options';
 import { unusable } from '@quorate/replica/member/interface/data-directory';
@@ -71,6 +71,10 @@ export class Attachment {
 
   get isHost(): boolean {
     return this.#role instanceof Host;
+  }
+
+  get backupStatus(): BackupStatus | undefined {
+    return this.#role instanceof Host ? this.#role.backupStatus : undefined;
   }
 
   /** Detaches from the host, or stops the member. Waits for a takeover that has begun. Safe to call twice. */

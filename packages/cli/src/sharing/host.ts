@@ -1,7 +1,7 @@
 /** The host is the store that has locked a shared data directory. It runs the member, and serves its guests and itself at the socket. */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import type { OpenOptions } from '@quorate/replica';
+import type { BackupStatus, OpenOptions } from '@quorate/replica';
 import { memberSettings } from '@quorate/replica/member/arguments/options';
 import { faultsTo } from '@quorate/replica/member/door';
 import { unusable } from '@quorate/replica/member/interface/data-directory';
@@ -59,6 +59,10 @@ export class Host {
       await host.close();
       throw unusable(error);
     }
+  }
+
+  get backupStatus(): BackupStatus | undefined {
+    return this.#member.cluster.status().backup;
   }
 
   async close(): Promise<void> {

@@ -5,7 +5,7 @@
  * after which it repeats what is safe to repeat, resumes its watches and renews its leases.
  */
 import { Client, ClientStore } from '@quorate/client';
-import type { ClusterOptions } from '@quorate/replica';
+import type { BackupStatus, ClusterOptions } from '@quorate/replica';
 import { memberSettings } from '@quorate/replica/member/arguments/options';
 import { Attachment } from './attachment.js';
 import { sharedOptions } from './options.js';
@@ -24,6 +24,10 @@ class AttachedStore extends ClientStore implements SharedStore {
 
   get isHost(): boolean {
     return this.#attachment.isHost;
+  }
+
+  backupStatus(): BackupStatus | undefined {
+    return this.#attachment.backupStatus;
   }
 
   override async close(...given: Parameters<ClientStore['close']>): Promise<void> {

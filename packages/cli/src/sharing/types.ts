@@ -1,6 +1,6 @@
 /** The public types of `open({ dir, shared: true })`. */
 import type { Store } from '@quorate/api';
-import type { OpenOptions } from '@quorate/replica';
+import type { BackupStatus, OpenOptions } from '@quorate/replica';
 
 /**
  * The options of `open()` for a data directory that several processes of one machine share. A shared store belongs to no cluster and has
@@ -31,4 +31,6 @@ export interface SharedOptions
 export declare abstract class SharedStore extends Store {
   /** Whether this store runs the member at present. Another store takes over when the host closes or its process dies. */
   abstract readonly isHost: boolean;
+  /** Returns the state of continuous backup. Only the host uploads, so the result is undefined in other stores, and without `backup`. */
+  abstract backupStatus(): BackupStatus | undefined;
 }

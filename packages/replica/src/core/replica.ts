@@ -210,6 +210,10 @@ export class Replica implements NetworkInput {
     return this.#raft;
   }
 
+  get window(): LogWindow {
+    return this.#window;
+  }
+
   get snapshots(): Snapshots {
     return this.#snapshots;
   }

@@ -18,8 +18,10 @@ import type {
 } from './interface/api.js';
 import { settler } from './interface/member-errors.js';
 import { storeError } from './key-value.js';
+import type { ContinuousBackup } from './upload/continuous-backup.js';
 import type { UserDoor } from './user-door.js';
 
+type Backup = Pick<ContinuousBackup, 'status'>;
 type Self = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 
 /** Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to protect. */
@@ -31,17 +33,19 @@ export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
 export class MemberCluster implements Cluster {
   readonly #replica: Replica;
   readonly #self: Self;
+  readonly #backup: Backup | undefined;
   /** The door of the client that calls, or undefined for the member's owner. */
   readonly #client: UserDoor | undefined;
 
-  constructor(replica: Replica, self: Self, client?: UserDoor) {
+  constructor(replica: Replica, self: Self, backup?: Backup, client?: UserDoor) {
+    this.#backup = backup;
     this.#replica = replica;
     this.#self = self;
     this.#client = client;
   }
 
   through(client: UserDoor): MemberCluster {
-    return new MemberCluster(this.#replica, this.#self, client);
+    return new MemberCluster(this.#replica, this.#self, this.#backup, client);
   }
 
   status(): MemberStatus {
@@ -80,6 +84,7 @@ export class MemberCluster implements Cluster {
       ...(check && { check }),
       reachedAt: this.#replica.reachedAt,
       matchIndex: Object.fromEntries(status.progress.map((progress) => [progress.member, progress.match])),
+      ...(this.#backup && { backup: this.#backup.status() }),
     };
   }
 

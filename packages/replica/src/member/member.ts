@@ -24,6 +24,7 @@ import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
 import { start } from './start/start.js';
+import type { StartBackup } from './upload/open.js';
 
 /**
  * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With `mayAttach`, the directory's
@@ -74,6 +75,7 @@ async function openIn(
   // - otherwise, in a static cluster, the scheme given in the member list (undefined);
   // - otherwise http (false).
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
+  const startBackup = await backupStarter(settings);
   const times = new MemberTimes();
   const booting = boot(
     {
@@ -112,11 +114,16 @@ async function openIn(
       alsoListen,
       transport,
       trace,
+      startBackup,
     },
     folder,
     recovered,
     times,
   );
+}
+
+async function backupStarter({ backup, trace }: MemberSettings): Promise<StartBackup | undefined> {
+  return backup && (await (await import('./upload/open.js')).prepareBackup(backup, trace !== undefined));
 }
 
 function beginningOf({ join, cluster }: MemberSettings): Beginning {

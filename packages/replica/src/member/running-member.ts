@@ -24,6 +24,8 @@ import type { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';
 import { RoundTrips } from './round-trips.js';
 import type { OpenDirectory } from './start/open-directory.js';
+import type { ContinuousBackup } from './upload/continuous-backup.js';
+import type { StartBackup } from './upload/open.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
@@ -52,6 +54,8 @@ export interface RunningOptions extends MemberSettings {
   readonly directoryOfGivenId: string | undefined;
   readonly instance: string;
   readonly trace: Journal;
+  /** Undefined without backup settings. */
+  readonly startBackup: StartBackup | undefined;
   readonly faulted: (error: unknown) => void;
 }
 
@@ -70,6 +74,7 @@ export class RunningMember implements BareMember {
   readonly #roundTrips: RoundTrips;
   readonly #reports: Reports;
   readonly #peerFinder: PeerFinder;
+  readonly #backup: ContinuousBackup | undefined;
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
@@ -100,8 +105,12 @@ export class RunningMember implements BareMember {
       faulted: options.faulted,
       turnEnded: times.turnEnded,
       work: times,
-      leaderChanged: (leader) => this.door.leaderChanged(leader),
+      leaderChanged: (leader) => {
+        this.#backup?.leaderChanged(leader);
+        this.door.leaderChanged(leader);
+      },
     });
+    this.#backup = options.startBackup?.(options, seams, this.#driver);
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
     this.#reports = new Reports({
@@ -114,7 +123,7 @@ export class RunningMember implements BareMember {
       roundTripMs: () => this.#roundTrips.latestMs(),
     });
     this.door = new ReplicaDoor(replica, options, this.#reports);
-    this.cluster = new MemberCluster(replica, options);
+    this.cluster = new MemberCluster(replica, options, this.#backup);
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
     if (options.awaitDisk === 'brief') this.#awaitDisk();
@@ -129,8 +138,9 @@ export class RunningMember implements BareMember {
   ): Promise<RunningMember> {
     const member = new RunningMember(options, folder, recovered, times);
     try {
-      await member.#network?.start(networkInput(member.#driver, member.#reports));
+      await member.#network?.start(networkInput(member.#driver, member.#reports, member.#backup));
     } catch (error) {
+      member.#backup?.stop();
       await within(DISK_GRACE_MS, member.#stopDriver());
       throw member.#haltError ?? error;
     }
@@ -177,9 +187,13 @@ export class RunningMember implements BareMember {
     const drained = new Promise<void>((resolve) => {
       this.#drained = resolve;
     });
+    const leftMs = (): number => timeoutMs - (systemClock.nowMs() - begunMs);
+    const backup = this.#backup;
+    backup?.beginStop();
     this.#driver.replica.drain(this.#drained);
     await within(timeoutMs, drained);
-    await this.#shutDown(undefined, timeoutMs - (systemClock.nowMs() - begunMs));
+    if (backup !== undefined) await within(leftMs(), new Promise<void>((resolve) => backup.finish(resolve)));
+    await this.#shutDown(undefined, leftMs());
   }
 
   /** Shuts the member down after its replica has halted, for example because the disk failed. */
@@ -193,6 +207,7 @@ export class RunningMember implements BareMember {
 
   async #shutDown(reason: Error | undefined, timeoutMs: number): Promise<void> {
     this.door.stopped();
+    this.#backup?.stop();
     this.#peerFinder.close();
     this.#roundTrips.close();
     await within(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
@@ -253,12 +268,13 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
   });
 }
 
-/** Passes the frames of reports to `reports`, and all other input to the driver. */
-function networkInput(driver: Driver, reports: Reports): NetworkInput {
+/** Passes the frames of reports to `reports` or `backup`, and all other input to the driver. */
+function networkInput(driver: Driver, reports: Reports, backup: ContinuousBackup | undefined): NetworkInput {
   return {
     frame: (from, channel, frame) => {
       const kind = reportFrameKind(frame);
       if (kind === undefined) driver.frame(from, channel, frame);
+      else if (kind === 'backup-progress') backup?.receive(from, frame);
       else reports.receive(from, kind, frame);
     },
     unreachable: (peer) => driver.unreachable(peer),

@@ -69,6 +69,17 @@ export interface TraceEvents {
     /** Whether the alarm CORRUPT is active. */
     isAlarmed: boolean;
   };
+  /** The cluster has begun a timeline: with its first backup, or after a restore. */
+  'backup-timeline': { timeline: string; parent: string | undefined };
+  /** The cluster has left its timeline, because a copy of its data directory has written there. */
+  'backup-forked': { timeline: string; parent: string | undefined };
+  'backup-full': { timeline: string; index: number; revision: number };
+  'backup-stalled': { state: string; problem: string };
+  /** Uploads have worked again for `sinceMs`. */
+  'backup-resumed': { sinceMs: number };
+  'backup-warning': { warning: string };
+  /** The member stops, and its last writes are not uploaded. */
+  'backup-incomplete': { pendingMs: number; problem: string };
   halted: { reason: string };
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */

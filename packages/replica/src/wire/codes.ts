@@ -35,7 +35,7 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
 };
 
 /** Codes of the frames that carry reports. They bypass the replica (reports.ts), so they are no PeerMessage. */
-export const REPORT_CODES = { 'report-request': 39, report: 40 } as const;
+export const REPORT_CODES = { 'report-request': 39, report: 40, 'backup-progress': 48 } as const;
 
 /** Code of the frame that updates the data directories of a hello. The network reads it (tcp/handshake.ts), so it is no PeerMessage. */
 export const MARKS_CODE = 64;

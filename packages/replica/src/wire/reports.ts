@@ -1,6 +1,8 @@
 /**
  * The frames with which one member asks another for a report on itself (member/reports). They bypass the replica's main loop, so that
  * looking at a cluster cannot change how it behaves. A frame is a code followed by JSON, which later releases can extend.
+ *
+ * From version 6 on, the leader reports the progress of its backup in the same way, without being asked (member/upload).
  */
 import { REPORT_CODES } from './codes.js';
 
@@ -17,5 +19,6 @@ export function encodeReportFrame(kind: ReportFrameKind, content: object): reado
 export function reportFrameKind(frame: Uint8Array): ReportFrameKind | undefined {
   const code = frame[0];
   if (code === REPORT_CODES['report-request']) return 'report-request';
+  if (code === REPORT_CODES['backup-progress']) return 'backup-progress';
   return code === REPORT_CODES.report ? 'report' : undefined;
 }

@@ -10,7 +10,7 @@ import { initialiseDirectory } from '../../src/core/boot/bootstrap.js';
 import type { RecoveredState } from '../../src/core/boot/recovery.js';
 import type { Result } from '../../src/core/common/failure.js';
 import type { ReplicaOptions } from '../../src/core/common/options.js';
-import { Driver, type HaltReason } from '../../src/core/driver.js';
+import { Driver, type DriverSeams, type HaltReason } from '../../src/core/driver.js';
 import type { Replica } from '../../src/core/replica.js';
 import { restoredBatch, restoredState } from '../../src/core/state/restore.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
@@ -19,6 +19,7 @@ import { MemoryDisk } from '../../src/virtual/memory-disk.js';
 import { type MemoryEndpoint, MemoryNetwork } from '../../src/virtual/memory-network.js';
 import { walkBoot } from '../../src/virtual/walk-boot.js';
 import { SnapshotWriter } from '../../src/wal/snapshot-file.js';
+import { reportFrameKind } from '../../src/wire/reports.js';
 import { VERSIONS } from '../../src/wire/versions.js';
 
 export const TICK_MS = 20;
@@ -143,6 +144,12 @@ export class VirtualMember {
   turns = 0;
   halted: (reason: HaltReason) => void = (reason) => assert.fail(`member ${this.id} halts: ${reason.message}`);
   driver: Driver | undefined;
+  seams: DriverSeams | undefined;
+  /** A part of the member that runs beside its replica, and takes the frames that bypass the replica. */
+  companion: { leaderChanged(leader: number): void; receive(from: number, frame: Uint8Array): void } | undefined;
+  onStart: () => void = () => {};
+  /** Whether the member starts with `forceNewCluster`. */
+  isForced = false;
 
   constructor(cluster: VirtualCluster, id: number, ids: readonly number[], settings: Settings) {
     this.#cluster = cluster;
@@ -205,7 +212,7 @@ export class VirtualMember {
     const { random } = this.#cluster;
     const about = { name: `n${this.id}`, peerAddress: '', clientAddress: '', segmentBytes: SEGMENT_BYTES };
     const booting = boot(
-      { ...about, forceNewCluster: false, beginning: { kind: 'found' }, versions: this.settings.versions },
+      { ...about, forceNewCluster: this.isForced, beginning: { kind: 'found' }, versions: this.settings.versions },
       { disk: this.#disk, platform: nodePlatform, clock: this.#clock, random, trace: noTrace },
     );
     walkBoot(
@@ -225,6 +232,7 @@ export class VirtualMember {
   kill(): void {
     this.#life += 1;
     this.driver = undefined;
+    this.companion = undefined;
     this.#endpoint?.close();
     this.#backlog = [];
     this.#dueTimers = [];
@@ -293,32 +301,32 @@ export class VirtualMember {
       versions: { ...versions, highest },
     });
     this.#endpoint = endpoint;
-    const driver = new Driver(
-      this.#options(address),
-      {
-        clock: this.#clock,
-        calendar: {
-          dateMs: () => START_DATE_MS + cluster.nowMs + this.dateErrorMs,
-          uptimeMs: () => cluster.nowMs + this.suspendedMs,
-        },
-        disk: this.#disk,
-        loop: this.#loop(life),
-        network: endpoint,
-        random: cluster.random,
-        trace: noTrace,
-        platform: nodePlatform,
+    const seams = {
+      clock: this.#clock,
+      calendar: {
+        dateMs: () => START_DATE_MS + cluster.nowMs + this.dateErrorMs,
+        uptimeMs: () => cluster.nowMs + this.suspendedMs,
       },
-      recovered,
-      {
-        halted: (reason) => this.halted(reason),
-        faulted: (error) => cluster.faulted(error),
-      },
-    );
+      disk: this.#disk,
+      loop: this.#loop(life),
+      network: endpoint,
+      random: cluster.random,
+      trace: noTrace,
+      platform: nodePlatform,
+    };
+    const driver = new Driver(this.#options(address), seams, recovered, {
+      halted: (reason) => this.halted(reason),
+      faulted: (error) => cluster.faulted(error),
+      leaderChanged: (leader) => this.companion?.leaderChanged(leader),
+    });
     this.driver = driver;
+    this.seams = seams;
+    this.onStart();
     endpoint.start({
       frame: (from, channel, frame) => {
         const kept = frame.slice();
-        this.#enterIn(life, () => driver.frame(from, channel, kept));
+        if (reportFrameKind(kept) === undefined) this.#enterIn(life, () => driver.frame(from, channel, kept));
+        else this.#enterIn(life, () => this.companion?.receive(from, kept));
       },
       unreachable: (peer) => this.#enterIn(life, () => driver.unreachable(peer)),
       introduced: (peer, version) => this.#enterIn(life, () => driver.introduced(peer, version)),

@@ -6,7 +6,7 @@ import {
   BACKUP_KEEP_MS,
   BACKUP_URL,
 } from '@quorate/replica/member/arguments/backup-options';
-import { duration, type Kind, text } from './kinds.js';
+import { choice, duration, type Kind, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
 export interface BackupConfig {
@@ -17,6 +17,8 @@ export interface BackupConfig {
   readonly backupIntervalMs: number;
   readonly backupS3Endpoint: string | undefined;
   readonly backupS3Region: string | undefined;
+  readonly backupS3Addressing: 'path' | 'host' | undefined;
+  readonly backupS3CaFile: string | undefined;
   readonly backupS3AccessKeyId: string | undefined;
   readonly backupS3SecretAccessKey: string | undefined;
   readonly backupS3SessionToken: string | undefined;
@@ -60,7 +62,13 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
     text('a URL such as https://s3.example.org', BACKUP_ENDPOINT),
     "URL of an S3 service other than Amazon's",
   ),
-  backupS3Region: setting('QUORATE_BACKUP_S3_REGION', word, 'region of the bucket'),
+  backupS3Region: setting('QUORATE_BACKUP_S3_REGION', word, 'region of the bucket; default: AWS_REGION, or us-east-1'),
+  backupS3Addressing: setting(
+    'QUORATE_BACKUP_S3_ADDRESSING',
+    choice('path', 'host'),
+    "place of the bucket's name in a request: path or host; default: host for Amazon, else path",
+  ),
+  backupS3CaFile: setting('QUORATE_BACKUP_S3_CA_FILE', file, "file with the S3 service's certificate authorities"),
   backupS3AccessKeyId: setting('QUORATE_BACKUP_S3_ACCESS_KEY_ID', word, 'id of the access key for the bucket'),
   backupS3SecretAccessKey: setting('QUORATE_BACKUP_S3_SECRET_ACCESS_KEY', word, 'secret of that access key', {
     secret: true,
@@ -84,6 +92,8 @@ export function backupOptions(config: Partial<BackupConfig>): BackupOptions | un
     s3: given({
       endpoint: config.backupS3Endpoint,
       region: config.backupS3Region,
+      addressing: config.backupS3Addressing,
+      caFile: config.backupS3CaFile,
       accessKeyId: config.backupS3AccessKeyId,
       secretAccessKey: config.backupS3SecretAccessKey,
       sessionToken: config.backupS3SessionToken,

@@ -8,6 +8,7 @@ import onDemand from '../common/on-demand.cjs';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, QUORATE_VERSION } from '../common/version.js';
 import type { Health } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
+import { BACKUP_ROWS } from './backup.js';
 import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
 import { CHECK_ROWS } from './checks.js';
@@ -73,6 +74,7 @@ export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>
   'Storage and background work': WORK_ROWS,
   Peers: PEER_ROWS,
   'Comparison of members': CHECK_ROWS,
+  'Continuous backup': BACKUP_ROWS,
   "Requests to etcd's API": CALL_ROWS,
   'HTTP requests': REQUEST_ROWS,
   'Health checks': HEALTH_ROWS,
@@ -111,6 +113,7 @@ export class Metrics {
       ...metricsOf(WORK_ROWS, () => this.#reading?.metrics.work),
       ...metricsOf(PEER_ROWS, () => this.#reading),
       ...metricsOf(CHECK_ROWS, () => this.#reading),
+      ...metricsOf(BACKUP_ROWS, () => this.#reading?.status.backup),
       ...metricsOf(REQUEST_ROWS, () => this.requests),
       ...metricsOf(SCRAPE_ROWS, () => this.#scrapes),
     );

@@ -44,6 +44,13 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['network.connection-dropped', 'warn'],
   ['network.listen-error', 'error'],
   ['slow-turn', 'warn'],
+  ['backup-timeline', 'info'],
+  ['backup-forked', 'warn'],
+  ['backup-full', 'info'],
+  ['backup-stalled', 'error'],
+  ['backup-resumed', 'info'],
+  ['backup-warning', 'warn'],
+  ['backup-incomplete', 'error'],
   ['halted', 'error'],
 ]);
 

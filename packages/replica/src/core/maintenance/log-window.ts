@@ -13,9 +13,17 @@ export class LogWindow {
   readonly #steps: number[] = [];
   #stepBytes = 0;
   readonly #stepBytesMax: number;
+  #fullStepsBytes = 0;
+  /** The backup needs the entries after this index. They are kept like those of a lagging follower. */
+  neededFrom: number = Number.POSITIVE_INFINITY;
 
   constructor(stepBytesMax: number = LOG_MEMORY_STEP_BYTES) {
     this.#stepBytesMax = stepBytesMax;
+  }
+
+  /** Bytes of all entries that have been appended. */
+  get appendedBytes(): number {
+    return this.#fullStepsBytes + this.#stepBytes;
   }
 
   appendedAll(entries: readonly Entry[]): void {
@@ -30,6 +38,7 @@ export class LogWindow {
   appended(index: number, bytes: number): void {
     this.#stepBytes += bytes;
     if (this.#stepBytes < this.#stepBytesMax) return;
+    this.#fullStepsBytes += this.#stepBytes;
     this.#stepBytes = 0;
     this.#steps.push(index);
   }
@@ -54,12 +63,13 @@ export class LogWindow {
   /** Call this when a snapshot has replaced the log. */
   reset(): void {
     this.#steps.length = 0;
+    this.#fullStepsBytes += this.#stepBytes;
     this.#stepBytes = 0;
   }
 
   /** Drops old entries from Raft's memory. A snapshot transfer needs the entries from `floorIndex` on. */
   compact(raft: Pick<Raft, 'compact' | 'slowestMatch'>, floorIndex: number, appliedIndex: number): void {
-    const index = Math.min(this.compactTo(Math.min(floorIndex, raft.slowestMatch)), appliedIndex);
+    const index = Math.min(this.compactTo(Math.min(floorIndex, raft.slowestMatch, this.neededFrom)), appliedIndex);
     if (index > 0) raft.compact(index);
   }
 }

@@ -27,6 +27,8 @@ const file = checks.optional(hidden('the path of a file', /^[^\0]+$/));
 const S3: Shape<BackupS3Options> = {
   endpoint: checks.optional(hidden('a URL such as https://s3.example.org', BACKUP_ENDPOINT)),
   region: word,
+  addressing: checks.optional(checks.oneOf('path', 'host')),
+  caFile: file,
   accessKeyId: word,
   secretAccessKey: word,
   sessionToken: word,

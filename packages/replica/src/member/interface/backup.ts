@@ -18,6 +18,10 @@ export interface BackupS3Options {
   /** URL of a service other than Amazon's, such as `https://s3.example.org`. */
   readonly endpoint?: string;
   readonly region?: string;
+  /** The place of the bucket's name in a request. Default: `host` for Amazon, and `path` with an `endpoint`. */
+  readonly addressing?: 'path' | 'host';
+  /** File with the certificate authorities of the endpoint, in place of the system's. */
+  readonly caFile?: string;
   readonly accessKeyId?: string;
   readonly secretAccessKey?: string;
   readonly sessionToken?: string;

@@ -1,0 +1,46 @@
+/** The things that the parts of the uploader share. */
+import type { Archive, SealedFile } from '@quorate/archive';
+import type { Replica } from '../../core/replica.js';
+import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '../../seams/index.js';
+import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
+import type { Attempts } from './attempts.js';
+import type { Backlog } from './backlog.js';
+import type { UploadLimits } from './limits.js';
+
+export interface UploadSeams {
+  readonly archive: Archive;
+  readonly clock: Clock;
+  readonly calendar: Calendar;
+  readonly loop: EventLoop;
+  readonly network: Pick<Network, 'send'>;
+  readonly platform: Platform;
+  readonly trace: Tracer;
+}
+
+/** Counts since the member's start. */
+export interface UploadCounts {
+  uploads: number;
+  uploadedBytes: number;
+  errors: number;
+  gaps: number;
+}
+
+/** The context of a member. */
+export interface MemberContext extends UploadSeams {
+  readonly replica: Replica;
+  readonly ids: DirectoryIds;
+  readonly limits: UploadLimits;
+  readonly backlog: Backlog;
+  readonly counts: UploadCounts;
+  /** Proposes an entry. The proposal is dropped unless the member leads. */
+  propose(data: Uint8Array): void;
+  /** Reports that the uploader's state may have changed. */
+  changed(): void;
+}
+
+/** The context of one leadership. */
+export interface LeaderContext extends MemberContext {
+  readonly attempts: Attempts;
+  /** Puts a file, and repeats that until it succeeds. */
+  put(file: SealedFile): Promise<void>;
+}

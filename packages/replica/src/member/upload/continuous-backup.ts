@@ -1,0 +1,274 @@
+/**
+ * A member's side of continuous backup (docs/internals/backup-uploads.md). While the member leads, an Uploader sends its applied entries to
+ * the bucket. Otherwise the member follows the leader's progress, and keeps the entries that the next leader may have to upload.
+ *
+ * All of this runs beside the replica's main loop, on timers and promises. The main loop never waits for it.
+ */
+import type { MemberId } from '@quorate/raft';
+import { SIXTH_VERSION } from '@quorate/store';
+import type { Driver } from '../../core/driver.js';
+import { FIRST_VERSION } from '../../core/state/command-version.js';
+import type { Timer } from '../../seams/index.js';
+import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
+import { encodeReportFrame } from '../../wire/reports.js';
+import type { BackupStatus } from '../interface/backup.js';
+import { Announcer } from './announcer.js';
+import { Backlog } from './backlog.js';
+import type { MemberContext, UploadSeams } from './context.js';
+import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
+import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
+import { Uploader } from './uploader.js';
+
+const BUSY_LOOKS_PER_MARK = 4;
+/** Looks per mark while a leader waits for its first entry or its timeline, or while the member stops. */
+const EAGER_LOOKS_PER_MARK = 50;
+const SILENT_PERIODS_MAX = 3;
+
+const NOTHING: Progress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
+
+export interface ContinuousBackupOptions extends DirectoryIds {
+  readonly url: string;
+  /** Names the bucket and the prefix. Members with another destination cannot continue each other's files. */
+  readonly destination: string;
+  readonly clusterVersionMax: number;
+  readonly limits?: Partial<UploadLimits>;
+}
+
+export class ContinuousBackup {
+  readonly #options: ContinuousBackupOptions;
+  readonly #context: MemberContext;
+  readonly #timer: Timer;
+  readonly #announcer: Announcer;
+  readonly #startIndex: number;
+  #uploader: Uploader | undefined;
+  /** The timeline of `#uploader` and of `#known`. */
+  #timeline: string | undefined;
+  /** The term in which this member leads. A member that is stopping keeps its last one. */
+  #term: number | undefined;
+  /** The latest progress of a leader with this member's destination. */
+  #known: Progress | undefined;
+  /** The latest message of the present leader. */
+  #heard: ProgressMessage | undefined;
+  /** Reading of the clock at that message, or when the leader became known. */
+  #heardMs: number;
+  #sent = { text: '', atMs: Number.NEGATIVE_INFINITY };
+  #lookedIndex = 0;
+  #isStopping = false;
+  #finished: (() => void) | undefined;
+  #isOver = false;
+
+  constructor(options: ContinuousBackupOptions, seams: UploadSeams, driver: Pick<Driver, 'replica' | 'requestTurn'>) {
+    const { replica } = driver;
+    const limits = { ...UPLOAD_LIMITS, ...options.limits };
+    this.#options = options;
+    this.#context = {
+      ...seams,
+      replica,
+      limits,
+      ids: { clusterId: options.clusterId, memberId: options.memberId },
+      backlog: new Backlog(replica, seams, limits),
+      counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
+      propose: (data) => {
+        if (replica.raft.term !== this.#term || replica.hasHalted) return;
+        if (replica.raft.propose(data).accepted) driver.requestTurn();
+        this.#lookSoon();
+      },
+      changed: () => this.#lookSoon(),
+    };
+    this.#announcer = new Announcer(seams, limits.renewalsMs);
+    this.#startIndex = replica.state.appliedIndex;
+    this.#timeline = replica.state.directory.timeline?.id;
+    this.#heardMs = seams.clock.nowMs();
+    this.#timer = seams.loop.timer(() => this.#look());
+    replica.window.neededFrom = 0;
+    this.leaderChanged(replica.raft.leader);
+  }
+
+  /** Call this before the member applies any entry of the new leader. */
+  leaderChanged(leader: MemberId): void {
+    const { replica, clock, backlog } = this.#context;
+    this.#heard = undefined;
+    this.#heardMs = clock.nowMs();
+    if (leader === this.#options.memberId) {
+      if (replica.raft.term !== this.#term) this.#dropUploader();
+      this.#term = replica.raft.term;
+    } else if (this.#isStopping && this.#mayUpload) {
+      this.#currentUploader().endAt(backlog.mark());
+    } else {
+      this.#dropUploader();
+      this.#term = undefined;
+    }
+    this.#lookSoon();
+  }
+
+  /** Takes the leader's message. Content that this release cannot read is ignored, because the connection also carries Raft. */
+  receive(from: MemberId, frame: Uint8Array): void {
+    const { replica, clock, backlog } = this.#context;
+    const message = from === replica.raft.leader ? decodeProgress(frame.subarray(1)) : undefined;
+    if (message === undefined || this.#isOver) return;
+    this.#heard = message;
+    this.#heardMs = clock.nowMs();
+    this.#followTimeline();
+    if (message.destination !== this.#options.destination || message.timeline !== this.#timeline) return;
+    this.#known = message;
+    backlog.settle(message.settledIndex);
+  }
+
+  status(): BackupStatus {
+    const { backlog, counts } = this.#context;
+    const { state, problem, warning, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = this.#progress;
+    const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.baselessForMs ?? 0);
+    const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
+    const { url } = this.#options;
+    return { url, state, problem, warning, timeline: this.#timeline, uploadedIndex, pendingMs, ...dates, ...counts };
+  }
+
+  /** Call this before the member hands over its leadership, so that it still uploads the entries of its own term. */
+  beginStop(): void {
+    this.#isStopping = true;
+    this.#lookSoon();
+  }
+
+  /** Calls `finished` once this member has uploaded all that it can. The caller sets the time limit, and then calls stop(). */
+  finish(finished: () => void): void {
+    this.#finished = finished;
+    this.#look();
+  }
+
+  stop(): void {
+    if (this.#isOver) return;
+    const { backlog, trace, replica } = this.#context;
+    const { problem } = this.#progress;
+    const { pendingMs } = backlog;
+    const isOwed = replica.raft.role === 'leader' || this.#uploader?.isFinished === false;
+    if (this.#isStopping && isOwed && pendingMs > 0) {
+      trace.event('backup-incomplete', { pendingMs, problem: problem ?? 'the time for stopping is over' });
+    }
+    this.#isOver = true;
+    this.#timer.stop();
+    this.#dropUploader();
+    this.#finished?.();
+  }
+
+  // ---- looks -----------------------------------------------------------------------------------------------------
+
+  #lookSoon(): void {
+    if (!this.#isOver) this.#timer.start(0);
+  }
+
+  #look(): void {
+    const { replica, backlog } = this.#context;
+    if (this.#isOver || replica.hasHalted) return this.stop();
+    backlog.look();
+    this.#followTimeline();
+    if (this.#mayUpload) {
+      const uploader = this.#currentUploader();
+      if (this.#finished !== undefined) uploader.hurry();
+      uploader.poll();
+    }
+    const progress = this.#progress;
+    // Without a timeline the backup begins with a full, and needs no earlier entry.
+    const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
+    replica.window.neededFrom = logIndex;
+    backlog.dropMarks(logIndex);
+    if (this.#uploader !== undefined) this.#send(progress);
+    // A follower leaves the leader's findings to the leader's log.
+    this.#announcer.look(this.#uploader === undefined ? (this.#ownFinding ?? NOTHING) : progress);
+    if (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) this.#finished?.();
+    this.#timer.start(this.#pauseMs(progress));
+    this.#lookedIndex = replica.state.appliedIndex;
+  }
+
+  #pauseMs({ state }: Progress): number {
+    const { replica, limits } = this.#context;
+    const periodMs = Math.min(limits.markMs, limits.intervalMs);
+    const isStarting = this.#uploader !== undefined && this.#timeline === undefined && state === 'starting';
+    if (isStarting || this.#awaitsOwnEntries || this.#finished !== undefined) return periodMs / EAGER_LOOKS_PER_MARK;
+    const isBusy = replica.state.appliedIndex !== this.#lookedIndex || this.#context.backlog.pendingMs > 0;
+    return isBusy ? periodMs / BUSY_LOOKS_PER_MARK : periodMs;
+  }
+
+  /** Whether the member leads, and has yet to apply its first entry or to raise the version of a new cluster. */
+  get #awaitsOwnEntries(): boolean {
+    const { raft, state, peers } = this.#context.replica;
+    if (raft.role !== 'leader' || this.#mayUpload) return false;
+    return (
+      raft.lastIndex > state.appliedIndex || (peers.length === 0 && this.#options.clusterVersionMax >= SIXTH_VERSION)
+    );
+  }
+
+  /** A leader has applied all entries of earlier leaders only once it has applied one of its own. */
+  get #mayUpload(): boolean {
+    const { appliedTerm, store } = this.#context.replica.state;
+    return this.#term !== undefined && appliedTerm >= this.#term && store.clusterVersion >= SIXTH_VERSION;
+  }
+
+  #currentUploader(): Uploader {
+    this.#followTimeline();
+    this.#uploader ??= new Uploader(this.#context, this.#startIndex, this.#known);
+    return this.#uploader;
+  }
+
+  #dropUploader(): void {
+    this.#known = this.#uploader?.progress ?? this.#known;
+    this.#uploader?.end();
+    this.#uploader = undefined;
+  }
+
+  #followTimeline(): void {
+    const { replica, trace } = this.#context;
+    const { timeline } = replica.state.directory;
+    if (timeline?.id === this.#timeline) return;
+    const isFork = this.#timeline !== undefined && timeline?.parent?.id === this.#timeline;
+    this.#dropUploader();
+    if (replica.raft.role !== 'leader') this.#term = undefined;
+    this.#known = undefined;
+    this.#timeline = timeline?.id;
+    if (timeline === undefined) return;
+    trace.event(isFork ? 'backup-forked' : 'backup-timeline', { timeline: timeline.id, parent: timeline.parent?.id });
+  }
+
+  // ---- progress --------------------------------------------------------------------------------------------------
+
+  get #progress(): Progress {
+    return this.#uploader?.progress ?? { ...(this.#known ?? NOTHING), ...this.#ownFinding };
+  }
+
+  /** A reason that only this member can see why its backup is not made as it expects. */
+  get #ownFinding(): Pick<Progress, 'state' | 'problem' | 'warning'> | undefined {
+    const { replica, clock, limits, archive } = this.#context;
+    const { state, raft } = replica;
+    const isSilent = clock.nowMs() - this.#heardMs > SILENT_PERIODS_MAX * limits.progressMs;
+    const { clusterVersion } = state.store;
+    if (clusterVersion < SIXTH_VERSION) {
+      const problem = `backups need cluster version ${SIXTH_VERSION}, and the cluster is at ${clusterVersion}: upgrade all members, and remove a limit on the version`;
+      // A new cluster raises its version within moments.
+      return isSilent || clusterVersion > FIRST_VERSION ? { state: 'waiting', problem } : undefined;
+    }
+    const leader = state.directory.get(raft.leader)?.name;
+    if (leader === undefined || this.#term !== undefined) return undefined;
+    if (isSilent)
+      return { state: 'failing', problem: `the leader ${leader} uploads nothing: give it the same backup settings` };
+    const heard = this.#heard;
+    if (heard === undefined) return undefined;
+    if (heard.destination !== this.#options.destination) {
+      return {
+        state: 'failing',
+        problem: `the leader ${leader} uploads to ${heard.destination}: give all members the same settings`,
+      };
+    }
+    if (heard.keyId === archive.keyId || heard.problem !== undefined) return undefined;
+    return { state: heard.state, warning: `the leader ${leader} encrypts with another key: a restore needs both keys` };
+  }
+
+  #send(progress: Progress): void {
+    const { replica, network, clock, limits, archive } = this.#context;
+    if (replica.raft.role !== 'leader') return;
+    const message: ProgressMessage = { ...progress, destination: this.#options.destination, keyId: archive.keyId };
+    const text = JSON.stringify(message);
+    const nowMs = clock.nowMs();
+    if (text === this.#sent.text && nowMs - this.#sent.atMs < limits.progressMs) return;
+    this.#sent = { text, atMs: nowMs };
+    for (const { id } of replica.peers) network.send(id, 'control', encodeReportFrame('backup-progress', message));
+  }
+}

@@ -1,0 +1,51 @@
+/** The sizes and times of uploads. Simulations lower them, so that rare cases occur more often. */
+import { PART_BYTES_MAX } from '@quorate/archive';
+import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS } from '../arguments/backup-options.js';
+
+const MiB = 1024 * 1024;
+const HOUR_MS = 3_600_000;
+
+export interface UploadLimits {
+  /** Milliseconds between two log files. */
+  readonly intervalMs: number;
+  /** Milliseconds for which every revision stays restorable. */
+  readonly keepMs: number;
+  /** Milliseconds between two marks, and between two looks at an idle member. A busy member is looked at four times as often. */
+  readonly markMs: number;
+  /** Milliseconds that entries wait if they hold only renewals of leases and time stamps. */
+  readonly renewalsMs: number;
+  /** Bytes of entries at which a log file is uploaded before its time. */
+  readonly fileBytes: number;
+  /** Size of a part of a full. */
+  readonly partBytes: number;
+  /** Age in milliseconds at which a full is followed by the next. */
+  readonly fullMs: number;
+  /** Bytes of log below which its size causes no full, however small the state is. */
+  readonly fullLogBytesMin: number;
+  /** Milliseconds between two listings of the bucket. */
+  readonly surveyMs: number;
+  /** Milliseconds between two listings of a prefix that belongs to another cluster. */
+  readonly refusedMs: number;
+  /** Longest pause in milliseconds after a failed request. The first pause is a sixteenth of it. */
+  readonly retryMsMax: number;
+  /** Milliseconds after which a small request counts as failed. */
+  readonly timeoutMs: number;
+  /** Longest silence in milliseconds of a leader that uploads. Followers wait three times as long before they complain. */
+  readonly progressMs: number;
+}
+
+export const UPLOAD_LIMITS: UploadLimits = {
+  intervalMs: BACKUP_INTERVAL_MS.default,
+  keepMs: BACKUP_KEEP_MS.default,
+  markMs: 1_000,
+  renewalsMs: 60_000,
+  fileBytes: 8 * MiB,
+  partBytes: PART_BYTES_MAX,
+  fullMs: 24 * HOUR_MS,
+  fullLogBytesMin: 64 * MiB,
+  surveyMs: HOUR_MS,
+  refusedMs: 60_000,
+  retryMsMax: 4_000,
+  timeoutMs: 30_000,
+  progressMs: 5_000,
+};

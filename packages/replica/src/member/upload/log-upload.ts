@@ -1,0 +1,110 @@
+/** Uploads applied entries as log files, strictly one after another, so that the bucket never has a hole before its last file. */
+import { LOG_ENTRIES_MAX, type LogFile, type LogLink, type Moment } from '@quorate/archive';
+import type { Entry } from '@quorate/raft';
+import type { Replica } from '../../core/replica.js';
+import type { LeaderContext } from './context.js';
+
+/** Bytes of entries to copy between two inputs. A small entry counts as ENTRY_BYTES_MIN. */
+const SLICE_BYTES = 1024 * 1024;
+/** Number of entries at the end of a file that are compared with this member's log. */
+const COMPARED_MAX = 1_000;
+
+/** The end of the log in the bucket. */
+export interface LogEnd extends Pick<Moment, 'index' | 'timeMs'> {
+  /** The file that ends there. Undefined if a full does. */
+  readonly file?: LogLink | undefined;
+}
+
+export class LogUpload {
+  readonly #context: LeaderContext;
+  readonly #timeline: string;
+  readonly #writer: string;
+  #end: LogEnd;
+  #begunMs = Number.NEGATIVE_INFINITY;
+  /** The log's `appendedBytes` when a file last took all entries. */
+  #takenBytes: number;
+  /** Bytes of entries uploaded so far. */
+  bytes = 0;
+
+  constructor(context: LeaderContext, timeline: string, writer: string, end: LogEnd) {
+    this.#context = context;
+    this.#timeline = timeline;
+    this.#writer = writer;
+    this.#end = end;
+    this.#takenBytes = context.replica.window.appendedBytes;
+  }
+
+  get end(): LogEnd {
+    return this.#end;
+  }
+
+  /** Whether entries after the end should be uploaded now, if there are any. */
+  get isDue(): boolean {
+    const { replica, backlog, limits, clock } = this.#context;
+    if (replica.window.appendedBytes - this.#takenBytes >= limits.fileBytes) return true;
+    const waitMs = backlog.hasWritesAfter(this.#end.index) ? 0 : limits.renewalsMs;
+    // The allowance keeps a look that comes a little early from delaying the file until the next look.
+    const allowanceMs = Math.min(limits.markMs, limits.intervalMs) / 8;
+    return clock.nowMs() - this.#begunMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
+  }
+
+  /** Uploads one file with entries up to `last`, or fewer if they are many. Returns false if the entries are no longer in memory. */
+  async upload(last: Moment): Promise<boolean> {
+    const { replica, archive, clock } = this.#context;
+    const { appendedBytes } = replica.window;
+    const { clusterVersion } = replica.state.store;
+    this.#begunMs = clock.nowMs();
+    const content = await this.#gather(last);
+    const mark = content?.marks.at(-1);
+    if (content === undefined || mark === undefined) return false;
+    const previous = this.#end.file;
+    const file = await archive.sealLog(this.#timeline, this.#writer, { clusterVersion, previous, ...content });
+    // The entries are dropped before the put, which may take hours.
+    content.entries.length = 0;
+    await this.#context.put(file);
+    this.#end = { index: mark.index, timeMs: mark.timeMs, file: { name: file.name, sha256: file.sha256 } };
+    this.bytes += file.contentBytes;
+    if (mark.index === last.index) this.#takenBytes = appendedBytes;
+    else this.#begunMs = Number.NEGATIVE_INFINITY;
+    return true;
+  }
+
+  async #gather(last: Moment): Promise<{ entries: Entry[]; marks: Moment[] } | undefined> {
+    const { replica, backlog, attempts, limits } = this.#context;
+    const entries: Entry[] = [];
+    const marks: Moment[] = [];
+    let next = this.#end.index + 1;
+    let bytes = 0;
+    for (const mark of backlog.marksWithin(this.#end.index, last)) {
+      if (bytes >= limits.fileBytes || mark.index - this.#end.index > LOG_ENTRIES_MAX) break;
+      while (next <= mark.index) {
+        if (!isAtHand(replica, next)) return undefined;
+        const slice = replica.raft.core.log.slice(next, SLICE_BYTES, mark.index);
+        for (const entry of slice) {
+          entries.push(entry);
+          bytes += entry.data.length;
+        }
+        next += slice.length;
+        if (next <= last.index) await attempts.breathe();
+      }
+      // The previous leader's clock may have been ahead of this member's.
+      marks.push({ ...mark, timeMs: Math.max(mark.timeMs, this.#end.timeMs) });
+    }
+    return { entries, marks };
+  }
+}
+
+/** Whether the entries from `index` on are in the member's memory. */
+export function isAtHand({ raft }: Replica, index: number): boolean {
+  return index >= raft.core.log.firstIndex;
+}
+
+/** Whether a file has entries that this member has not applied, or has applied with other content. */
+export function contradicts(file: LogFile, { raft, state }: Replica): boolean {
+  if (file.last > state.appliedIndex) return true;
+  const { log } = raft.core;
+  return file.entries.slice(-COMPARED_MAX).some(({ index, term, data }) => {
+    if ((log.termAt(index) ?? term) !== term) return true;
+    return index >= log.firstIndex && Buffer.compare(log.entry(index).data, data) !== 0;
+  });
+}

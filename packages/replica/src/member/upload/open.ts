@@ -1,0 +1,41 @@
+/** Opens the bucket of a member with backup settings. Only such a member loads this folder and the package `archive`. */
+import { openArchive } from '@quorate/archive';
+import type { Driver } from '../../core/driver.js';
+import type { Tracer } from '../../seams/index.js';
+import { invalidArgument } from '../arguments/kinds.js';
+import type { BackupOptions } from '../interface/backup.js';
+import { reasonOf } from './attempts.js';
+import type { UploadSeams } from './context.js';
+import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
+import { UPLOAD_LIMITS } from './limits.js';
+
+type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax'>;
+
+export type StartBackup = (self: Self, seams: Omit<UploadSeams, 'archive'>, driver: Driver) => ContinuousBackup;
+
+/** Reads the keys and checks the settings, without a request to the bucket. `hasTrace` is true if the application listens to events. */
+export async function prepareBackup(options: BackupOptions, hasTrace: boolean): Promise<StartBackup> {
+  const archive = await openArchive(options).catch((error: unknown) => {
+    throw invalidArgument(`backup: ${reasonOf(error)}`);
+  });
+  const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
+  const destination = url.replace(/\/+$/, '');
+  return ({ clusterId, memberId, clusterVersionMax }, seams, driver) =>
+    new ContinuousBackup(
+      { clusterId, memberId, clusterVersionMax, url, destination, limits: { intervalMs, keepMs } },
+      { ...seams, archive, trace: hasTrace ? seams.trace : warningTrace(url) },
+      driver,
+    );
+}
+
+/** Turns problems into warnings of the process, because a backup must not fail in silence. */
+function warningTrace(url: string): Tracer {
+  return {
+    event: (name, data) => {
+      const { problem, warning } = data as { readonly problem?: string; readonly warning?: string };
+      const text =
+        name === 'backup-incomplete' ? `the last writes were not uploaded: ${problem}` : (problem ?? warning);
+      if (text !== undefined) process.emitWarning(`backup to ${url}: ${text}`, { code: 'QUORATE_BACKUP' });
+    },
+  };
+}

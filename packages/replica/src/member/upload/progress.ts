@@ -1,0 +1,43 @@
+/** The message with which the leader tells the other members how far the backup has come. It travels outside the log, as JSON. */
+import { type Check, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import type { BackupStatus } from '../interface/backup.js';
+import type { UploadCounts } from './context.js';
+
+/** The state of the backup, as the member that uploads knows it. */
+export interface Progress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
+  /** The entries up to this index are no longer needed for an upload. */
+  readonly logIndex: number;
+  /** No write up to this index waits for its upload. */
+  readonly settledIndex: number;
+}
+
+export interface ProgressMessage extends Progress {
+  /** Names the bucket and the prefix. */
+  readonly destination: string;
+  /** Id of the key that encrypts, if any. */
+  readonly keyId?: string | undefined;
+}
+
+const STATES: readonly unknown[] = ['starting', 'ok', 'waiting', 'failing', 'refused'];
+const isState: Check = (value) => STATES.includes(value);
+
+const MESSAGE: Shape<ProgressMessage> = {
+  destination: isText,
+  keyId: [isText],
+  state: isState,
+  problem: [isText],
+  warning: [isText],
+  timeline: [isText],
+  uploadedIndex: isInteger,
+  logIndex: isInteger,
+  settledIndex: isInteger,
+  lastUploadMs: [isInteger],
+  lastFullMs: [isInteger],
+  earliestMs: [isInteger],
+  verifiedMs: [isInteger],
+};
+
+/** Returns undefined if the JSON is malformed. */
+export function decodeProgress(json: Uint8Array): ProgressMessage | undefined {
+  return shaped(json, MESSAGE);
+}

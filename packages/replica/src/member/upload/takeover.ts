@@ -1,0 +1,91 @@
+/** The first steps of a leadership: settling the timeline, and finding the place where its log goes on. */
+import { ArchiveError, listFulls, type TimelineRecord } from '@quorate/archive';
+import { encodePublication } from '../../core/members/directory.js';
+import type { Branch } from '../../core/members/timeline.js';
+import { transferMs } from './attempts.js';
+import type { LeaderContext } from './context.js';
+import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
+import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
+
+/** Extra milliseconds for a listing that may have hundreds of pages. */
+export const LONG_LISTING_MS = 600_000;
+
+export type Claim =
+  | { readonly kind: 'owned'; readonly record: TimelineRecord }
+  | { readonly kind: 'refused'; readonly problem: string }
+  /** The cluster had no timeline, and one has been proposed. */
+  | { readonly kind: 'proposed' };
+
+/** Makes sure that the bucket has the record of the cluster's timeline, unless the prefix belongs to another cluster. */
+export async function claimTimeline(context: LeaderContext): Promise<Claim> {
+  const { replica, archive, attempts, backlog, ids } = context;
+  const { directory, appliedIndex } = replica.state;
+  const { timeline } = directory;
+  const stored = timeline && (await attempts.repeated((signal) => orFault(archive.readTimeline(timeline.id, signal))));
+  if (stored !== undefined && !(stored instanceof ArchiveError)) return { kind: 'owned', record: stored };
+  const branch = timeline === undefined ? directory.branchAt(appliedIndex) : timeline.parent;
+  const { revision, timeMs } = backlog.mark();
+  const recordWith = (lastIndex: number): TimelineRecord => ({
+    id: timeline?.id ?? archive.newId(),
+    clusterId: ids.clusterId,
+    parent: branch && { timeline: branch.id, index: branch.index, lastIndex },
+    timeMs,
+    revision,
+  });
+  if (stored === undefined) {
+    const { unrelated } = await attempts.repeated((signal) => neighboursOf(archive, recordWith(0), signal));
+    if (unrelated !== undefined) return { kind: 'refused', problem: unrelated };
+  }
+  if (timeline === undefined) {
+    proposeTimeline(context, branch);
+    return { kind: 'proposed' };
+  }
+  const lastIndex =
+    branch && (await attempts.repeated((signal) => lastIndexOf(archive, branch, signal), LONG_LISTING_MS));
+  const record = recordWith(lastIndex ?? 0);
+  // A damaged record cannot be replaced, and must not stop uploads. Each full repeats the record.
+  if (stored !== undefined) return { kind: 'owned', record };
+  return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };
+}
+
+export function proposeTimeline(context: LeaderContext, parent: Branch | undefined): void {
+  context.propose(encodePublication({ id: 0, timeline: { id: context.archive.newId(), parent } }));
+}
+
+export type Continuation =
+  | { readonly kind: 'continue'; readonly end: LogEnd }
+  /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
+  | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
+  /** The bucket has entries that this cluster has not written. */
+  | { readonly kind: 'fork' };
+
+/** Finds the end of the timeline in the bucket, and compares it with this member's log. */
+export async function findContinuation(context: LeaderContext, timeline: string): Promise<Continuation> {
+  const { replica, archive, attempts } = context;
+  const near = replica.state.appliedIndex;
+  const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
+  const read = (signal: AbortSignal) => listed && orFault(archive.readLog(listed, signal));
+  const file = await attempts.repeated(async (signal) => await read(signal), transferMs(listed?.bytes ?? 0));
+  if (file instanceof ArchiveError) {
+    const isAhead = (listed?.last ?? 0) > replica.state.appliedIndex;
+    return isAhead ? { kind: 'fork' } : { kind: 'anew', gap: file.message, timeMs: 0 };
+  }
+  if (file !== undefined && contradicts(file, replica)) return { kind: 'fork' };
+  const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
+  if (file !== undefined && isAtHand(replica, file.last + 1)) {
+    return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
+  }
+  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal), LONG_LISTING_MS);
+  const full = newestFull(fulls)?.record;
+  if (full !== undefined) {
+    const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;
+    if (isOther || full.index > replica.state.appliedIndex) return { kind: 'fork' };
+    if (isAtHand(replica, full.index + 1)) return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs } };
+  }
+  const last = Math.max(file?.last ?? 0, full?.index ?? 0);
+  return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
+}
+
+export function gapAfter(index: number): string {
+  return `the entries after index ${index} left this member's memory before they were uploaded`;
+}

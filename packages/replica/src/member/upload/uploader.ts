@@ -1,0 +1,369 @@
+/**
+ * The uploads of one leadership to one timeline. After the takeover, three tasks run side by side, so that none delays another:
+ *
+ *     log      a file each second                  log-upload.ts
+ *     full     the whole state, when one is due    full-upload.ts
+ *     survey   hourly: check the bucket, prune     survey.ts
+ *
+ * Entries can be restored only if a full precedes them without a hole. That full is the *base*. A new leader assumes that the log it continues
+ * has a base, so that writes need not wait for a long listing. Its first survey checks the assumption, and asks for a full if it was wrong.
+ *
+ * Nothing here needs the member to be the only leader. Every uploaded entry is committed, and every file has the leadership's own `writer` in
+ * its name, so the files of a deposed leader merely overlap those of its successor.
+ */
+import {
+  ArchiveError,
+  applyRetention,
+  type Full,
+  type FullRecord,
+  listFulls,
+  type Moment,
+  planRetention,
+  type TimelineRecord,
+} from '@quorate/archive';
+import { Attempts, reasonOf, transferMs } from './attempts.js';
+import type { LeaderContext, MemberContext } from './context.js';
+import { isInDoubt, uploadFull } from './full-upload.js';
+import { LogUpload } from './log-upload.js';
+import type { Progress } from './progress.js';
+import { neighboursOf, newestFull, orFault, surveyLog } from './survey.js';
+import { claimTimeline, findContinuation, gapAfter, LONG_LISTING_MS, proposeTimeline } from './takeover.js';
+
+type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune';
+type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
+
+const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
+
+export class Uploader {
+  readonly #context: LeaderContext;
+  /** An index of this leadership's term. Earlier leaders have uploaded only entries before it. */
+  readonly #termIndex: number;
+  /** The applied index at the member's start, which is where a copy of its data directory has most likely left the timeline. */
+  readonly #startIndex: number;
+  /** The ids under which this leadership has written. The first is the usual one. */
+  readonly #writers: [string, ...string[]];
+  readonly #running = new Set<Task>();
+  #record: TimelineRecord | undefined;
+  /** Undefined while the log waits for a full to begin. */
+  #log: LogUpload | undefined;
+  #base: 'assumed' | 'present' | 'missing' = 'missing';
+  /** Reading of the clock when the base was found missing. */
+  #baselessMs: number | undefined;
+  #uploadedIndex = 0;
+  /** No full may have an earlier date. */
+  #timeMsMin = 0;
+  #newestFull: Pick<FullRecord, 'index' | 'timeMs' | 'clusterVersion'> | undefined;
+  #isKeyNew = false;
+  #begunFullIndex = 0;
+  /** Bytes of log after the newest full, minus `#log.bytes`. */
+  #logBytesBefore = 0;
+  #surveyDueMs = Number.NEGATIVE_INFINITY;
+  #dates: Dates;
+  #refusal: string | undefined;
+  #fault: string | undefined;
+  readonly #warnings = new Map<'gap' | 'neighbours' | 'prune', string>();
+  /** The timeline in which another writer has been found. */
+  #forked: TimelineRecord | undefined;
+  #isHurried = false;
+  /** The last entry of this leadership, once it is over. */
+  #last: Moment | undefined;
+
+  /** `known` is the progress that the member has last heard of. */
+  constructor(member: MemberContext, startIndex: number, known: Progress | undefined) {
+    const { archive, counts, calendar, loop, limits } = member;
+    const attempts = new Attempts(loop, limits, () => {
+      counts.errors += 1;
+      member.changed();
+    });
+    this.#context = {
+      ...member,
+      attempts,
+      put: async (file) => {
+        await attempts.repeated((signal) => archive.put(file, signal), transferMs(file.bytes.length));
+        counts.uploads += 1;
+        counts.uploadedBytes += file.bytes.length;
+        this.#dates = { ...this.#dates, lastUploadMs: Math.floor(calendar.dateMs()) };
+      },
+    };
+    this.#termIndex = member.replica.state.appliedIndex;
+    this.#startIndex = startIndex;
+    this.#writers = [archive.newId()];
+    const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0 } = known ?? {};
+    this.#dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
+    this.#uploadedIndex = uploadedIndex;
+    if (known?.state === 'ok') this.#base = 'assumed';
+  }
+
+  /** Starts the tasks that are due. */
+  poll(): void {
+    const record = this.#record;
+    if (record === undefined) {
+      this.#start('takeover', () => this.#takeOver());
+      return;
+    }
+    if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
+    const log = this.#log;
+    if (log !== undefined && log.end.index < this.#lastIndex && (this.#isHurried || log.isDue)) {
+      this.#start('log', () => this.#uploadLog(log));
+    }
+    if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#start('survey', () => this.#survey(record));
+  }
+
+  /** Uploads from now on without waiting, because the member is about to stop. */
+  hurry(): void {
+    this.#isHurried = true;
+  }
+
+  /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a copied cluster. */
+  endAt(last: Moment): void {
+    this.#last ??= last;
+  }
+
+  /** Whether waiting would bring nothing more into the bucket. */
+  get isFinished(): boolean {
+    if (this.#refusal !== undefined || this.#context.attempts.hasEnded) return true;
+    if (this.#record === undefined || this.#base === 'assumed') return false;
+    if (this.#base === 'present') return this.#uploadedIndex >= this.#lastIndex;
+    return !this.#running.has('full') && !this.#mayTakeFull;
+  }
+
+  end(): void {
+    this.#context.attempts.end();
+  }
+
+  /** Milliseconds for which the uploaded entries have been known to lack a base. */
+  get baselessForMs(): number {
+    return this.#baselessMs === undefined ? 0 : Math.round(this.#context.clock.nowMs() - this.#baselessMs);
+  }
+
+  get progress(): Progress {
+    const { replica, attempts, backlog } = this.#context;
+    const { appliedIndex, directory } = replica.state;
+    const isBaseless = this.#base === 'missing';
+    const failure = attempts.problem ?? this.#fault ?? (isBaseless && isInDoubt(replica) ? IN_DOUBT : undefined);
+    const state = failure === undefined ? (isBaseless ? 'starting' : 'ok') : 'failing';
+    const isSettled = !isBaseless && backlog.pendingMs === 0;
+    return {
+      state: this.#refusal === undefined ? state : 'refused',
+      problem: this.#refusal ?? failure,
+      warning: [...this.#warnings.values()].join('; ') || undefined,
+      timeline: directory.timeline?.id,
+      uploadedIndex: this.#uploadedIndex,
+      logIndex: this.#log?.end.index ?? ((this.#record ?? this.#refusal) === undefined ? 0 : appliedIndex),
+      settledIndex: isSettled ? appliedIndex : this.#uploadedIndex,
+      ...this.#dates,
+    };
+  }
+
+  get #lastIndex(): number {
+    return this.#last?.index ?? this.#context.replica.state.appliedIndex;
+  }
+
+  #start(task: Task, work: () => Promise<void>): void {
+    if (this.#running.has(task) || this.#context.attempts.hasEnded) return;
+    this.#running.add(task);
+    void this.#run(task, work);
+  }
+
+  /** Requests are repeated inside `work`, so an error here is a bug or the end of the leadership. Neither may stop the member. */
+  async #run(task: Task, work: () => Promise<void>): Promise<void> {
+    const { attempts, counts, limits } = this.#context;
+    try {
+      await work();
+    } catch (error) {
+      if (attempts.hasEnded) return;
+      counts.errors += 1;
+      this.#fault = reasonOf(error);
+      this.#context.changed();
+      await attempts.sleep(limits.retryMsMax).catch(() => {});
+      this.#fault = undefined;
+    }
+    this.#running.delete(task);
+    this.#context.changed();
+  }
+
+  // ---- takeover --------------------------------------------------------------------------------------------------
+
+  async #takeOver(): Promise<void> {
+    const context = this.#context;
+    const { attempts, limits } = context;
+    if (this.#forked !== undefined) return await this.#branch(this.#forked);
+    const claim = await claimTimeline(context);
+    this.#refusal = claim.kind === 'refused' ? claim.problem : undefined;
+    if (claim.kind !== 'owned') {
+      context.changed();
+      // A timeline that is applied ends this uploader, and its successor goes on.
+      if (claim.kind === 'proposed' && this.#last !== undefined) this.end();
+      return await attempts.sleep(claim.kind === 'refused' ? limits.refusedMs : limits.retryMsMax);
+    }
+    const { record } = claim;
+    const next = await findContinuation(context, record.id);
+    if (next.kind === 'fork') return await this.#branch(record);
+    this.#record = record;
+    if (next.kind === 'continue') {
+      this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
+      this.#base = 'assumed';
+      this.#advance(next.end.index);
+      return;
+    }
+    // A directory that the members do not share is empty at each new leader.
+    const isLost = next.gap === undefined && this.#uploadedIndex > 0;
+    this.#timeMsMin = next.timeMs;
+    this.#loseBase(
+      isLost ? 'the files of the previous leader are missing: do all members reach the same place?' : next.gap,
+    );
+  }
+
+  /**
+   * Leaves a timeline that another writer has continued: a copy of this cluster's disks, or this cluster before its disks were rolled back.
+   * A deposed leader may mistake its successor for such a writer, but it can no longer commit the proposal.
+   */
+  async #branch(record: TimelineRecord): Promise<void> {
+    if (this.#last !== undefined) return this.end();
+    this.#forked = record;
+    this.#log = undefined;
+    this.#record = undefined;
+    proposeTimeline(this.#context, { id: record.id, index: this.#startIndex });
+    await this.#context.attempts.sleep(this.#context.limits.retryMsMax);
+  }
+
+  // ---- log and fulls ---------------------------------------------------------------------------------------------
+
+  async #uploadLog(log: LogUpload): Promise<void> {
+    const isUploaded = await log.upload(this.#last ?? this.#context.backlog.mark());
+    if (this.#log !== log) return;
+    if (isUploaded) {
+      if (this.#base !== 'missing') this.#advance(Math.max(this.#uploadedIndex, log.end.index));
+      return;
+    }
+    this.#timeMsMin = log.end.timeMs;
+    this.#log = undefined;
+    this.#loseBase(gapAfter(log.end.index));
+  }
+
+  #advance(index: number): void {
+    this.#uploadedIndex = index;
+    this.#context.backlog.settle(index);
+  }
+
+  #loseBase(gap: string | undefined): void {
+    this.#base = 'missing';
+    this.#baselessMs ??= this.#context.clock.nowMs();
+    if (gap === undefined) return;
+    this.#context.counts.gaps += 1;
+    this.#warnings.set('gap', `${gap}; a new full backup follows`);
+  }
+
+  get #mayTakeFull(): boolean {
+    return this.#last === undefined && !isInDoubt(this.#context.replica);
+  }
+
+  get #isFullDue(): boolean {
+    const { replica, calendar, limits } = this.#context;
+    if (this.#running.has('full') || !this.#mayTakeFull) return false;
+    if (this.#base === 'missing') return true;
+    const full = this.#newestFull;
+    const { store, appliedIndex } = replica.state;
+    if (full === undefined || this.#isHurried) return false;
+    if (this.#isKeyNew) return true;
+    const logBytes = this.#logBytesBefore + (this.#log?.bytes ?? 0);
+    const isHeavy = logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
+    const isOld = calendar.dateMs() - full.timeMs >= limits.fullMs;
+    return appliedIndex > full.index && (isHeavy || isOld || store.clusterVersion !== full.clusterVersion);
+  }
+
+  async #uploadFull(timeline: TimelineRecord): Promise<void> {
+    const context = this.#context;
+    const { archive, backlog, trace } = context;
+    const mark = backlog.mark();
+    const moment = { ...mark, timeMs: Math.max(mark.timeMs, this.#timeMsMin, this.#log?.end.timeMs ?? 0) };
+    // A name is never used twice, and an idle cluster may need a second full at one index.
+    const isRepeated = moment.index === this.#begunFullIndex;
+    const writer = isRepeated ? archive.newId() : this.#writers[0];
+    if (isRepeated) this.#writers.push(writer);
+    this.#begunFullIndex = moment.index;
+    this.#log ??= new LogUpload(context, timeline.id, this.#writers[0], moment);
+    const log = this.#log;
+    const { bytes } = log;
+    const full = await uploadFull(context, timeline, writer, moment);
+    if (full === undefined)
+      throw new Error('a full backup was given up, because it took too long or its state came into doubt');
+    trace.event('backup-full', { timeline: timeline.id, index: full.index, revision: full.revision });
+    this.#newestFull = full;
+    this.#isKeyNew = false;
+    this.#logBytesBefore = -bytes;
+    this.#dates = { ...this.#dates, lastFullMs: full.timeMs, earliestMs: this.#dates.earliestMs ?? full.timeMs };
+    if (this.#log !== log) return this.#advance(Math.max(this.#uploadedIndex, full.index));
+    this.#base = 'present';
+    this.#baselessMs = undefined;
+    this.#warnings.delete('gap');
+    this.#advance(Math.max(full.index, log.end.index));
+  }
+
+  // ---- survey ----------------------------------------------------------------------------------------------------
+
+  async #survey(record: TimelineRecord): Promise<void> {
+    const { archive, attempts, clock, limits } = this.#context;
+    this.#surveyDueMs = clock.nowMs() + limits.surveyMs;
+    const fulls = await this.#checkBase(record);
+    if (this.#record !== record) return;
+    this.#context.changed();
+    // Somebody may have emptied the prefix.
+    await attempts.repeated((signal) => orFault(archive.ensureTimeline(record, signal)));
+    const others = await attempts.repeated((signal) => orFault(neighboursOf(archive, record, signal)));
+    // A timeline that came later does not stop this one, or any misconfigured cluster could end another's backups.
+    this.#warn('neighbours', others instanceof ArchiveError ? others.message : (others.unrelated ?? others.child));
+    const rehearsal = await attempts.repeated((signal) => orFault(archive.readRehearsal(record.id, signal)));
+    this.#dates = { ...this.#dates, verifiedMs: rehearsal instanceof ArchiveError ? undefined : rehearsal?.timeMs };
+    if (!this.#isHurried) this.#start('prune', () => this.#prune(record, fulls));
+  }
+
+  /** Checks that the newest full and the log after it reach as far as this uploader believes. Returns all fulls. */
+  async #checkBase(record: TimelineRecord): Promise<readonly Full[]> {
+    const { archive, attempts } = this.#context;
+    const [log, known] = [this.#log, this.#newestFull];
+    const expected = log?.end.index ?? 0;
+    const fulls = await attempts.repeated((signal) => listFulls(archive, record.id, signal), LONG_LISTING_MS);
+    const full = newestFull(fulls)?.record;
+    const found =
+      full && (await attempts.repeated((signal) => surveyLog(archive, record.id, full.index, signal), LONG_LISTING_MS));
+    const writers = [...fulls.map(({ writer, index }) => [writer, index] as const), ...(found?.writers ?? [])];
+    if (writers.some(([writer, index]) => index >= this.#termIndex && !this.#writers.includes(writer))) {
+      await this.#branch(record);
+      return fulls;
+    }
+    // A full or a gap that came during the listing has outdated its result.
+    if (log === undefined || this.#log !== log || this.#newestFull !== known || this.#base === 'missing') return fulls;
+    if (full === undefined || found === undefined || found.reach < expected) {
+      this.#uploadedIndex = found?.reach ?? 0;
+      const isFirst = full === undefined && this.#base === 'assumed';
+      this.#loseBase(isFirst ? undefined : `the bucket lacks the entries after index ${this.#uploadedIndex}`);
+      return fulls;
+    }
+    this.#base = 'present';
+    if (known?.index !== full.index) this.#logBytesBefore = found.bytes - log.bytes;
+    this.#newestFull = full;
+    this.#isKeyNew = full.keyId !== archive.keyId;
+    this.#dates = { ...this.#dates, lastFullMs: full.timeMs };
+    return fulls;
+  }
+
+  async #prune({ id }: TimelineRecord, fulls: readonly Full[]): Promise<void> {
+    const { archive, attempts, calendar, limits } = this.#context;
+    const plan = planRetention(fulls, { nowMs: calendar.dateMs(), keepMs: limits.keepMs, writer: this.#writers[0] });
+    this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
+    try {
+      const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);
+      if (refused !== undefined) throw refused;
+      this.#warn('prune', undefined);
+    } catch (error) {
+      // The next survey tries again. A bucket that is locked against deletions is no fault.
+      this.#warn('prune', `old files were not deleted: ${reasonOf(error)}`);
+    }
+  }
+
+  #warn(subject: 'neighbours' | 'prune', text: string | undefined): void {
+    if (text === undefined) this.#warnings.delete(subject);
+    else this.#warnings.set(subject, text);
+  }
+}

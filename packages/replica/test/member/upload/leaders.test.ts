@@ -1,0 +1,189 @@
+/** Tests uploads across changes of leader, outages of the bucket, and stops. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { BackupKey, BucketError, type Interceptor, MemoryBucket } from '@quorate/archive';
+import { encodeCommand, SYSTEM } from '@quorate/store';
+import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { BackedUpCluster } from './support.js';
+
+const working: Interceptor = async (_operation, _name, perform) => perform();
+const failing: Interceptor = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
+/** The log in memory is then 1 KiB, and 8 KiB at most. */
+const SMALL_WINDOW = { limits: { logMemoryStepBytes: 64 } };
+const LONG = 'v'.repeat(64);
+
+test('a file of the old leader that arrives after those of the new one overlaps them, and does no harm', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  await backed.write(1, 2_000);
+  const late: (() => unknown)[] = [];
+  backed.bucket.intercept = (_operation, _name, perform) => new Promise(() => late.push(perform));
+  await backed.write(3);
+  await backed.until(() => late.length > 0);
+  await backed.write(3);
+  backed.leader.kill();
+  backed.bucket.intercept = working;
+  await backed.write(3);
+  await backed.uploaded();
+  for (const perform of late) perform();
+  const firsts = backed.logs.map(({ first }) => first);
+  assert.equal(new Set(firsts).size, firsts.length - 1);
+  await backed.assertRestores();
+  assert.equal(backed.fulls, 1);
+});
+
+test('a put whose response is lost is repeated with the same bytes', async () => {
+  const backed = new BackedUpCluster();
+  backed.configure(backed.leader, { keys: [new BackupKey(new Uint8Array(32))] });
+  const seen = new Set<string>();
+  backed.bucket.intercept = async (operation, name, perform) => {
+    // The bucket itself refuses other bytes under a name that exists.
+    const result = perform();
+    if (operation !== 'put' || seen.has(name)) return result;
+    seen.add(name);
+    throw new BucketError('unavailable', 'the connection was reset');
+  };
+  await backed.write(3, 1_500);
+  await backed.uploaded();
+  assert.equal(backed.status().errors, backed.bucket.files.size);
+});
+
+test('followers keep the entries that are not uploaded, so that the next leader leaves no gap', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, settings: SMALL_WINDOW });
+  await backed.run(1_000);
+  backed.bucket.intercept = failing;
+  await backed.write(60, 20, LONG);
+  backed.leader.kill();
+  backed.bucket.intercept = working;
+  await backed.uploaded();
+  assert.deepEqual([backed.status().gaps, backed.fulls], [0, 1]);
+  await backed.assertRestores();
+  await backed.run(2_000);
+  for (const { replica } of backed.cluster.members) {
+    if (replica !== undefined) assert.ok(replica.raft.lastIndex - replica.raft.core.log.firstIndex < 30);
+  }
+});
+
+test('entries that have left memory are replaced by a full, and the gap is reported', async () => {
+  const backed = await BackedUpCluster.started({ settings: SMALL_WINDOW });
+  backed.bucket.intercept = failing;
+  await backed.write(250, 20, LONG);
+  backed.bucket.intercept = working;
+  await backed.uploaded();
+  assert.deepEqual([backed.status().gaps, backed.fulls], [1, 2]);
+  assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /entries after index \d+ left this member's memory/);
+  await backed.write(2, 1_500);
+  await backed.assertRestores();
+});
+
+for (const [name, intercept, problem] of [
+  ['fails', failing, 'the bucket is down'],
+  ['hangs', () => new Promise<never>(() => {}), 'the bucket has not responded within 2 s'],
+] as const) {
+  test(`a bucket that ${name} delays no write, shows at every member, and is logged once`, async () => {
+    const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, renewalsMs: 3_000 } });
+    backed.bucket.intercept = intercept;
+    for (let second = 0; second < 15; second += 1) {
+      const begunMs = backed.cluster.nowMs;
+      backed.leader.put('key', 'value');
+      assert.ok(backed.cluster.nowMs - begunMs < 50);
+      await backed.run(1_000);
+    }
+    for (const member of backed.cluster.members) {
+      const status = backed.status(member);
+      assert.deepEqual([status.state, status.problem], ['failing', problem]);
+      assert.ok(status.pendingMs > 13_000 && status.pendingMs < 16_000, `${status.pendingMs}`);
+    }
+    assert.ok(backed.status().errors > 2);
+    assert.deepEqual(backed.eventsOf('backup-stalled'), [{ state: 'failing', problem }]);
+    backed.bucket.intercept = working;
+    await backed.until(() => backed.eventsOf('backup-resumed').length === 1);
+    for (const member of backed.cluster.members) assert.equal(backed.status(member).pendingMs, 0);
+    await backed.assertRestores();
+  });
+}
+
+test('a leader that dies during the first full is followed by one that takes it again', async () => {
+  const backed = new BackedUpCluster({ size: 3 });
+  backed.bucket.intercept = (operation, name, perform) =>
+    (name.endsWith('/done') ? failing : working)(operation, name, perform);
+  await backed.write(3, 1_500);
+  assert.ok(backed.logs.length > 0 && backed.status().pendingMs > 3_000);
+  backed.leader.kill();
+  backed.bucket.intercept = working;
+  await backed.until(() => backed.fulls === 1);
+  await backed.uploaded();
+  await backed.assertRestores();
+});
+
+test('a leader that stops uploads the rest of its term, and its successor sees no second writer in that', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 20_000, surveyMs: 1_000 } });
+  await backed.write(3, 1_000);
+  const { leader } = backed;
+  const backup = backed.backupOf(leader);
+  const seen = { isFinished: false };
+  backup.beginStop();
+  leader.replica?.drain(() => {});
+  await backed.until(() => backed.cluster.leader !== undefined && backed.cluster.leader !== leader);
+  backed.cluster.catchUp();
+  backup.finish(() => {
+    seen.isFinished = true;
+  });
+  assert.ok((await backed.until(() => seen.isFinished)) < 500);
+  backup.stop();
+  await backed.assertRestores();
+  await backed.run(3_000);
+  assert.deepEqual([backed.eventsOf('backup-forked'), backed.eventsOf('backup-incomplete')], [[], []]);
+});
+
+for (const [name, destination, problem] of [
+  ['no backup settings', undefined, /^the leader n\d uploads nothing/],
+  ['another bucket', 's3://other', /^the leader n\d uploads to s3:\/\/other/],
+] as const) {
+  test(`followers report a leader with ${name}`, async () => {
+    const backed = await BackedUpCluster.started({ size: 3, limits: { progressMs: 1_000 } });
+    await backed.run(1_000);
+    backed.configure(backed.leader, { destination, bucket: new MemoryBucket() });
+    await backed.write(5, 1_000);
+    for (const follower of backed.cluster.followers) {
+      const status = backed.status(follower);
+      assert.equal(status.state, 'failing');
+      assert.match(status.problem ?? '', problem);
+      assert.ok(status.pendingMs > 3_000);
+    }
+    assert.equal(backed.eventsOf('backup-stalled').length, 2);
+  });
+}
+
+test('members whose directories are not shared each keep a whole backup, and warn', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const { leader, cluster } = backed;
+  const other = new MemoryBucket();
+  for (const follower of cluster.followers) backed.configure(follower, { bucket: other });
+  await backed.write(1, 2_000);
+  leader.kill();
+  await backed.until(() => [...other.files.keys()].some((name) => name.endsWith('/done')));
+  assert.match(JSON.stringify(backed.eventsOf('backup-warning')), /do all members reach the same place/);
+});
+
+test('a cluster below version 6 says that it waits', async () => {
+  const backed = new BackedUpCluster({ settings: { versions: { lowest: 1, highest: 5 }, clusterVersionMax: 5 } });
+  await backed.write(1, 2_000);
+  assert.equal(backed.status().state, 'waiting');
+  assert.match(backed.status().problem ?? '', /need cluster version 6, and the cluster is at 5/);
+  assert.deepEqual([backed.bucket.files.size, backed.leader.replica?.state.directory.timeline], [0, undefined]);
+});
+
+test('no full is taken while the alarm CORRUPT is active, but the log goes on', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 3_000 } });
+  const alarm = (action: 'activate' | 'deactivate'): void => {
+    const operation = { kind: 'alarm', action, alarm: 'corrupt', member: 0 } as const;
+    const command = encodeCommand(nodePlatform, { operation, limits: undefined, author: SYSTEM });
+    backed.leader.replica?.execute(command, () => {});
+  };
+  const before = backed.logs.length;
+  alarm('activate');
+  await backed.run(6_000);
+  assert.deepEqual([backed.fulls, backed.logs.length], [1, before + 1]);
+  alarm('deactivate');
+  await backed.until(() => backed.fulls === 2);
+});

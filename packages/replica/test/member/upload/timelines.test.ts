@@ -1,0 +1,127 @@
+/** Tests what a cluster does about other writers in its prefix, and about files that are old or lost. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { BucketError, readTimelines } from '@quorate/archive';
+import { Directory } from '../../../src/core/members/directory.js';
+import { BackedUpCluster, restored } from './support.js';
+
+const OTHER = 'f'.repeat(16);
+
+test('a second cluster in a prefix is refused, and uploads nothing until the prefix is free', async () => {
+  const first = await BackedUpCluster.started();
+  const second = new BackedUpCluster({ files: first.bucket.files, limits: { refusedMs: 5_000 } });
+  await second.write(3, 1_000);
+  assert.equal(second.status().state, 'refused');
+  assert.match(second.status().problem ?? '', new RegExp(`timeline ${first.status().timeline} of another cluster`));
+  assert.deepEqual([second.bucket.requests.put, second.eventsOf('backup-stalled').length], [0, 1]);
+  first.bucket.files.clear();
+  await second.uploaded();
+  await second.assertRestores();
+});
+
+for (const [name, isChild, warning] of [
+  ['a child of its timeline', true, /continues this cluster's backup/],
+  ['a stranger that came later', false, /of another cluster/],
+] as const) {
+  test(`a cluster warns of ${name}, and goes on`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+    const { timeline = '' } = backed.status();
+    const parent = isChild ? { timeline, index: 1, lastIndex: 1 } : undefined;
+    await backed.archive.ensureTimeline({ id: OTHER, clusterId: 1, parent, timeMs: 0, revision: 1 });
+    await backed.write(6, 1_000);
+    await backed.uploaded();
+    assert.match(backed.status().warning ?? '', warning);
+    assert.equal(backed.eventsOf('backup-warning').length, 1);
+    await backed.assertRestores({ timeline });
+  });
+}
+
+test('a forced new cluster goes on in a child timeline', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  await backed.write(2, 1_500);
+  const { timeline: parent } = backed.status();
+  const [survivor] = backed.cluster.followers;
+  assert.ok(survivor);
+  for (const member of backed.cluster.members) member.kill();
+  const old = backed.names(`${parent}/`);
+  survivor.isForced = true;
+  survivor.start();
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const records = await readTimelines(backed.archive);
+  assert.equal(records.find(({ id }) => id === backed.status().timeline)?.parent?.timeline, parent);
+  assert.deepEqual(backed.names(`${parent}/`), old);
+  await backed.assertRestores();
+});
+
+test('a cluster that finds a second writer in its timeline leaves it', async () => {
+  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+  await backed.write(2, 1_000);
+  const { timeline = '', uploadedIndex: index } = backed.status();
+  const { archive } = backed;
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  await backed.until(() => backed.status().timeline !== timeline);
+  await backed.write(2, 1_500);
+  assert.deepEqual(backed.eventsOf('backup-forked'), [{ timeline: backed.status().timeline, parent: timeline }]);
+  await backed.assertRestores({ timeline: backed.status().timeline });
+});
+
+test('only the first of two proposed timelines counts, and a state without one keeps its bytes', () => {
+  const directory = Directory.of([]);
+  assert.equal(Buffer.from(directory.encode()).toString(), '{"members":[],"removed":[]}');
+  for (const id of ['1'.repeat(16), OTHER]) directory.applyPublication({ id: 0, timeline: { id } });
+  assert.deepEqual(Directory.decode(directory.encode()).timeline, { id: '1'.repeat(16) });
+});
+
+test('pruning deletes old files, and every moment of the window can still be restored', async () => {
+  const keepMs = 10_000;
+  const backed = await BackedUpCluster.started({ limits: { keepMs, fullMs: 4_000, surveyMs: 3_000 } });
+  const [oldest = ''] = backed.names('/done');
+  const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
+  const moments: { readonly timeMs: number; readonly revision: number }[] = [];
+  for (let at = 0; at < 15; at += 1) {
+    await backed.write(1, 2_100);
+    moments.push({ timeMs: dateMs(), revision: backed.leader.store.revision });
+  }
+  assert.ok(!backed.bucket.files.has(oldest) && backed.logs.length < 10 && backed.fulls <= 5);
+  const { earliestMs = Infinity } = backed.status();
+  assert.ok(earliestMs <= dateMs() - keepMs);
+  const kept = moments.filter(({ timeMs }) => timeMs >= earliestMs);
+  assert.ok(kept.length >= 5 && kept.length < 10);
+  for (const { timeMs, revision } of kept) {
+    assert.equal((await restored(backed.archive, { kind: 'time', timeMs })).store.revision, revision);
+  }
+});
+
+test('a bucket that refuses deletions causes only a warning', async () => {
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 } });
+  backed.bucket.intercept = async (operation, _name, perform) => {
+    if (operation === 'delete') throw new BucketError('denied', 'the file is locked');
+    return perform();
+  };
+  await backed.write(10, 1_000);
+  const { state, warning } = backed.status();
+  assert.deepEqual([state, warning], ['ok', 'old files were not deleted: the file is locked']);
+});
+
+for (const [name, part] of [
+  ['a log file', '/log/'],
+  ['every file', ''],
+] as const) {
+  test(`the survey notices the loss of ${name}, and takes a full`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { surveyMs: 6_000 } });
+    await backed.write(3, 1_500);
+    for (const lost of backed.names(part).slice(0, part === '' ? undefined : 1)) backed.bucket.files.delete(lost);
+    await backed.run(5_000);
+    assert.deepEqual([backed.status().state, backed.status().gaps], ['ok', 1]);
+    await backed.assertRestores();
+  });
+}
+
+test('every member knows the date of the last rehearsal', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 2_000 } });
+  await backed.archive.writeRehearsal(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
+  await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
+});

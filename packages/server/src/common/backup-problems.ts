@@ -1,0 +1,44 @@
+/** The problems of continuous backup that members' statuses reveal, and a summary of a backup without problems. */
+import type { BackupStatus, MemberStatus } from '@quorate/replica';
+import type { Problem } from './problems.js';
+
+type View = Pick<MemberStatus, 'name' | 'role' | 'backup'>;
+
+/** Followers repeat the leader's problems, so equal problems are given once. */
+export function backupProblems(views: readonly View[]): readonly Problem[] {
+  const backups = views.flatMap(({ backup }) => backup ?? []);
+  if (backups.length === 0) return [];
+  const without = views.filter(({ backup }) => backup === undefined).map(({ name }) => name);
+  const problems = backups.flatMap(({ url, state, problem, warning }) => [
+    ...(problem === undefined ? [] : [{ title: `backup to ${url} is ${state}`, remedy: problem }]),
+    ...(warning === undefined ? [] : [{ title: `backup to ${url}`, remedy: warning }]),
+  ]);
+  if (without.length > 0) {
+    problems.push({
+      title: `no backup settings at ${without.join(', ')}`,
+      remedy: 'nothing is uploaded while such a member leads; give all members the same QUORATE_BACKUP_* settings',
+    });
+  }
+  return [...new Map(problems.map((one) => [`${one.title} ${one.remedy}`, one])).values()];
+}
+
+/** Describes the backup in one line, as the leader knows it if possible. Returns undefined if no member has backup settings. */
+export function backupSummary(views: readonly View[]): string | undefined {
+  const backup = views.find(({ role }) => role === 'leader')?.backup ?? views.find((view) => view.backup)?.backup;
+  if (backup === undefined) return undefined;
+  const { url, earliestMs, verifiedMs } = backup;
+  const facts = [
+    pendingText(backup),
+    earliestMs === undefined ? 'no full backup is known yet' : `restorable from ${dateText(earliestMs)}`,
+    verifiedMs === undefined ? 'never verified' : `verified ${dateText(verifiedMs)}`,
+  ];
+  return `backup to ${url}: ${facts.join(', ')}`;
+}
+
+function pendingText({ pendingMs }: BackupStatus): string {
+  return pendingMs === 0 ? 'all writes are uploaded' : `${Math.ceil(pendingMs / 1000)} s of writes wait`;
+}
+
+function dateText(dateMs: number): string {
+  return new Date(dateMs).toISOString().replace(/\.\d+Z$/, 'Z');
+}
