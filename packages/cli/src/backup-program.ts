@@ -1,6 +1,7 @@
 /** Defines the backup and migration commands. Their implementations are loaded on demand. */
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { addBucketCommands } from './backup/bucket-program.js';
 import type { CliIo } from './common/io.js';
 import { type ClientOptions, contextOf, type Reach, timeoutOption } from './connection/client-command.js';
 import { addUserOption, credentialsOf } from './connection/credentials.js';
@@ -36,10 +37,11 @@ interface RestoreFlags extends StatusFlags {
 }
 
 export function addBackups(program: Command, io: CliIo): void {
-  const snapshot = program.command('snapshot').description('Save, verify and restore backups.');
+  const snapshot = program.command('snapshot').description('Save, verify and restore a backup in one file.');
   addSave(snapshot, io);
   addStatus(snapshot, io);
   addRestore(snapshot, io);
+  addBucketCommands(program, io);
   addMigrate(program, io);
 }
 

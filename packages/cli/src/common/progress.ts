@@ -116,7 +116,7 @@ export class Progress {
   }
 }
 
-function amountOf(amount: number, unit: string): string {
+export function amountOf(amount: number, unit: string): string {
   if (unit !== 'bytes') return `${Math.round(amount)} ${unit}`;
   const power = Math.min(BYTE_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, amount)) / 10));
   return `${(amount / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${BYTE_UNITS[power]}`;

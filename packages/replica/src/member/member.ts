@@ -12,6 +12,7 @@ import type { Transport } from '../adapters/tcp/sockets.js';
 import { type Beginning, boot } from '../core/boot/boot.js';
 import { CheckedMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
+import { backupReader } from './backup-reader.js';
 import { faultsTo } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
 import type { BareMember } from './interface/api.js';
@@ -77,6 +78,7 @@ async function openIn(
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const startBackup = await backupStarter(settings);
   const times = new MemberTimes();
+  const readBackup = backupReader(settings, trace);
   const booting = boot(
     {
       name,
@@ -85,6 +87,7 @@ async function openIn(
       segmentBytes,
       forceNewCluster,
       beginning: beginningOf(settings),
+      restores: readBackup !== undefined,
       onSync: times.synced,
       onWrite: times.written,
     },
@@ -96,6 +99,7 @@ async function openIn(
     folder,
     transport,
     listen: addresses,
+    readBackup,
   });
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(

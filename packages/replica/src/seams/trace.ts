@@ -12,6 +12,11 @@ export interface TraceEvents {
   /** `forceNewCluster` had no effect, because the last start had it too. */
   'force-ignored': { advice: string };
   'waiting-for-members': { reason: string; problems: string };
+  /** `restore: 'if-empty'` cannot go on yet. The member tries again by itself. */
+  'waiting-to-restore': { reason: string };
+  restoring: { timeline: string; bytes: number; totalBytes: number };
+  /** The data directory now holds the backup's state at `revision` and the time `at`. */
+  restored: { timeline: string; at: string; revision: number; raisedRevision: number; keys: number; advice: string };
   /** `leader` is 0 while no leader is known. */
   role: { role: string; term: number; leader: number };
   configuration: { index: number; config: object };

@@ -2,7 +2,8 @@
 import type { Booted } from '../core/boot/boot.js';
 import type { BootAnswer, Booting, BootStep } from '../core/boot/boot-steps.js';
 
-export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' }>;
+/** Simulated members boot without `restores`, so they never read a backup. */
+export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' | 'read-backup' }>;
 
 /**
  * Runs the boot sequence. `carryOut` must execute each step and then call next() with the step's result.

@@ -15,6 +15,7 @@ export interface BackupConfig {
   readonly backupKeyFile: string | undefined;
   readonly backupKeepMs: number;
   readonly backupIntervalMs: number;
+  readonly restore: 'never' | 'if-empty';
   readonly backupS3Endpoint: string | undefined;
   readonly backupS3Region: string | undefined;
   readonly backupS3Addressing: 'path' | 'host' | undefined;
@@ -56,6 +57,12 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
     duration(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max),
     'time between uploads; a longer one costs fewer requests, and risks more writes',
     { default: BACKUP_INTERVAL_MS.default },
+  ),
+  restore: setting(
+    'QUORATE_RESTORE',
+    choice('never', 'if-empty'),
+    'if-empty: members that would bootstrap a new cluster restore the latest backup instead, if there is one; may stay on',
+    { default: 'never', option: 'restore' },
   ),
   backupS3Endpoint: setting(
     'QUORATE_BACKUP_S3_ENDPOINT',
@@ -114,6 +121,8 @@ export function checkBackupRelations(
 ): void {
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
   if (backupUrl === undefined) {
+    if (config.restore === 'if-empty' && 'backupUrl' in config)
+      errors.push('QUORATE_RESTORE if-empty needs QUORATE_BACKUP_URL');
     if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
       warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');
     }

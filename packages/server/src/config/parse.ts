@@ -106,6 +106,21 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   return { ok: true, config: derived as Config, entries, warnings };
 }
 
+/** Parses only the settings in `keys`, for a command that reads a member's settings but runs no member. None of them is required. */
+export function parseSettings(
+  sources: ConfigSources,
+  keys: readonly SettingKey[],
+): Problems & { readonly config: Partial<Config> } {
+  const problems: Problems = { errors: [], warnings: [] };
+  const file = readEnvFile(sources, problems.errors, problems.warnings);
+  const values = keys.map((key) => {
+    const setting = settings[key] as Setting<unknown>;
+    const found = findValue(key, setting, sources, file, problems);
+    return [key, found === undefined ? setting.default : valueOf(setting, found, problems.errors, problems.warnings)];
+  });
+  return { ...problems, config: Object.fromEntries(values) as Partial<Config> };
+}
+
 function readEnvFile(
   sources: ConfigSources,
   errors: string[],

@@ -22,12 +22,13 @@ export function writeBootstrapList(dir: string, founders: readonly Cofounder[]):
 
 /**
  * Reads the stored bootstrap members. Returns undefined if this member is not a bootstrap member, or if the file is left over from a failed
- * bootstrap.
+ * bootstrap. The member's id tells, because a restored cluster does not have its list's cluster id.
  */
-export function foundersOf(dir: string, clusterId: number): readonly Cofounder[] | undefined {
+export function foundersOf(dir: string, memberId: number): readonly Cofounder[] | undefined {
   try {
     const founders = readBootstrapList(JSON.parse(readFileSync(path.join(dir, FOUNDERS_FILE), 'utf8')));
-    return founders !== undefined && staticIds(together(founders)).clusterId === clusterId ? founders : undefined;
+    const isOwn = founders !== undefined && staticIds(together(founders)).members.some(({ id }) => id === memberId);
+    return isOwn ? founders : undefined;
   } catch {
     return undefined;
   }

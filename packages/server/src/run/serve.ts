@@ -240,7 +240,7 @@ function recordedFounders(
   { expect, raftStoreDir = '' }: Config,
   member: Member,
 ): ReturnType<typeof foundersOf> | undefined {
-  return expect === undefined ? undefined : foundersOf(raftStoreDir, member.cluster.status().clusterId);
+  return expect === undefined ? undefined : foundersOf(raftStoreDir, member.cluster.status().id);
 }
 
 async function openMember(

@@ -1,9 +1,11 @@
 /** The steps that the boot sequence (boot.ts) asks its caller to perform, and their results. */
 import type { DiskDone, PeerAddress } from '../../seams/index.js';
+import type { TraceEvents } from '../../seams/trace.js';
 import type { Identity } from '../../wal/identity.js';
 import type { WalBatch } from '../../wal/wal.js';
 import { type Failure, failure } from '../common/failure.js';
 import type { PeerView } from '../members/peer-view.js';
+import type { StateMachine } from '../state/state-machine.js';
 import type { FoundingMember } from './bootstrap.js';
 
 export type BootStep =
@@ -22,9 +24,23 @@ export type BootStep =
    * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a Consulted object. During this step, this member
    * answers the same query from its peers with the view in `own`.
    */
-  | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question);
+  | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question)
+  /** Looks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
+  | { readonly kind: 'read-backup'; readonly isWhole: boolean };
 
-export type BootAnswer = undefined | JoinAnswer | Caller | Consulted;
+export type BootAnswer = undefined | JoinAnswer | Caller | Consulted | BackupAnswer;
+
+export type BackupAnswer =
+  /** `again` follows a pause, if the bucket could not be read or is still being written. */
+  { readonly kind: 'empty' | 'present' | 'again' } | ({ readonly kind: 'rebuilt' } & RecoveredBackup);
+
+export interface RecoveredBackup {
+  /** The backup's latest state, with its revision raised. */
+  readonly state: StateMachine;
+  /** Id of the cluster that wrote the backup. */
+  readonly clusterId: number;
+  readonly report: TraceEvents['restored'];
+}
 
 /** A generator that yields the steps of all or part of the boot sequence. */
 export type Booting<T> = Generator<BootStep, T, BootAnswer>;
@@ -94,6 +110,8 @@ export interface Membership {
   readonly peers: readonly PeerAddress[];
   /** True if the member id was assigned before the data directory was created. */
   readonly isListed: boolean;
+  /** The state that the member starts from, if it restores a cluster. */
+  readonly restored?: RecoveredBackup;
 }
 
 export function written(begin: (done: DiskDone) => void): BootStep {

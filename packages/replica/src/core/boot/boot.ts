@@ -1,7 +1,7 @@
 /**
  * A member's boot sequence, written as a generator. It yields steps, and the caller performs the I/O for each step.
  *
- *   does the data directory belong to a member? --(no)--> create a cluster, alone or with others, or join one
+ *   does the data directory belong to a member? --(no)--> create a cluster, alone or with others, or restore or join one
  *          |                                               |
  *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
  *
@@ -15,7 +15,9 @@ import { SNAPSHOT_DIRECTORY } from '../../wal/snapshot-file.js';
 import type { WalOptions } from '../../wal/wal.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { memberIdText } from '../common/member-id.js';
+import { viewOfNewcomer } from '../members/peer-view.js';
 import { outgrown } from '../state/command-version.js';
+import type { StateMachine } from '../state/state-machine.js';
 import {
   type Booting,
   type BootstrapList,
@@ -27,9 +29,11 @@ import {
   written,
 } from './boot-steps.js';
 import { bootstrapBatch, initialiseDirectory } from './bootstrap.js';
-import { type BootstrapTimes, meetListed } from './listed-start.js';
+import { type BootstrapTimes, type Founding, meetListed } from './listed-start.js';
 import { mayBootstrap } from './may-bootstrap.js';
 import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
+import { writeRestoredDirectory } from './restored-directory.js';
+import { Restoring } from './restoring.js';
 import { planSoleMember } from './sole-member.js';
 
 /** How a member with an empty data directory finds or creates its cluster. */
@@ -44,6 +48,8 @@ export interface BootOptions
   readonly beginning: Beginning;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
+  /** Whether the member restores its backup instead of bootstrapping an empty cluster. */
+  readonly restores?: boolean;
   /** Overrides of BOOTSTRAP_TIMES, for simulations. */
   readonly times?: Partial<BootstrapTimes>;
   /** Protocol versions that this member supports. Default: VERSIONS. */
@@ -87,20 +93,33 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const present = yield* claimDirectory(options.name, seams);
   const isFresh = present.memberId === 0;
   const membership = isFresh ? yield* findMembership(options, seams, present) : undefined;
-  if (membership !== undefined) {
-    yield written((done) => initialiseDirectory(seams, membership.identity, segmentBytes, membership.batch, done));
-  }
+  if (membership !== undefined) yield* initialise(seams, membership, segmentBytes);
   const { identity, peers, isListed } = membership ?? { identity: present, peers: [], isListed: false };
   const { clusterId, memberId } = identity;
   const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: seams.clock };
   const logOptions = { ...log, onSync, onWrite };
   yield* forceOnce(seams, logOptions, options.forceNewCluster, isFresh);
-  const recovered = yield* recoverInSlices(seams, logOptions);
+  const recovered = yield* recoverInSlices(seams, logOptions, membership?.restored?.state);
   const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
   if (refusal !== undefined) throw new StartRefused(refusal);
   // Send no messages until the recovered log is known to be durable.
   yield written((done) => recovered.wal.whenStarted(done));
   return { identity, peers, isListed, recovered };
+}
+
+/** Gives a data directory that belongs to no cluster its first contents. The identity is written last, and makes them valid. */
+function* initialise(seams: BootSeams, { identity, batch, restored }: Membership, segmentBytes: number): Booting<void> {
+  const { disk, trace } = seams;
+  // An interrupted restore may have left a snapshot, even a complete one.
+  const leftovers = disk.list(SNAPSHOT_DIRECTORY);
+  for (const file of leftovers) yield written((done) => disk.remove(`${SNAPSHOT_DIRECTORY}/${file}`, done));
+  if (leftovers.length > 0) yield written((done) => disk.syncDirectory(SNAPSHOT_DIRECTORY, done));
+  if (restored === undefined) {
+    yield written((done) => initialiseDirectory(seams, identity, segmentBytes, batch, done));
+    return;
+  }
+  yield written((done) => writeRestoredDirectory(seams, identity, restored.state, segmentBytes, done));
+  trace.event('restored', restored.report);
 }
 
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
@@ -151,19 +170,25 @@ function* claimDirectory(name: string, { disk, platform, random }: BootSeams): B
 
 /** Joins or creates a cluster for a member whose data directory is empty. */
 function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
+  const restoring = options.restores === true ? new Restoring(seams) : undefined;
   for (;;) {
-    const membership = yield* findOnce(options, seams, identity);
+    const membership = yield* findOnce(options, seams, identity, restoring);
     if (membership !== undefined) return membership;
   }
 }
 
-/** Makes one attempt to join or create a cluster. Returns undefined if the join() callback supplied an outdated member list. */
-function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership | undefined> {
+/** Makes one attempt to join or create a cluster. Returns undefined if the findings about other members may be outdated. */
+function* findOnce(
+  options: BootOptions,
+  seams: BootSeams,
+  identity: Identity,
+  restoring: Restoring | undefined,
+): Booting<Membership | undefined> {
   const { beginning, name, peerAddress, clientAddress, times } = options;
   const former = readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE);
-  const hasBelonged = former !== undefined;
-  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), { times, hasBelonged });
-  if (beginning.kind === 'found') return found(options, seams, identity, hasBelonged);
+  const founding = { times, hasBelonged: former !== undefined, restoring };
+  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), founding);
+  if (beginning.kind === 'found') return yield* found(options, seams, identity, founding);
   const { instance } = identity;
   const request = { name, peerAddress, clientAddress, instance, ...(former && { formerId: former.memberId }) };
   const answer = (yield { kind: 'join', request }) as JoinAnswer;
@@ -173,11 +198,11 @@ function* findOnce(options: BootOptions, seams: BootSeams, identity: Identity): 
     return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: false };
   }
   if (answer.kind === 'found' && answer.list !== undefined) {
-    return yield* meetListed(seams, identity, answer.list, { times, hasBelonged, isFromJoin: true });
+    return yield* meetListed(seams, identity, answer.list, { ...founding, isFromJoin: true });
   }
   // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
   if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
-  return found(options, seams, identity, hasBelonged);
+  return yield* found(options, seams, identity, founding);
 }
 
 /**
@@ -193,21 +218,28 @@ function* refuseIfKnown(): Booting<void> {
   );
 }
 
-/** Creates a single-member cluster. */
-function found(
+/** Creates or restores a single-member cluster. */
+function* found(
   { name, peerAddress, clientAddress }: BootOptions,
   { random }: BootSeams,
   identity: Identity,
-  hasBelonged: boolean,
-): Membership {
+  { hasBelonged, restoring }: Founding,
+): Booting<Membership | undefined> {
   // Other members are no part of the evidence here: either the `join` callback has asked them, or there is nobody to ask.
   const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, hasBelonged);
   if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
   const ids = random.stream('founding');
   const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
   const founder = { ...identity, clusterId: draw(), memberId: draw() };
-  const batch = bootstrapBatch(founder.memberId, { name, peerAddress, clientAddress }, identity.instance);
-  return { identity: founder, batch, peers: [], isListed: false };
+  const { memberId: id, instance } = founder;
+  const self = { name, peerAddress, clientAddress };
+  if (restoring !== undefined) {
+    const hasBackup = yield* restoring.hasBackup();
+    if (hasBackup === undefined) return undefined;
+    const record = { id, ...self, instance, promoteWhenCaughtUp: false };
+    if (hasBackup) return yield* restoring.restore(founder, [record], viewOfNewcomer(0, id));
+  }
+  return { identity: founder, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };
 }
 
 function drawInstance(random: Random): string {
@@ -217,8 +249,8 @@ function drawInstance(random: Random): string {
 }
 
 /** Reads the data directory in slices, so that the process can do other work. */
-function* recoverInSlices(seams: RecoverySeams, options: WalOptions): Booting<RecoveredState> {
-  const recovery = recover(seams, options);
+function* recoverInSlices(seams: RecoverySeams, options: WalOptions, restored?: StateMachine): Booting<RecoveredState> {
+  const recovery = recover(seams, options, restored);
   for (let step = recovery.next(); ; step = recovery.next()) {
     if (step.done === true) return step.value;
     yield { kind: 'breathe' };

@@ -9,7 +9,7 @@ import type { Clock, PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
 import { failure } from '../common/failure.js';
 import { dialAddress } from '../members/peer-urls.js';
-import type { PeerView } from '../members/peer-view.js';
+import { type PeerView, viewOfNewcomer } from '../members/peer-view.js';
 import {
   type Booting,
   type BootstrapList,
@@ -18,9 +18,10 @@ import {
   type Question,
   StartRefused,
 } from './boot-steps.js';
-import { commonBootstrapBatch, type FoundingMember } from './bootstrap.js';
+import { commonBootstrapBatch, type FoundingMember, recordOf } from './bootstrap.js';
 import { mayBootstrap } from './may-bootstrap.js';
-import { judgeJoining, type Verdict } from './static-bootstrap.js';
+import type { Restoring } from './restoring.js';
+import { type Joining, type JoiningPlan, judgeJoining, type Verdict } from './static-bootstrap.js';
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
 export interface BootstrapTimes {
@@ -51,12 +52,15 @@ export const BOOTSTRAP_TIMES: BootstrapTimes = {
 
 const PAUSE_FACTOR = 1.5;
 
-interface ListedOptions {
+/** The circumstances of a bootstrap. */
+export interface Founding {
   readonly times: Partial<BootstrapTimes> | undefined;
   /** True if the data directory records an earlier membership. */
   readonly hasBelonged: boolean;
   /** True if the `join` callback supplied the list. */
   readonly isFromJoin?: boolean;
+  /** Set if a backup, where there is one, takes the place of an empty cluster. */
+  readonly restoring?: Restoring | undefined;
 }
 
 interface ListedSeams {
@@ -64,19 +68,33 @@ interface ListedSeams {
   readonly trace: Tracer;
 }
 
+/** One attempt of this member to meet the members of its list. */
+interface Meeting extends Omit<Founding, 'times'> {
+  readonly seams: ListedSeams;
+  readonly times: BootstrapTimes;
+  readonly identity: Identity;
+  readonly list: BootstrapList;
+  readonly self: FoundingMember;
+  readonly question: Question;
+}
+
+/** The result of waiting for the listed members: a cluster to join, a cluster to begin or to complete, or a stale list. */
+type Met = Joining | 'all-empty' | 'begun' | 'outdated';
+
 /**
- * Creates or joins a cluster with the listed members. Throws StartRefused if this member must not start.
+ * Creates, restores or joins a cluster with the listed members. Throws StartRefused if this member must not start.
  *
- * A member list that came from the `join` callback can go stale. In that case this function returns undefined, and the caller requests a
- * new list.
+ * A member list that came from the `join` callback can go stale, and so can the findings during a restore. In these cases this function
+ * returns undefined, and the caller starts over.
  */
 export function* meetListed(
   seams: ListedSeams,
   identity: Identity,
-  { clusterId, members, state }: BootstrapList,
-  { times: otherTimes, hasBelonged, isFromJoin = false }: ListedOptions,
+  list: BootstrapList,
+  founding: Founding,
 ): Booting<Membership | undefined> {
-  const times = { ...BOOTSTRAP_TIMES, ...otherTimes };
+  const { clusterId, members, state } = list;
+  const times = { ...BOOTSTRAP_TIMES, ...founding.times };
   const self = members.find(({ name }) => name === identity.name);
   if (self === undefined) {
     const reason = `couldn't find local name "${identity.name}" in the initial cluster configuration`;
@@ -84,33 +102,84 @@ export function* meetListed(
   }
   const others = members.filter(({ id }) => id !== self.id).map(toPeer);
   if (state === 'existing') {
-    const plan = { peerUrls: self.peerUrls, listed: members.map(({ peerUrls }) => peerUrls) };
     // Report cluster id 0 to the peers, which means that this member is joining a cluster rather than creating one.
-    const question = { others, about: 0, own: viewOf(0, self.id) };
+    const question = { others, about: 0, own: viewOfNewcomer(0, self.id) };
     const joining = yield* consult(seams, times, question, (views, elapsedMs) =>
-      judgeJoining(plan, views, elapsedMs >= times.joinLastCallMs),
+      judgeJoining(joiningPlan(self, list), views, elapsedMs >= times.joinLastCallMs),
     );
-    const { memberId } = joining;
-    const peers = joining.members.filter(({ id }) => id !== memberId).map(toPeer);
-    const joined = { ...identity, clusterId: joining.clusterId, memberId };
-    return { identity: joined, batch: undefined, peers, isListed: true };
+    return joined(identity, joining);
   }
-  const plan = { clusterId, memberId: self.id, size: members.length };
-  const question = { others, about: self.id, own: viewOf(clusterId, self.id) };
-  const isMet = yield* consult(seams, times, question, (views, elapsedMs, isRefused): Verdict<boolean> => {
-    const isLastCall = elapsedMs >= times.lastCallMs;
-    const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall, isRefused }, hasBelonged);
-    if (verdict.kind === 'go') return { kind: 'go', value: true };
-    const isOutdated = verdict.kind === 'wait' && isFromJoin && elapsedMs >= times.listTimeoutMs;
-    return isOutdated ? { kind: 'go', value: false } : verdict;
-  });
-  if (!isMet) return undefined;
+  const question = { others, about: self.id, own: viewOfNewcomer(clusterId, self.id) };
+  const meeting = { ...founding, seams, times, identity, list, self, question };
+  const met = yield* awaitListed(meeting);
+  if (met === 'outdated') return undefined;
+  if (typeof met === 'object') return joined(identity, met);
+  if (met === 'all-empty' && founding.restoring !== undefined) {
+    const hasBackup = yield* founding.restoring.hasBackup();
+    if (hasBackup === undefined) return undefined;
+    if (hasBackup) return yield* restoreListed(meeting, founding.restoring);
+  }
   const founder = { ...identity, clusterId, memberId: self.id };
   return { identity: founder, batch: commonBootstrapBatch(members), peers: [], isListed: true };
 }
 
-function viewOf(clusterId: number, memberId: number): PeerView {
-  return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
+/** Waits until this member may bootstrap, or until another listed member has restored the cluster. */
+function awaitListed(meeting: Meeting): Booting<Met> {
+  const { seams, times, list, self, question, hasBelonged, restoring } = meeting;
+  const plan = { clusterId: list.clusterId, memberId: self.id, size: list.members.length };
+  // A restored cluster has the list's member ids under another cluster id.
+  const isRestored = ({ isMember, clusterId, memberId }: PeerView): boolean =>
+    isMember && clusterId !== list.clusterId && list.members.some(({ id }) => id === memberId);
+  return consult(seams, times, question, (views, elapsedMs, isRefused): Verdict<Met> => {
+    const isLastCall = elapsedMs >= times.lastCallMs;
+    if (restoring !== undefined && !hasBelonged && views.some(isRestored)) {
+      return unlessOutdated(meeting, elapsedMs, judgeJoining(joiningPlan(self, list), views, isLastCall));
+    }
+    const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall, isRefused }, hasBelonged);
+    if (verdict.kind !== 'go') return unlessOutdated(meeting, elapsedMs, verdict);
+    return { kind: 'go', value: views.some(({ isMember }) => isMember) ? 'begun' : 'all-empty' };
+  });
+}
+
+/**
+ * Restores the cluster if this member is the first of its list, and otherwise waits until that member has done so. Unlike a bootstrap, a
+ * restore needs a response from every listed member, because a silent one may have newer data than the backup.
+ */
+function* restoreListed(meeting: Meeting, restoring: Restoring): Booting<Membership | undefined> {
+  const { seams, times, identity, list, self, question } = meeting;
+  const [first] = list.members.map(({ name }) => name).toSorted();
+  const met = yield* consult(seams, times, question, (views, elapsedMs): Verdict<Met> => {
+    if (views.some(({ isMember }) => isMember)) return { kind: 'go', value: 'begun' };
+    const isEmpty = (id: number): boolean =>
+      id === self.id || views.some((view) => view.memberId === id && view.clusterId === list.clusterId);
+    const missing = list.members.filter(({ id }) => !isEmpty(id)).map(({ name }) => name);
+    if (missing.length === 0 && self.name === first) return { kind: 'go', value: 'all-empty' };
+    const reason =
+      missing.length === 0
+        ? `member ${first} restores the cluster from its backup`
+        : `a restore from the backup needs all listed members: waiting for ${missing.join(', ')}`;
+    return unlessOutdated(meeting, elapsedMs, { kind: 'wait', reason });
+  });
+  if (met !== 'all-empty') return undefined;
+  return yield* restoring.restore({ ...identity, memberId: self.id }, list.members.map(recordOf), question.own);
+}
+
+function unlessOutdated(
+  { isFromJoin = false, times }: Meeting,
+  elapsedMs: number,
+  verdict: Verdict<Met>,
+): Verdict<Met> {
+  const isOutdated = verdict.kind === 'wait' && isFromJoin && elapsedMs >= times.listTimeoutMs;
+  return isOutdated ? { kind: 'go', value: 'outdated' } : verdict;
+}
+
+function joiningPlan(self: FoundingMember, { members }: BootstrapList): JoiningPlan {
+  return { peerUrls: self.peerUrls, listed: members.map(({ peerUrls }) => peerUrls) };
+}
+
+function joined(identity: Identity, { clusterId, memberId, members }: Joining): Membership {
+  const peers = members.filter(({ id }) => id !== memberId).map(toPeer);
+  return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: true };
 }
 
 /** Polls the other members until their responses determine whether this member may start. */

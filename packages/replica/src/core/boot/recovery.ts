@@ -33,10 +33,17 @@ export interface RecoverySeams {
   readonly trace: Tracer;
 }
 
-/** Recovers the state from the data directory, yielding so that other work can run. Throws a WalError if acknowledged data is missing. */
-export function* recover(seams: RecoverySeams, options: WalOptions): Generator<void, RecoveredState> {
+/**
+ * Recovers the state from the data directory, yielding so that other work can run. Throws a WalError if acknowledged data is missing.
+ * `written` is the state of a snapshot that this process has just written: loading that file would need the state's memory twice.
+ */
+export function* recover(
+  seams: RecoverySeams,
+  options: WalOptions,
+  written?: StateMachine,
+): Generator<void, RecoveredState> {
   const [snapshot] = listSnapshots(seams.disk);
-  const state = yield* loadSnapshot(seams, options, snapshot);
+  const state = written ?? (yield* loadSnapshot(seams, options, snapshot));
   const { index, term } = state.position;
   const recent = new RecentEntries({ index, term });
   const reader = recoverWal(seams.disk, seams.platform, options, { index, term });
@@ -106,7 +113,7 @@ const SWEEP_GROWTH_BYTES_MIN = 2 * 1024 * 1024;
  *
  * Each cleanup pass visits all keys, so passes run less often as the store grows.
  */
-class ReplayGarbage {
+export class ReplayGarbage {
   readonly #store: Store;
   /** The store's estimated memory use after compacted history was last freed. */
   #bytes: number;

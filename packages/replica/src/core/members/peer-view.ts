@@ -52,6 +52,11 @@ export function peerViewOf(
   return { isMember: true, clusterId, memberId, members, isRemoved: directory.isRemoved(about) };
 }
 
+/** The view of a member that belongs to no cluster yet. */
+export function viewOfNewcomer(clusterId: number, memberId: MemberId): PeerView {
+  return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
+}
+
 export interface Traced {
   readonly core: {
     readonly vote: MemberId;

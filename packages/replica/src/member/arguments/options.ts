@@ -153,6 +153,11 @@ export interface OpenOptions extends Partial<Tuning> {
   readonly auth?: AuthOptions;
   /** Uploads every write to S3 or a directory, so that any revision of the last days can be restored. */
   readonly backup?: BackupOptions;
+  /**
+   * With `if-empty`, members that would bootstrap a new cluster restore the latest state of `backup` instead, if there is one. open()
+   * waits while the bucket cannot be read. Give all members the same value. Default `never`.
+   */
+  readonly restore?: 'never' | 'if-empty';
   /** host:port of the HTTP interface, published to other members. */
   readonly clientAddress?: string;
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
@@ -242,6 +247,9 @@ export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning,
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs } = options;
+  if (options.restore === 'if-empty' && options.backup === undefined) {
+    throw invalidArgument("restore: 'if-empty' needs the option backup, which names the bucket");
+  }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
   // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make timeouts counted in ticks
   // inaccurate.
@@ -329,6 +337,7 @@ const OPEN: Shape<OpenOptions> = {
   tls: checks.optional(checks.record(TLS)),
   auth: checks.optional(authOptions),
   backup: checks.optional(backupOptions),
+  restore: checks.optional(checks.oneOf('never', 'if-empty')),
   clientAddress: checks.optional(publishedAddress),
   clientUrls: checks.optional(publishedUrls),
   cluster: checks.optional(staticCluster),

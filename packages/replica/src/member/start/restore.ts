@@ -111,6 +111,16 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   return { clusterId: plan.clusterId, memberId: plan.memberId, revision, compactRevision, keys };
 }
 
+/** Throws what restore() would for its options or its directory. A caller that needs long to produce the source checks first. */
+export function checkRestore(options: RestoreOptions): void {
+  const { dir } = planRestore(options);
+  try {
+    if (existsSync(dir)) requireEmpty(dir);
+  } catch (error) {
+    throw error instanceof QuorateError ? error : unusable(error);
+  }
+}
+
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;

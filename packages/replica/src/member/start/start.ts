@@ -1,11 +1,19 @@
-/** Performs the I/O for a member's boot steps (core/boot/boot.ts): disk operations, the `join` callback and peer queries. */
+/** Performs the I/O for a member's boot steps (core/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { sleep } from '../../adapters/system/timeouts.js';
 import { soon } from '../../adapters/system/timers.js';
 import { askPeer, QueryListener, QueryRefused } from '../../adapters/tcp/query.js';
 import { parseAddress, type Transport } from '../../adapters/tcp/sockets.js';
 import type { Booted } from '../../core/boot/boot.js';
-import type { BootAnswer, Booting, BootStep, Caller, Consulted, Question } from '../../core/boot/boot-steps.js';
+import type {
+  BackupAnswer,
+  BootAnswer,
+  Booting,
+  BootStep,
+  Caller,
+  Consulted,
+  Question,
+} from '../../core/boot/boot-steps.js';
 import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
 import type { OpenOptions } from '../arguments/options.js';
 import { until } from '../interface/cancellation.js';
@@ -20,6 +28,8 @@ export interface StartOptions extends Pick<OpenOptions, 'join' | 'signal'> {
   readonly transport: Transport;
   /** Addresses at which this member listens for others. */
   readonly listen: readonly string[];
+  /** Performs the step `read-backup`. Absent unless the member restores. */
+  readonly readBackup?: ((isWhole: boolean) => Promise<BackupAnswer>) | undefined;
 }
 
 /** Runs the boot sequence. Stops and rejects as soon as a step fails. */
@@ -55,6 +65,8 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
       await until(signal, 'rejected', () => sleep(step.pauseMs));
       await listener.answer(step.own);
       return await until(signal, 'rejected', () => ask(step, options));
+    case 'read-backup':
+      return await until(signal, 'rejected', async () => await options.readBackup?.(step.isWhole));
     case 'write':
       // Close the temporary listener, because the member is about to listen on the same ports.
       await listener.close();

@@ -1,0 +1,163 @@
+/** `quorate backup list`, `verify` and `prune`. */
+import {
+  ArchiveError,
+  type Catalog,
+  chooseTimeline,
+  deleteTimeline,
+  type Moment,
+  planPrune,
+  readCatalog,
+  type Timeline,
+} from '@quorate/archive';
+import { verify } from '@quorate/replica/rebuild/verify';
+import { memberIdText } from '@quorate/server/common/member-id';
+import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
+import { amountOf, withProgress } from '../common/progress.js';
+import { type BucketFlags, bucketSettings, warn, withBucket } from './bucket.js';
+
+interface Flags extends BucketFlags {
+  readonly json?: boolean;
+}
+
+export interface ListFlags extends Flags {
+  readonly fulls?: boolean;
+}
+
+export interface VerifyFlags extends Flags {
+  readonly all?: boolean;
+  readonly timeline?: string;
+}
+
+export interface PruneFlags extends Flags {
+  readonly timeline?: string;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/** Fails after the listing if the latest moment cannot be restored without a choice. */
+export async function list(io: CliIo, flags: ListFlags): Promise<void> {
+  await withBucket(io, bucketSettings(io, flags), async (archive) => {
+    const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
+    const current = currentOf(catalog);
+    const timelines = catalog.timelines.map((timeline) => described(timeline, timeline === current));
+    const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
+    print(io, flags, { url: catalog.url, timelines }, text);
+    if (current instanceof ArchiveError) throw current;
+    const [problem] = current.latest === undefined ? current.problems : [];
+    if (problem !== undefined) throw problem;
+  });
+}
+
+function currentOf(catalog: Catalog): Timeline | ArchiveError {
+  try {
+    return chooseTimeline(catalog);
+  } catch (error) {
+    if (error instanceof ArchiveError) return error;
+    throw error;
+  }
+}
+
+interface Described extends Pick<Timeline, 'id' | 'earliest' | 'latest' | 'bytes' | 'gaps' | 'forks'> {
+  readonly isCurrent: boolean;
+  readonly clusterId: number | undefined;
+  readonly parent: string | undefined;
+  readonly verifiedMs: number | undefined;
+  readonly fulls: readonly (Moment & { readonly name: string; readonly bytes: number })[];
+  readonly problems: readonly string[];
+}
+
+function described(timeline: Timeline, isCurrent: boolean): Described {
+  const { id, record, earliest, latest, bytes, gaps, forks } = timeline;
+  const fulls = timeline.fulls.flatMap(({ name, record: full, bytes: fullBytes }) =>
+    full === undefined
+      ? []
+      : [{ name, index: full.index, revision: full.revision, timeMs: full.timeMs, bytes: fullBytes }],
+  );
+  const problems = timeline.problems.map(({ message }) => message);
+  const about = {
+    clusterId: record?.clusterId,
+    parent: record?.parent?.timeline,
+    verifiedMs: timeline.rehearsal?.timeMs,
+  };
+  return { id, isCurrent, ...about, earliest, latest, bytes, fulls, gaps, forks, problems };
+}
+
+function timelineText(timeline: Described, withFulls: boolean): string {
+  const { id, isCurrent, clusterId, parent, verifiedMs, fulls } = timeline;
+  const gapText = ({ first, last }: Described['gaps'][number]): string => {
+    const next = fulls.find(({ index }) => index >= last);
+    return `entries ${first} to ${last} are missing${next === undefined ? '' : `; restorable again from ${momentText(next)}`}`;
+  };
+  return table([
+    ['timeline', isCurrent ? `${id} (current)` : id],
+    ...(parent === undefined ? [] : [['parent', parent]]),
+    ['cluster', clusterId === undefined ? 'unknown' : memberIdText(clusterId)],
+    ['earliest', momentText(timeline.earliest)],
+    ['latest', momentText(timeline.latest)],
+    ['size', amountOf(timeline.bytes, 'bytes')],
+    ['fulls', String(fulls.length)],
+    ['verified', verifiedMs === undefined ? 'never' : momentOf(verifiedMs, 'seconds')],
+    ...(withFulls
+      ? fulls.map((full) => ['full', `${full.name}: ${momentText(full)}, ${amountOf(full.bytes, 'bytes')}`])
+      : []),
+    ...timeline.gaps.map((gap) => ['gap', gapText(gap)]),
+    ...timeline.forks.map(({ index, writers }) => [
+      'fork',
+      `writers ${writers.join(' and ')} differ from entry ${index} on`,
+    ]),
+    ...timeline.problems.map((problem) => ['problem', problem]),
+  ]);
+}
+
+function momentText(moment: Moment | undefined): string {
+  return moment === undefined ? 'none' : `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
+}
+
+export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void> {
+  const { timeline, all: isWhole = false } = flags;
+  const { warnings, ...verified } = await withBucket(io, bucketSettings(io, flags), (archive) =>
+    withProgress(io, { label: 'verifying', unit: 'bytes' }, (progress) =>
+      verify(archive, { timeline, isWhole, progress: (done, total) => progress.set(done, total) }),
+    ),
+  );
+  warn(io, warnings);
+  const rows = table([
+    ['from', momentText(verified.from)],
+    ['to', momentText(verified.to)],
+    ['fulls', `${verified.fulls} with the right hash`],
+    ['keys', String(verified.keys)],
+  ]);
+  print(io, flags, verified, `verified timeline ${verified.timeline}\n${rows}`);
+}
+
+export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
+  const { dryRun = false } = flags;
+  const config = bucketSettings(io, flags);
+  await withBucket(io, config, async (archive) => {
+    const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
+    const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
+    const ids = flags.timeline === undefined ? planPrune(catalog, { nowMs: Date.now(), keepMs }) : [flags.timeline];
+    const timelines = ids.map((id) => timelineIn(catalog, id));
+    for (const { id, latest, bytes } of timelines) {
+      const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
+      if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
+        throw new CliFailure(
+          EXIT.usage,
+          `this deletes ${about} for good: stop any cluster that writes it, and add --yes`,
+        );
+      }
+      if (!dryRun) await withProgress(io, { label: `deleting ${id}` }, () => deleteTimeline(archive, id));
+      if (flags.json !== true) io.out(`${dryRun ? 'would delete' : 'deleted'} ${about}\n`);
+    }
+    const result = { dryRun, timelines: timelines.map(({ id, bytes }) => ({ id, bytes })) };
+    print(io, flags, result, ids.length === 0 ? 'no timeline is old enough to be deleted\n' : '');
+  });
+}
+
+function timelineIn({ url, timelines }: Catalog, id: string): Timeline {
+  const timeline = timelines.find((one) => one.id === id);
+  if (timeline !== undefined) return timeline;
+  const ids = timelines.map((one) => one.id).join(', ') || 'none';
+  throw new CliFailure(EXIT.notFound, `${url} has no timeline ${id}; its timelines are: ${ids}`);
+}

@@ -1,0 +1,122 @@
+/** `quorate backup restore`: rebuilds a moment of the continuous backup, and writes it as the data directory of a new cluster's first member. */
+import type { Target } from '@quorate/archive';
+import { QuorateError, type RestoreOptions, restore } from '@quorate/replica';
+import { backupOf } from '@quorate/replica/member/door';
+import { checkRestore } from '@quorate/replica/member/start/restore';
+import { renew } from '@quorate/replica/rebuild/new-cluster';
+import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
+import { memberIdText } from '@quorate/server/common/member-id';
+import type { Config } from '@quorate/server/config/settings';
+import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
+import { type Progress, withProgress } from '../common/progress.js';
+import { type BucketFlags, bucketSettings, warn, withBucket } from './bucket.js';
+
+export interface RestoreFlags extends BucketFlags {
+  readonly at?: number;
+  readonly revision?: number;
+  readonly latest?: boolean;
+  readonly dryRun?: boolean;
+  readonly dataDir?: string;
+  readonly name?: string;
+  readonly peerAddress?: string;
+  readonly timeline?: string;
+  readonly writer?: readonly string[];
+  readonly full?: string;
+  readonly json?: boolean;
+}
+
+type Destination = RestoreOptions & { readonly name: string };
+
+export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<void> {
+  const target = targetOf(flags);
+  const config = bucketSettings(io, flags, ['raftStoreDir', 'raftNodeId', 'raftAddress', 'raftAdvertiseAddress']);
+  const destination = flags.dryRun === true ? undefined : await destinationOf(flags, config);
+  const { timeline, writer: writers, full } = flags;
+  const { rebuilt, report, ids } = await withBucket(io, config, (archive) =>
+    withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) => {
+      const read = await rebuild(archive, target, {
+        timeline,
+        writers,
+        full,
+        progress: (done, total) => progress.set(done, total),
+      });
+      return {
+        rebuilt: read,
+        report: await renew(read),
+        ids: destination && (await write(read, destination, progress)),
+      };
+    }),
+  );
+  const { moment, state, isPastEnd, warnings } = rebuilt;
+  warn(io, warnings);
+  if (isPastEnd) {
+    warn(io, [
+      `the backup ends at ${momentOf(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,
+    ]);
+  }
+  const { advice, ...facts } = report;
+  const counts = { leases: state.store.leaseCount, users: state.store.auth.users.size };
+  const rows = table([
+    ['time', momentOf(moment.timeMs)],
+    ['revision', `${report.revision}, raised to ${report.raisedRevision}`],
+    ['keys', String(report.keys)],
+    ['leases', String(counts.leases)],
+    ['users', String(counts.users)],
+    ['timeline', report.timeline],
+  ]);
+  const place = destination && ids && { dataDir: destination.dir, name: destination.name, ...ids };
+  const head =
+    place === undefined
+      ? 'dry run: this moment can be restored, and nothing was written'
+      : `restored into ${place.dataDir}: member ${place.name} of the new cluster ${memberIdText(place.clusterId)}`;
+  print(io, flags, { ...facts, ...counts, ...place }, `${head}\n${rows}`);
+  warn(io, [advice]);
+}
+
+function targetOf({ at, revision, latest }: RestoreFlags): Target {
+  if (at !== undefined) return { kind: 'time', timeMs: at };
+  if (revision !== undefined) return { kind: 'revision', revision };
+  if (latest === true) return { kind: 'latest' };
+  throw new CliFailure(
+    EXIT.usage,
+    'choose the moment with --at, --revision or --latest; quorate backup list shows the range',
+  );
+}
+
+/** Checks the destination at once, because the download may take minutes. */
+async function destinationOf(flags: RestoreFlags, config: Partial<Config>): Promise<Destination> {
+  const { dataDir: dir = config.raftStoreDir, name = config.raftNodeId ?? 'default' } = flags;
+  if (dir === undefined) throw new CliFailure(EXIT.usage, 'give --data-dir, or set SERVICE_RAFT_STORE_DIR');
+  // A server publishes its address at its start, so an address without a host can be left out.
+  const { peerAddress = (config.raftAdvertiseAddress ?? config.raftAddress ?? '').replace(/^:.*/, '') } = flags;
+  const destination = { dir, name, members: [{ name, peerAddress }], source: [] };
+  await asCommand(() => checkRestore(destination));
+  return destination;
+}
+
+async function write(
+  { state, clusterId: formerId }: Rebuilt,
+  destination: Destination,
+  progress: Progress,
+): Promise<{ readonly clusterId: number; readonly memberId: number }> {
+  const snapshot = backupOf({ clusterId: formerId, memberId: 1 }, state);
+  progress.begin({ label: 'writing', unit: 'bytes', total: state.store.streamBytes });
+  function* pieces(): Generator<Uint8Array> {
+    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
+      progress.add(piece.length);
+      yield piece;
+    }
+  }
+  const { clusterId, memberId } = await asCommand(() => restore({ ...destination, source: pieces() }));
+  return { clusterId, memberId };
+}
+
+async function asCommand<T>(work: () => T | Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (!(cause instanceof QuorateError)) throw cause;
+    throw new CliFailure(cause.code === 'invalid-argument' ? EXIT.usage : EXIT.failed, cause.message, { cause });
+  }
+}

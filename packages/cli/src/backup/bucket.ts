@@ -1,0 +1,79 @@
+/** Opens the bucket that a member's settings name, for the commands that read a continuous backup. */
+import { readFileSync } from 'node:fs';
+import { type Archive, ArchiveError, type ArchiveErrorKind, BucketError, openArchive } from '@quorate/archive';
+import {
+  type BackupConfig,
+  backupOptions,
+  backupSettings,
+  checkBackupRelations,
+} from '@quorate/server/config/backup-settings';
+import { parseSettings } from '@quorate/server/config/parse';
+import type { Config, SettingKey } from '@quorate/server/config/settings';
+import { decodeTextFile } from '@quorate/server/config/text-file';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+
+export interface BucketFlags {
+  readonly envFile?: string | undefined;
+  /** Takes the place of QUORATE_BACKUP_URL. */
+  readonly url?: string | undefined;
+  /** Takes the place of QUORATE_BACKUP_KEY_FILE. */
+  readonly keyFile?: string | undefined;
+}
+
+const BACKUP_KEYS = Object.keys(backupSettings) as (keyof BackupConfig)[];
+
+/** The flag that gets past an error of each kind. */
+const ADVICE: Partial<Record<ArchiveErrorKind, string>> = {
+  ambiguous: ' (--timeline)',
+  fork: ' (--writer)',
+};
+
+/** Reads the backup's settings, and those in `others`, as `serve` does. No other setting needs to be present or valid. */
+export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly SettingKey[] = []): Partial<Config> {
+  const { envFile, url, keyFile } = flags;
+  const given = {
+    ...(url !== undefined && { backupUrl: url }),
+    ...(keyFile !== undefined && { backupKeyFile: keyFile }),
+  };
+  const sources = { flags: given, env: io.env, envFile, readFile };
+  const { config, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
+  if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(config, errors, warnings);
+  warn(io, warnings);
+  if (errors.length > 0) throw new CliFailure(EXIT.usage, errors.join('\nquorate: '));
+  return config;
+}
+
+/** Runs `work` on the backup that `config` names, and turns the backup's errors into CliFailures. */
+export async function withBucket<T>(
+  io: CliIo,
+  config: Partial<Config>,
+  work: (archive: Archive) => Promise<T>,
+): Promise<T> {
+  const options = backupOptions(config);
+  if (options === undefined) {
+    throw new CliFailure(EXIT.usage, "no backup is named: set QUORATE_BACKUP_URL, or give a member's --env-file");
+  }
+  try {
+    return await work(await openArchive(options, { mustExist: true, env: io.env }));
+  } catch (cause) {
+    if (cause instanceof BucketError) {
+      throw new CliFailure(cause.kind === 'unavailable' ? EXIT.unavailable : EXIT.failed, cause.message, { cause });
+    }
+    if (!(cause instanceof ArchiveError)) throw cause;
+    const exitCode = cause.kind === 'invalid-setting' ? EXIT.usage : EXIT.failed;
+    throw new CliFailure(exitCode, `${cause.message}${ADVICE[cause.kind] ?? ''}`, { cause });
+  }
+}
+
+export function warn(io: CliIo, warnings: readonly string[]): void {
+  for (const warning of warnings) io.err(`quorate: warning: ${warning}\n`);
+}
+
+function readFile(file: string): string | undefined {
+  try {
+    return decodeTextFile(readFileSync(file));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,20 @@
+/** Gives the boot its access to the continuous backup. The code that reads a bucket is loaded only when an empty member needs it. */
+import type { LatestBackup } from '../rebuild/latest-backup.js';
+import type { Tracer } from '../seams/index.js';
+import type { MemberSettings } from './arguments/options.js';
+import type { StartOptions } from './start/start.js';
+
+/** Returns undefined unless the member restores. */
+export function backupReader(settings: MemberSettings, trace: Tracer): StartOptions['readBackup'] {
+  const { backup, restore, signal } = settings;
+  if (restore !== 'if-empty' || backup === undefined) return undefined;
+  // An application without a listener would otherwise wait in open() without a word.
+  const warn = (reason: string): void => {
+    if (settings.trace === undefined) process.emitWarning(`open() waits to restore: ${reason}`, 'QuorateWarning');
+  };
+  let latest: LatestBackup | undefined;
+  return async (isWhole) => {
+    latest ??= new (await import('../rebuild/latest-backup.js')).LatestBackup({ backup, trace, warn, signal });
+    return await latest.read(isWhole);
+  };
+}

@@ -1,0 +1,102 @@
+/**
+ * Reads the backup for a member that starts with `restore: 'if-empty'` (core/boot/restoring.ts).
+ *
+ * A bucket that cannot be read makes the member wait, because the member cannot tell whether there is a backup. A backup that is damaged
+ * or ambiguous fails the start, because somebody has to choose the moment.
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Archive, ArchiveError, BucketError, logEnd, openArchive, readCatalog } from '@quorate/archive';
+import { parseTimelineName, TIMELINES_FOLDER } from '@quorate/archive/format/names';
+import type { BackupAnswer } from '../core/boot/boot-steps.js';
+import { BACKUP_INTERVAL_MS } from '../member/arguments/backup-options.js';
+import { QuorateError } from '../member/interface/api.js';
+import type { BackupOptions } from '../member/interface/backup.js';
+import type { Tracer } from '../seams/index.js';
+import { renew } from './new-cluster.js';
+import { rebuild } from './rebuild.js';
+
+const PAUSE_FIRST_MS = 500;
+const PAUSE_MAX_MS = 10_000;
+const PROGRESS_MS = 5_000;
+/** Allowance for an upload that is under way, and the limit of the wait for a living writer's next upload. */
+const UPLOAD_MS = 500;
+const QUIET_MAX_MS = 30_000;
+
+const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
+
+export interface LatestBackupOptions {
+  readonly backup: BackupOptions;
+  readonly trace: Tracer;
+  /** Also receives each new reason to wait. */
+  readonly warn?: ((reason: string) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export class LatestBackup {
+  readonly #options: LatestBackupOptions;
+  #pauseMs = PAUSE_FIRST_MS;
+  #reason = '';
+
+  constructor(options: LatestBackupOptions) {
+    this.#options = options;
+  }
+
+  async read(isWhole: boolean): Promise<BackupAnswer> {
+    const { backup, signal } = this.#options;
+    try {
+      // Each attempt opens the bucket anew, so that corrected credentials take effect.
+      const archive = await openArchive(backup, { mustExist: true });
+      if (!(await hasTimeline(archive, signal))) return { kind: 'empty' };
+      return isWhole ? await this.#rebuild(archive) : { kind: 'present' };
+    } catch (error) {
+      if (error instanceof BucketError) {
+        return await this.#wait(`the bucket cannot be read, and may hold a backup: ${error.message}`);
+      }
+      if (!(error instanceof ArchiveError)) throw error;
+      const message = `the backup cannot be restored: ${error.message}. ${ADVICE}`;
+      throw new QuorateError('not-opened', 'rejected', message, { cause: error });
+    }
+  }
+
+  async #rebuild(archive: Archive): Promise<BackupAnswer> {
+    const { signal, trace, backup } = this.#options;
+    let reportedAtMs = Number.NEGATIVE_INFINITY;
+    const progress = (bytes: number, totalBytes: number, timeline: string): void => {
+      if (performance.now() - reportedAtMs < PROGRESS_MS) return;
+      reportedAtMs = performance.now();
+      trace.event('restoring', { timeline, bytes, totalBytes });
+    };
+    const rebuilt = await rebuild(archive, { kind: 'latest' }, { signal, progress });
+    // A writer that no address leads to, such as a lone embedded member, shows itself only by its uploads.
+    const quietMs = Math.min(QUIET_MAX_MS, 2 * (backup.intervalMs ?? BACKUP_INTERVAL_MS.default) + UPLOAD_MS);
+    const { index, timeMs } = rebuilt.moment;
+    const youthMs = Math.min(quietMs, timeMs + quietMs - Date.now());
+    if (youthMs > 0) await delay(youthMs, undefined, { signal });
+    if ((await logEnd(archive, rebuilt.timeline, index, signal)).index > index) {
+      return await this.#wait(
+        'the backup is still growing, so the cluster that writes it is alive: join it or stop it',
+      );
+    }
+    const report = await renew(rebuilt);
+    const advice = [report.advice, ...rebuilt.warnings].join('; ');
+    return { kind: 'rebuilt', state: rebuilt.state, clusterId: rebuilt.clusterId, report: { ...report, advice } };
+  }
+
+  async #wait(reason: string): Promise<BackupAnswer> {
+    const { trace, signal, warn } = this.#options;
+    trace.event('waiting-to-restore', { reason });
+    if (reason !== this.#reason) warn?.(reason);
+    this.#reason = reason;
+    await delay(this.#pauseMs, undefined, { signal });
+    this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
+    return { kind: 'again' };
+  }
+}
+
+/** Whether the prefix has any timeline, even an unfinished or a damaged one. The records are enough, and spare a listing of all files. */
+async function hasTimeline(archive: Archive, signal: AbortSignal | undefined): Promise<boolean> {
+  for await (const page of archive.bucket.list(TIMELINES_FOLDER, '', signal)) {
+    if (page.some(({ name }) => parseTimelineName(name) !== undefined)) return true;
+  }
+  return (await readCatalog(archive, signal)).timelines.length > 0;
+}

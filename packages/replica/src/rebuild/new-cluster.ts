@@ -1,0 +1,49 @@
+/** Turns a rebuilt state into the first state of a new cluster. The members are replaced later (core/state/restore.ts). */
+import { randomBytes } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { ArchiveError } from '@quorate/archive';
+import { assert } from '@quorate/common/assert';
+import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
+import type { TraceEvents } from '../seams/trace.js';
+import type { Rebuilt } from './rebuild.js';
+
+/**
+ * Distance from the bucket's highest revision to the restored one. The lost cluster may have gone on without its bucket, and its revisions
+ * are in use as fencing tokens. A billion is more than an hour of writes at the highest rate.
+ */
+export const REVISION_GAP = 1_000_000_000;
+
+const SWEEP_KEYS = 20_000;
+
+const ADVICE =
+  'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
+  'watch keys or work on queues';
+
+/** Changes `rebuilt.state`, and returns what an operator must know about the restore. */
+export async function renew(rebuilt: Rebuilt): Promise<TraceEvents['restored']> {
+  const { state, moment, timeline, highestRevision } = rebuilt;
+  const { store } = state;
+  const raisedRevision = Math.max(highestRevision, store.revision) + REVISION_GAP;
+  if (raisedRevision > REVISION_MAX) {
+    throw new ArchiveError(
+      'out-of-range',
+      `the bucket has revision ${highestRevision}, which is too high to be raised`,
+    );
+  }
+  // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is still exceeded.
+  for (const alarm of store.alarms()) applyAsSystem(store, { kind: 'alarm', action: 'deactivate', ...alarm });
+  // Whoever has read the backup knows the old key, and could sign tokens with it.
+  if (store.auth.isEnabled) {
+    applyAsSystem(store, { kind: 'auth', change: 'rotate-key', tokenKey: randomBytes(store.auth.tokenKey.length) });
+  }
+  store.raiseRevision(raisedRevision - store.revision);
+  // The compacted history would otherwise count towards the new cluster's quota.
+  while (store.sweep(SWEEP_KEYS)) await setImmediate();
+  const at = new Date(moment.timeMs).toISOString();
+  return { timeline, at, revision: moment.revision, raisedRevision, keys: store.keyCount, advice: ADVICE };
+}
+
+function applyAsSystem(store: Store, operation: Command['operation']): void {
+  const { response } = store.apply({ operation, limits: undefined, author: SYSTEM });
+  assert(response.kind !== 'error', `the restored store refuses an operation of the kind ${operation.kind}`);
+}

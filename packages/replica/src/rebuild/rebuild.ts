@@ -1,0 +1,195 @@
+/**
+ * Rebuilds the state that a cluster had at some moment, from its continuous backup: a full snapshot, and then the log's entries.
+ *
+ * Only the state machine runs. Leases expire, and the quota refuses writes, only through entries of the log. The result therefore does
+ * not depend on this machine's clock, settings or speed.
+ */
+import { setImmediate } from 'node:timers/promises';
+import {
+  type Archive,
+  ArchiveError,
+  type Catalog,
+  type LogEntry,
+  type Moment,
+  Reading,
+  type ReadOptions,
+  readCatalog,
+  type Target,
+} from '@quorate/archive';
+import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
+import { commandIn } from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { ReplayGarbage } from '../core/boot/recovery.js';
+import { containsCommand } from '../core/state/command-version.js';
+import { StateMachine } from '../core/state/state-machine.js';
+import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
+import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
+import { VERSIONS } from '../wire/versions.js';
+
+/** Entries between two pauses. */
+const SLICE_ENTRIES = 8_192;
+/** Bytes of a full between two pauses. */
+const SLICE_BYTES = 4 * 1024 * 1024;
+
+export interface RebuildOptions extends ReadOptions {
+  /** The bucket's catalog, if the caller has read it already. */
+  readonly catalog?: Catalog | undefined;
+  /** Receives the number of bytes that have been read, and their total. */
+  readonly progress?: ((bytes: number, totalBytes: number, timeline: string) => void) | undefined;
+  /** Lets other work run. A simulation replaces it. Default: one turn of the event loop. */
+  readonly pause?: (() => Promise<void>) | undefined;
+  /** Log indexes at which the replay calls `visit`. */
+  readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: StateMachine): Promise<void> } | undefined;
+}
+
+export interface Rebuilt {
+  /** The state exactly as the cluster had it, with its history and members. */
+  readonly state: StateMachine;
+  readonly moment: Moment;
+  readonly timeline: string;
+  /** Id of the cluster that wrote the timeline. */
+  readonly clusterId: number;
+  /** The highest revision of any timeline in the bucket. */
+  readonly highestRevision: number;
+  /** True if the requested time is later than the backup's last write. */
+  readonly isPastEnd: boolean;
+  readonly warnings: readonly string[];
+}
+
+/** Rejects with an ArchiveError if the backup is damaged or does not reach the target, and with a BucketError if it cannot be read. */
+export async function rebuild(archive: Archive, target: Target, options: RebuildOptions = {}): Promise<Rebuilt> {
+  const catalog = options.catalog ?? (await readCatalog(archive, options.signal));
+  const reading = await Reading.open(archive, catalog, target, options);
+  const { id: timeline, clusterId } = reading.full.timeline;
+  const pause = async (): Promise<void> => {
+    options.progress?.(reading.bytesRead, reading.bytes, timeline);
+    await (options.pause ?? setImmediate)();
+    options.signal?.throwIfAborted();
+  };
+  const state = await loadFull(reading, pause);
+  const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
+  const moment = await new Replay(state, lastRevision, pause, options.stops).run(reading);
+  state.store.endExpecting();
+  const { isPastEnd, warnings } = reading;
+  return { state, moment, timeline, clusterId, highestRevision: catalog.highestRevision, isPastEnd, warnings };
+}
+
+/** Passes the state's bytes in a full to `take`, and returns the full's header. */
+export async function readFull(
+  reading: Reading,
+  take: (block: Uint8Array) => void,
+  pause: () => Promise<void>,
+): Promise<SnapshotHeader> {
+  const { name, clusterVersion, index, timeline } = reading.full;
+  requireKnown(clusterVersion, undefined);
+  const unframer = new SnapshotUnframer(nodePlatform, name, take);
+  for await (const part of reading.state()) {
+    for (let at = 0; at < part.length; at += SLICE_BYTES) {
+      understood(name, () => unframer.push(part.subarray(at, at + SLICE_BYTES)));
+      await pause();
+    }
+  }
+  const header = understood(name, () => unframer.finish());
+  if (header.metadata.index === index && header.ids.clusterId === timeline.clusterId) return header;
+  throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+}
+
+async function loadFull(reading: Reading, pause: () => Promise<void>): Promise<StateMachine> {
+  const { name, parts } = reading.full;
+  const loader = StateMachine.loader(nodePlatform);
+  loader.expect(parts.reduce((sum, { contentBytes }) => sum + contentBytes, 0));
+  const { metadata } = await readFull(reading, (block) => loader.push(block), pause);
+  while (understood(name, () => loader.prepare())) await pause();
+  return understood(name, () => loader.finish(metadata));
+}
+
+function understood<T>(file: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new ArchiveError('damaged', `${file} cannot be loaded: ${reason}`, { file });
+  }
+}
+
+function requireKnown(clusterVersion: number, lastGood: Moment | undefined): void {
+  if (clusterVersion <= VERSIONS.highest) return;
+  const problem = `the backup has cluster version ${clusterVersion}, and this program knows ${VERSIONS.highest} at most: use a newer release`;
+  throw new ArchiveError('unsupported', problem, { lastGood });
+}
+
+class Replay {
+  readonly #state: StateMachine;
+  readonly #lastRevision: number;
+  readonly #pause: () => Promise<void>;
+  readonly #stops: RebuildOptions['stops'];
+  readonly #garbage: ReplayGarbage;
+
+  constructor(state: StateMachine, lastRevision: number, pause: () => Promise<void>, stops: RebuildOptions['stops']) {
+    this.#state = state;
+    this.#lastRevision = lastRevision;
+    this.#pause = pause;
+    this.#stops = stops;
+    this.#garbage = new ReplayGarbage(state.store);
+  }
+
+  /** Applies the log up to the target, and returns the moment reached. */
+  async run(reading: Reading): Promise<Moment> {
+    const state = this.#state;
+    const { store } = state;
+    let reached: Moment = { index: state.appliedIndex, revision: store.revision, timeMs: reading.full.timeMs };
+    if (this.#stops?.indexes.has(state.appliedIndex) === true) await this.#stops.visit(state);
+    if (store.revision >= this.#lastRevision) return reached;
+    for await (const { entries, moment, clusterVersion } of reading.log()) {
+      requireKnown(clusterVersion, reached);
+      await this.#applyAll(entries, moment.revision > this.#lastRevision);
+      if (store.revision === this.#lastRevision)
+        return { ...moment, index: state.appliedIndex, revision: store.revision };
+      if (store.revision > this.#lastRevision) {
+        const problem = `revision ${this.#lastRevision} never existed: the cluster raised its revision to ${store.revision}`;
+        throw new ArchiveError('out-of-range', problem);
+      }
+      if (store.revision !== moment.revision) {
+        const problem = `the log up to index ${moment.index} gives revision ${store.revision}, but the cluster had ${moment.revision}`;
+        throw new ArchiveError('damaged', problem, { lastGood: reached });
+      }
+      reached = moment;
+    }
+    return reached;
+  }
+
+  async #applyAll(entries: readonly LogEntry[], mayPass: boolean): Promise<void> {
+    const state = this.#state;
+    for (const entry of entries) {
+      if (state.store.revision >= this.#lastRevision) return;
+      if (entry.type === 'config') {
+        state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
+      } else state.apply(mayPass ? this.#expiredSingly(entry) : entry, undefined, 0);
+      if (this.#stops?.indexes.has(entry.index) === true) await this.#stops.visit(state);
+      if (entry.index % SLICE_ENTRIES === 0) await this.#tidy();
+    }
+    await this.#tidy();
+  }
+
+  async #tidy(): Promise<void> {
+    for (const _ of this.#garbage.sweepIfDue()) await this.#pause();
+    await this.#pause();
+  }
+
+  /**
+   * An expiry takes a revision for each of its leases, so the target may lie within the entry. This applies an expiry lease by lease, and
+   * returns an empty entry in its place.
+   */
+  #expiredSingly(entry: LogEntry): LogEntry {
+    const command = containsCommand(entry.data) ? commandIn(nodePlatform, entry.data) : undefined;
+    if (command?.operation.kind !== 'lease-expire') return entry;
+    const { store } = this.#state;
+    const { operation } = command;
+    store.apply({ ...command, operation: { ...operation, leases: [] } });
+    for (const lease of operation.leases) {
+      if (store.revision >= this.#lastRevision) break;
+      store.apply({ ...command, operation: { ...operation, leases: [lease], date: undefined } });
+    }
+    return { ...entry, data: new Uint8Array(0) };
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Rehearses a restore without writing a data directory.
+ *
+ * Members with equal states have equal bytes, and each full records the hash of those bytes. A replay from one full must therefore arrive
+ * at the hash of the next. That proves the log in between, and the program that replays it.
+ */
+import { createHash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import {
+  type Archive,
+  ArchiveError,
+  BucketError,
+  type Moment,
+  Reading,
+  readCatalog,
+  type StoredFullRecord,
+  type Timeline,
+} from '@quorate/archive';
+import type { StateMachine } from '../core/state/state-machine.js';
+import { type RebuildOptions, readFull, rebuild } from './rebuild.js';
+
+const CHUNK_BYTES = 1024 * 1024;
+
+export interface VerifyOptions extends Pick<RebuildOptions, 'timeline' | 'progress' | 'signal'> {
+  /** True to start at the oldest full. By default the replay starts at the last full but one. */
+  readonly isWhole?: boolean;
+}
+
+export interface Verified {
+  readonly timeline: string;
+  readonly from: Moment;
+  readonly to: Moment;
+  /** Number of fulls whose hashes the replay has matched, with the first one. */
+  readonly fulls: number;
+  readonly keys: number;
+  /** False if the bucket has refused the record of this rehearsal. */
+  readonly isRecorded: boolean;
+  readonly warnings: readonly string[];
+}
+
+type NamedFull = StoredFullRecord & { readonly name: string };
+
+/** Rejects with an ArchiveError that names the first bad file. */
+export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<Verified> {
+  const { signal } = options;
+  const catalog = await readCatalog(archive, signal);
+  // This plan fails as a restore of the latest moment would.
+  const { timeline } = await Reading.open(archive, catalog, { kind: 'latest' }, options);
+  const [problem] = timeline.problems;
+  if (problem !== undefined) throw problem;
+  const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
+  const warnings: string[] = [];
+  const fulls = await afterOutages(archive, timeline, usable.slice(options.isWhole === true ? 0 : -2), warnings);
+  const [first, ...later] = fulls as [NamedFull, ...NamedFull[]];
+  const visit = async (state: StateMachine): Promise<void> => {
+    const hash = await hashOf(state);
+    const other = fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
+    if (other === undefined) return;
+    const reason = `${other.name} does not have the state that a replay from ${first.name} gives`;
+    throw new ArchiveError('damaged', reason, { file: other.name, lastGood: fulls[fulls.indexOf(other) - 1] });
+  };
+  const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
+  const rebuilt = await rebuild(archive, { kind: 'latest' }, { ...options, catalog, full: first.name, stops });
+  // A real restore starts at the newest full, so the files of the later fulls must be sound too.
+  for (const [at, { name, stateHash }] of later.entries()) {
+    const hash = createHash('sha256');
+    const reading = await Reading.open(archive, catalog, { kind: 'latest' }, { full: name, signal });
+    const pause = async (): Promise<void> => options.progress?.(reading.bytesRead, reading.bytes, timeline.id);
+    await readFull(reading, (block) => hash.update(block), pause);
+    if (hash.digest('hex') === stateHash) continue;
+    throw new ArchiveError('damaged', `${name} does not have the hash that it records`, {
+      file: name,
+      lastGood: fulls[at],
+    });
+  }
+  const { moment: to, state } = rebuilt;
+  const isRecorded = await record(archive, timeline.id, to, warnings);
+  const from = { index: first.index, revision: first.revision, timeMs: first.timeMs };
+  const keys = state.store.keyCount;
+  warnings.push(...rebuilt.warnings);
+  return { timeline: timeline.id, from, to, fulls: fulls.length, keys, isRecorded, warnings };
+}
+
+/**
+ * Drops the fulls before a gap that the cluster itself has left, after an outage of the bucket. A file after such a gap continues no other
+ * file. Any other gap is a lost file, which the replay reports.
+ */
+async function afterOutages(
+  archive: Archive,
+  { gaps, runs }: Timeline,
+  all: readonly NamedFull[],
+  warnings: string[],
+): Promise<readonly NamedFull[]> {
+  let fulls = all;
+  for (const { first, last } of gaps) {
+    const next = fulls.findIndex(({ index }) => index >= last);
+    if (next <= 0) continue;
+    const run = runs.find((one) => one.first === last + 1);
+    if (run !== undefined && (await archive.readLog(run.firstFile)).previous !== undefined) continue;
+    fulls = fulls.slice(next);
+    warnings.push(`entries ${first} to ${last} are not in the bucket, so the replay starts after them`);
+  }
+  return fulls;
+}
+
+async function hashOf(state: StateMachine): Promise<string> {
+  const hash = createHash('sha256');
+  const frozen = state.freeze();
+  const chunks = frozen.chunks();
+  const buffer = new Uint8Array(CHUNK_BYTES);
+  for (let chunk = chunks.next(CHUNK_BYTES, buffer); chunk !== undefined; chunk = chunks.next(CHUNK_BYTES, buffer)) {
+    hash.update(chunk);
+    await setImmediate();
+  }
+  frozen.release();
+  return hash.digest('hex');
+}
+
+/** A rehearsal also counts with credentials that may only read. */
+async function record(archive: Archive, timeline: string, reached: Moment, warnings: string[]): Promise<boolean> {
+  try {
+    await archive.writeRehearsal(timeline, { ...reached, timeMs: Date.now() });
+    return true;
+  } catch (error) {
+    if (!(error instanceof BucketError)) throw error;
+    warnings.push(
+      `the rehearsal is not recorded in the bucket, so the members' metrics do not show it: ${error.message}`,
+    );
+    return false;
+  }
+}

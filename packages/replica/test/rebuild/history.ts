@@ -1,0 +1,100 @@
+/** Writes a continuous backup of made-up commands, with fixed dates and without a running member. */
+import { createHash } from 'node:crypto';
+import { Archive, type LogEntry, type LogLink, MemoryBucket, type TimelineRecord } from '@quorate/archive';
+import { type Command, encodeCommand } from '@quorate/store';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
+import { bootstrapBatch } from '../../src/core/boot/bootstrap.js';
+import { encodeRaise } from '../../src/core/state/command-version.js';
+import { StateMachine } from '../../src/core/state/state-machine.js';
+import { SnapshotFramer } from '../../src/wal/format/snapshot-stream.js';
+import { VERSIONS } from '../../src/wire/versions.js';
+
+/** The date of the first file. Each later file is a second younger. */
+export const START_MS: number = Date.UTC(2020, 0, 1);
+export const CLUSTER_ID = 77;
+const WRITER = '00000000000000aa';
+
+export function put(key: string, value: string, lease = 0n): Command['operation'] {
+  const flags = { returnPrevious: false, ignoreValue: false, ignoreLease: false };
+  return { kind: 'put', key, value: Buffer.from(value), lease, ...flags };
+}
+
+export function bytesOf(state: StateMachine): Buffer {
+  const frozen = state.freeze();
+  const chunks = frozen.chunks();
+  const all: Buffer[] = [];
+  for (let chunk = chunks.next(4096); chunk !== undefined; chunk = chunks.next(4096)) all.push(Buffer.from(chunk));
+  frozen.release();
+  return Buffer.concat(all);
+}
+
+export class History {
+  readonly archive: Archive;
+  readonly state: StateMachine = new StateMachine(nodePlatform);
+  readonly timeline: TimelineRecord;
+  timeMs: number = START_MS;
+  #previous: LogLink | undefined;
+
+  private constructor(archive: Archive, peerAddress: string, id: string) {
+    this.archive = archive;
+    this.timeline = { id, clusterId: CLUSTER_ID, parent: undefined, timeMs: START_MS, revision: 1 };
+    const [entry] = bootstrapBatch(1, { name: 'old', peerAddress, clientAddress: '' }, 'abcd').entries;
+    this.state.applyConfig(entry as LogEntry, { ...this.state.config, voters: [1] });
+    this.state.apply({ index: 2, term: 1, type: 'normal', data: encodeRaise(VERSIONS.highest) });
+    this.state.directory.applyPublication({ id: 0, timeline: { id } });
+  }
+
+  /** Begins a timeline with a full of the empty store. `peerAddress` is the address of the cluster's only member. */
+  static async begin(
+    archive: Archive = new Archive({ bucket: new MemoryBucket(), keys: [] }),
+    { peerAddress = '', id = '00000000000000a1' }: { peerAddress?: string; id?: string } = {},
+  ): Promise<History> {
+    const history = new History(archive, peerAddress, id);
+    await archive.ensureTimeline(history.timeline);
+    await history.full();
+    return history;
+  }
+
+  /** Applies the operations, and uploads them as one file. Returns the file's name. */
+  async log(...operations: readonly Command['operation'][]): Promise<string> {
+    const entries = this.apply(...operations);
+    this.timeMs += 1_000;
+    const marks = [{ index: this.state.appliedIndex, revision: this.state.store.revision, timeMs: this.timeMs }];
+    const content = { clusterVersion: VERSIONS.highest, previous: this.#previous, entries, marks };
+    const file = await this.archive.sealLog(this.timeline.id, WRITER, content);
+    await this.archive.put(file);
+    this.#previous = file;
+    return file.name;
+  }
+
+  /** Applies operations that never reach the bucket, as during an outage. */
+  lose(...operations: readonly Command['operation'][]): void {
+    this.apply(...operations);
+    this.#previous = undefined;
+  }
+
+  apply(...operations: readonly Command['operation'][]): LogEntry[] {
+    return operations.map((operation) => {
+      const data = Uint8Array.from(encodeCommand(nodePlatform, { operation, limits: undefined }));
+      const entry = { index: this.state.appliedIndex + 1, term: 1, type: 'normal', data } as const;
+      this.state.apply(entry);
+      return entry;
+    });
+  }
+
+  /** Returns the name of the full's only part. */
+  async full(): Promise<string> {
+    const { archive, state, timeline, timeMs } = this;
+    const { appliedIndex: index, store } = state;
+    const bytes = bytesOf(state);
+    const framer = new SnapshotFramer(nodePlatform, { clusterId: CLUSTER_ID, memberId: 1 }, state.position);
+    const framed = Buffer.concat([framer.header, ...framer.blocks(bytes), framer.end()]);
+    const part = await archive.sealPart({ timeline: timeline.id, writer: WRITER, index }, 0, framed);
+    await archive.put(part);
+    const stateHash = createHash('sha256').update(bytes).digest('hex');
+    const { revision, clusterVersion } = store;
+    const record = { timeline, writer: WRITER, index, term: 1, revision, timeMs, clusterVersion, stateHash };
+    await archive.put(await archive.sealDone({ ...record, parts: [part] }));
+    return part.name;
+  }
+}
