@@ -25,7 +25,7 @@ const ORDER: Readonly<Record<string, string>> = {
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/checks core/boot core
     adapters/system adapters/disk adapters/tcp adapters/tls
-    member/interface member/arguments member/start rebuild member embedded virtual .`,
+    member/interface member/arguments member/start rebuild member/repair member member/lasting embedded virtual .`,
   integrations: '.',
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',

@@ -121,6 +121,7 @@ export {
   type WriteOptions,
 } from './member/interface/api.js';
 export type { BackupOptions, BackupS3Options, BackupStatus } from './member/interface/backup.js';
+export type { FileMetrics } from './member/interface/files.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';
 export type { Trace } from './seams/index.js';

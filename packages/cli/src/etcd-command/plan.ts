@@ -148,11 +148,13 @@ function readTokens(reader: Reader): string {
 function readMember(
   reader: Reader,
   env: Environment,
-): Pick<Config, 'awaitDisk' | 'userLeasesMax' | 'clusterVersionMax'> {
+): Pick<Config, 'awaitDisk' | 'userLeasesMax' | 'clusterVersionMax' | 'repair' | 'fileCheckMs'> {
   return {
     awaitDisk: readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk,
     userLeasesMax: readVariable(reader, env, settings.userLeasesMax),
     clusterVersionMax: readVariable(reader, env, settings.clusterVersionMax),
+    repair: readVariable(reader, env, settings.repair) ?? keyApiDefaults().repair,
+    fileCheckMs: readVariable(reader, env, settings.fileCheckMs) ?? keyApiDefaults().fileCheckMs,
   };
 }
 

@@ -11,7 +11,13 @@ import { removeAbsentMembers } from '@quorate/server/run/absent-members';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
 import { createLog, type Log } from '@quorate/server/run/log';
 import { watchOver } from '@quorate/server/run/member-watch';
-import { completeSettingAside, type Ending, foundItselfRemoved, setAside } from '@quorate/server/run/rejoin';
+import {
+  completeSettingAside,
+  type Ending,
+  foundItselfDiffering,
+  foundItselfRemoved,
+  setAside,
+} from '@quorate/server/run/rejoin';
 import {
   accessOf,
   type OpenMember,
@@ -106,6 +112,8 @@ export async function runServer(
       setAside(raftStoreDir, log);
       ending = await run();
     }
+    // The next start repairs a member that differs. That start fails if the last repair was less than a day ago.
+    while (config.repair && foundItselfDiffering(ending) && !stop.signal.aborted) ending = await run();
     const { error } = ending;
     if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });
   } catch (error) {

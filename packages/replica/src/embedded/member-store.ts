@@ -5,7 +5,7 @@ import { memberSettings } from '../member/arguments/options.js';
 import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
 import { until } from '../member/interface/cancellation.js';
 import { openError } from '../member/interface/member-errors.js';
-import { open as openMember } from '../member/member.js';
+import { openLasting } from '../member/lasting/lasting-member.js';
 import { ownerDoor } from '../member/owner-door.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
@@ -77,7 +77,7 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
   const given = memberOptions(options);
   const { auth, signal, requestTimeoutMs } = memberSettings(given);
   if (auth !== undefined) checkRanges(auth);
-  const member = await openMember(given);
+  const member = await openLasting(given);
   try {
     if (auth !== undefined) await until(signal, 'unknown', () => declareAuth(member, auth, requestTimeoutMs));
   } catch (error) {

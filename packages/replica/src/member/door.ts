@@ -89,6 +89,7 @@ function timedRead(done: ReadDone, ended: () => void): ReadDone {
 export class ReplicaDoor implements ServedDoor {
   readonly header: DoorHeader;
   readonly reports: Reports | undefined;
+  awaitsRepair = false;
   readonly #replica: Replica;
   readonly #options: DoorOptions;
   readonly #leaderListeners = new Set<(leaderId: number) => void>();

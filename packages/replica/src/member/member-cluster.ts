@@ -27,7 +27,8 @@ type Self = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 /** Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to protect. */
 export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
   const direct = CheckedCluster.direct(cluster);
-  return direct instanceof MemberCluster ? new CheckedCluster(direct.through(door)) : cluster;
+  // After a repair, the cluster of an embedded member forwards to another MemberCluster, so `instanceof` would not do.
+  return 'through' in direct ? new CheckedCluster((direct as MemberCluster).through(door)) : cluster;
 }
 
 export class MemberCluster implements Cluster {

@@ -5,6 +5,7 @@ import type { Replica } from '../core/replica.js';
 import type { ExchangedSnapshots } from '../core/snapshots/snapshots.js';
 import { LEASE_DOUBLINGS } from '../core/state/counters.js';
 import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from './interface/api.js';
+import type { FileMetrics } from './interface/files.js';
 import type { MemberTimes } from './member-times.js';
 import type { RoundTrips } from './round-trips.js';
 
@@ -13,11 +14,12 @@ export interface MetricsSources {
   readonly disk: FileDisk;
   readonly times: MemberTimes;
   readonly roundTrips: RoundTrips;
+  readonly files: FileMetrics;
   /** Network statistics, or undefined if the member opens no port. */
   readonly network: TcpNetworkStats | undefined;
 }
 
-export function memberMetrics({ replica, disk, times, roundTrips, network }: MetricsSources): MemberMetrics {
+export function memberMetrics({ replica, disk, times, roundTrips, files, network }: MetricsSources): MemberMetrics {
   const { counters, raft, state, requests, reads, wal, snapshots, watches, turns } = replica;
   const { watchers, slowWatchers, pendingWatchers, eventsDelivered } = watches.stats;
   const peers = network?.peers ?? [];
@@ -51,6 +53,7 @@ export function memberMetrics({ replica, disk, times, roundTrips, network }: Met
     peerBytesSent: Object.fromEntries(peers.map((peer) => [peer.id, peer.sentBytes])),
     peerBytesReceived: Object.fromEntries(peers.map((peer) => [peer.id, peer.receivedBytes])),
     work: workMetrics(replica, times),
+    files,
     peers: peers.map((peer) => peerMetrics(peer, roundTrips, snapshots.exchangedWith(peer.id))),
   };
 }

@@ -1,7 +1,7 @@
 /**
  * Opens a member and puts its parts together:
  *
- *   lock the directory -> boot (find the identity, read the log) -> listen for other members -> run
+ *   lock the directory -> repair it if necessary -> boot (find the identity, read the log) -> listen for other members -> run
  */
 
 import { nodePlatform } from '../adapters/system/platform.js';
@@ -9,17 +9,19 @@ import { systemClock, systemRandom } from '../adapters/system/system.js';
 import { within } from '../adapters/system/timeouts.js';
 import { withPort } from '../adapters/tcp/listen.js';
 import type { Transport } from '../adapters/tcp/sockets.js';
-import { type Beginning, boot } from '../core/boot/boot.js';
+import { type Beginning, type Booted, boot } from '../core/boot/boot.js';
+import type { Booting } from '../core/boot/boot-steps.js';
 import { CheckedMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { backupReader } from './backup-reader.js';
 import { faultsTo } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
-import type { BareMember } from './interface/api.js';
+import { type BareMember, QuorateError } from './interface/api.js';
 import { openError } from './interface/member-errors.js';
 import { MemberTimes } from './member-times.js';
 import { ownerDoor } from './owner-door.js';
 import { peerTransport } from './peer-transport.js';
+import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
 import { bootstrapList } from './start/join-result.js';
@@ -36,6 +38,16 @@ export async function open(
   { mayAttach = false }: { readonly mayAttach?: boolean } = {},
 ): Promise<BareMember> {
   const settings = memberSettings(options);
+  try {
+    return await openOnce(settings, mayAttach);
+  } catch (error) {
+    // A member may learn from its own log that it differs, and halt before it is open. The next start repairs it.
+    if (!settings.repair || !(error instanceof QuorateError) || error.code !== 'corrupt') throw error;
+    return await openOnce(settings, mayAttach);
+  }
+}
+
+async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<BareMember> {
   const folder = await OpenDirectory.claim(settings.dir, mayAttach);
   try {
     const member = await openSecured(folder, settings);
@@ -79,28 +91,26 @@ async function openIn(
   const startBackup = await backupStarter(settings);
   const times = new MemberTimes();
   const readBackup = backupReader(settings, trace);
-  const booting = boot(
-    {
-      name,
-      peerAddress,
-      clientAddress,
-      segmentBytes,
-      forceNewCluster,
-      beginning: beginningOf(settings),
-      restores: readBackup !== undefined,
-      onSync: times.synced,
-      onWrite: times.written,
-    },
-    { disk: folder.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
-  );
+  const booting = (): Booting<Booted> =>
+    boot(
+      {
+        name,
+        peerAddress,
+        clientAddress,
+        segmentBytes,
+        forceNewCluster,
+        beginning: beginningOf(settings),
+        restores: readBackup !== undefined,
+        onSync: times.synced,
+        onWrite: times.written,
+      },
+      { disk: folder.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
+    );
   const addresses = listen === undefined ? [] : [listen, ...alsoListen];
-  const { identity, peers, recovered, isListed } = await start(booting, {
-    ...settings,
-    folder,
-    transport,
-    listen: addresses,
-    readBackup,
-  });
+  const { identity, peers, recovered, isListed } = await withRepair(
+    { ...settings, disk: folder.disk, transport, trace },
+    () => start(booting(), { ...settings, folder, transport, listen: addresses, readBackup }),
+  );
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(
     {

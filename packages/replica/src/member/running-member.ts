@@ -15,11 +15,15 @@ import { VERSIONS } from '../wire/versions.js';
 import type { MemberSettings } from './arguments/options.js';
 import { ReplicaDoor } from './door.js';
 import { type BareMember, type MemberMetrics, QuorateError } from './interface/api.js';
-import { haltError, settler } from './interface/member-errors.js';
+import { haltError, openError, settler } from './interface/member-errors.js';
 import { MemberCluster } from './member-cluster.js';
 import { memberMetrics } from './member-metrics.js';
 import type { MemberTimes } from './member-times.js';
 import { PeerFinder } from './peer-finder.js';
+import { FileCheck } from './repair/file-check.js';
+import { answerReplacement } from './repair/new-id.js';
+import { recordingPeers } from './repair/records.js';
+import { requestRepair } from './repair/repair.js';
 import type { Journal } from './reports/journal.js';
 import { Reports } from './reports/reports.js';
 import { RoundTrips } from './round-trips.js';
@@ -29,6 +33,8 @@ import type { StartBackup } from './upload/open.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
+/** The same before a repair, which cannot begin until the data directory is unlocked. */
+const REPAIR_GRACE_MS = 60_000;
 /**
  * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier member must not block
  * the main thread on a log write.
@@ -75,6 +81,7 @@ export class RunningMember implements BareMember {
   readonly #reports: Reports;
   readonly #peerFinder: PeerFinder;
   readonly #backup: ContinuousBackup | undefined;
+  readonly #fileCheck: FileCheck;
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
@@ -95,7 +102,7 @@ export class RunningMember implements BareMember {
       disk: folder.disk,
       ownership: folder.ownership,
       loop: nodeLoop,
-      network: this.#network ?? noNetwork,
+      network: this.#network ? recordingPeers(this.#network, folder.disk, options, options.trace) : noNetwork,
       random: systemRandom,
       trace: options.trace,
       platform: nodePlatform,
@@ -125,6 +132,7 @@ export class RunningMember implements BareMember {
     this.door = new ReplicaDoor(replica, options, this.#reports);
     this.cluster = new MemberCluster(replica, options, this.#backup);
     this.#peerFinder = new PeerFinder(this.#driver, options);
+    this.#fileCheck = new FileCheck(replica, folder.disk, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
     if (options.awaitDisk === 'brief') this.#awaitDisk();
   }
@@ -145,6 +153,7 @@ export class RunningMember implements BareMember {
       throw member.#haltError ?? error;
     }
     if (member.#haltError === undefined) {
+      member.#fileCheck.start();
       if (options.listen !== undefined) {
         member.#peerFinder.watch();
         member.#roundTrips.measure();
@@ -173,6 +182,7 @@ export class RunningMember implements BareMember {
       disk: this.#folder.disk,
       times: this.#times,
       roundTrips: this.#roundTrips,
+      files: this.#fileCheck.metrics,
       network: this.#network?.stats(),
     });
   }
@@ -200,8 +210,9 @@ export class RunningMember implements BareMember {
   #halted(reason: HaltReason): void {
     const error = haltError(reason);
     this.#haltError = error;
+    this.door.awaitsRepair = error.code === 'corrupt' && this.#options.repair;
     this.#options.trace.event('halted', { reason: error.message });
-    this.#closing ??= this.#shutDown(error, DISK_GRACE_MS);
+    this.#closing ??= this.#shutDown(error, this.door.awaitsRepair ? REPAIR_GRACE_MS : DISK_GRACE_MS);
     this.#drained();
   }
 
@@ -209,18 +220,30 @@ export class RunningMember implements BareMember {
     this.door.stopped();
     this.#backup?.stop();
     this.#peerFinder.close();
+    this.#fileCheck.close();
     this.#roundTrips.close();
     await within(Math.max(timeoutMs, DISK_GRACE_MS), this.#end());
     // Close the network's ports here as well as in #end(), because #end() may be blocked on a hung disk.
     await this.#network?.close();
-    this.#settleStopped(reason);
+    this.#settleStopped(reason && this.#haltError);
   }
 
   /** Stops the replica and the network. Unlocks the data directory last, after all log writes have finished. */
   async #end(): Promise<void> {
     await this.#stopDriver();
     await this.#network?.close();
+    if (this.door.awaitsRepair) await this.#requestRepair();
     await this.#folder.leave();
+  }
+
+  async #requestRepair(): Promise<void> {
+    try {
+      await requestRepair(this.#folder.disk, this.#options, this.#haltError?.message ?? '');
+    } catch (error) {
+      // The owner must not open the member again, because it would only halt again.
+      this.door.awaitsRepair = false;
+      this.#haltError = openError(error, undefined);
+    }
   }
 
   async #stopDriver(): Promise<void> {
@@ -259,6 +282,7 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     presentAddress: () => (directoryOfGivenId === undefined ? undefined : directory().get(memberId)?.peerAddress),
     alsoListen: options.alsoListen.map(parseAddress),
     view: (about) => encodePeerView(driver().replica.peerView(about)),
+    replace: (request, respond) => answerReplacement(driver().replica, clusterId, request, respond),
     isRemoved: (id) => directory().isRemoved(id),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
     history: () => driver().replica.directories,

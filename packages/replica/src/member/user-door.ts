@@ -56,6 +56,8 @@ export interface ServedDoor extends MemberDoor {
   readonly reports?: Reports | undefined;
   /** The name of the door's user, in the store's encoding. @internal */
   readonly user?: string | undefined;
+  /** True once the member has stopped because it differs from the majority, if its next start will repair it. @internal */
+  readonly awaitsRepair?: boolean | undefined;
   store(): ServedStore;
   /** A large response may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;

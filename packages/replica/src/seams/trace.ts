@@ -85,6 +85,17 @@ export interface TraceEvents {
   'backup-warning': { warning: string };
   /** The member stops, and its last writes are not uploaded. */
   'backup-incomplete': { pendingMs: number; problem: string };
+  /** The member asks the others for a new id, because it differs from them or its files are damaged. */
+  'repair-begun': { reason: string };
+  'repair-waits': { reason: string };
+  /** The member has moved its files to `kept`, and goes on as a learner. */
+  'repair-set-aside': { kept: string; formerId: number; id: number };
+  'peers-not-recorded': { reason: string };
+  'files-checked': { files: number };
+  'file-check-failed': { reason: string };
+  'file-damaged': { file: string; reason: string };
+  /** A start no longer needs the damaged bytes of this file. */
+  'file-replaced': { file: string };
   halted: { reason: string };
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */

@@ -20,15 +20,10 @@ import { FRAME_HEADER_BYTES } from './format/frame.js';
 import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
 import { fileBytesMax } from './format/sectors.js';
-import {
-  encodeSegmentHeader,
-  SEGMENT_BYTES_MAX,
-  SEGMENT_HEADER_BYTES,
-  segmentPath,
-  WAL_DIRECTORY,
-} from './format/segment.js';
+import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, WAL_DIRECTORY } from './format/segment.js';
 import type { LogMarks } from './marks.js';
 import { SegmentPreparer } from './preparer.js';
+import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenOf } from './segment-info.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
 import { inOrder, type Step } from './steps.js';
 
@@ -82,18 +77,6 @@ export interface LogPosition {
   readonly term: number;
 }
 
-export interface SegmentInfo {
-  readonly sequence: number;
-  /** The segment file's path. It is cached here because every write needs it. */
-  readonly path: string;
-  /** Highest entry index ever written to the segment. Initially the index of the entry that precedes the segment. */
-  maxIndex: number;
-}
-
-export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
-  return { sequence, path: segmentPath(sequence), maxIndex };
-}
-
 /** The result of recovery, from which the log continues. */
 export interface WalState {
   /** The log's segments in ascending order. The list is empty for a new directory. */
@@ -119,6 +102,8 @@ export interface WalState {
   /** Whether the state was loaded from a snapshot file. */
   readonly hasSnapshot: boolean;
 }
+
+const NOTHING: WalBatch = { hardState: undefined, entries: [], reset: undefined, mustSync: true };
 
 interface Pending {
   readonly batch: WalBatch;
@@ -166,6 +151,8 @@ export class Wal {
   #closed = false;
   #releases: Step[] = [];
   #releasing = false;
+  /** True if the next write must go into a new segment. */
+  #isLeaving = false;
   #bytesWritten = 0;
   #pendingBytes = 0;
 
@@ -207,6 +194,41 @@ export class Wal {
   /** Number of segment files, including the current one. */
   get segmentCount(): number {
     return this.#segments.length;
+  }
+
+  /** The segments as far as their writes have finished, oldest first. */
+  get written(): readonly WrittenSegment[] {
+    return writtenOf(this.#segments, { endBytes: this.#offset, chain: this.#chain });
+  }
+
+  /** True while segments are being removed. */
+  get isReleasing(): boolean {
+    return this.#releasing;
+  }
+
+  /** Whether a restart would read this segment. */
+  needs(sequence: number): boolean {
+    return sequence >= (this.#segments[0] as SegmentInfo).sequence;
+  }
+
+  /** Whether nothing has been written after this part of a segment, nor is being written. */
+  endsWith({ sequence, endBytes }: WrittenSegment): boolean {
+    const { end } = this.#segments.find((segment) => segment.sequence === sequence) ?? {};
+    return end === undefined ? !this.#busy && this.#offset === endBytes : end.endBytes === endBytes;
+  }
+
+  /**
+   * Moves the log on to a new segment, so that release() can remove this one before it is full. Call it until it returns true, which means
+   * that a later segment is durable.
+   */
+  leave(sequence: number): boolean {
+    if (this.#segment().sequence > sequence) return this.#syncedBytes > SEGMENT_HEADER_BYTES;
+    if (this.#closing !== undefined || this.#closed || this.#offset <= SEGMENT_HEADER_BYTES) return false;
+    this.#isLeaving = true;
+    if (this.#preparer.state === 'none') this.#prepare();
+    // An idle log has no write that could begin the next segment. This one holds only the hard state, as each segment's first write does.
+    if (this.#preparer.state === 'ready' && !this.#busy) this.append(NOTHING, () => {});
+    return false;
   }
 
   /**
@@ -353,7 +375,7 @@ export class Wal {
     }
     this.#queue = gathered.splice(count);
     const fits = this.#offset + fileBytesMax(recordBytes + FRAME_HEADER_BYTES) <= this.#capacityBytes;
-    if (fits || this.#preparer.state !== 'ready' || this.#offset <= SEGMENT_HEADER_BYTES) {
+    if ((fits && !this.#isLeaving) || this.#preparer.state !== 'ready' || this.#offset <= SEGMENT_HEADER_BYTES) {
       this.#write(gathered, recordBytes);
     } else {
       this.#changeSegment(gathered, () => this.#write(gathered, recordBytes));
@@ -370,6 +392,8 @@ export class Wal {
       }
       this.#capacityBytes = this.#preparer.take();
       this.#prepareAtBytes = this.#capacityBytes / 4;
+      this.#isLeaving = false;
+      this.#segment().end = { endBytes: this.#offset, chain: this.#chain };
       this.#segments.push(segmentInfo(this.#segment().sequence + 1, this.#last.index));
       this.#offset = 0;
       this.#syncedBytes = 0;
@@ -517,6 +541,10 @@ export class Wal {
     if (this.#preparer.state !== 'none' || this.#offset < this.#prepareAtBytes || this.#closing !== undefined) return;
     const step = Math.max(this.#capacityBytes / 4, 1);
     this.#prepareAtBytes = this.#offset + step;
+    this.#prepare();
+  }
+
+  #prepare(): void {
     const sizeBytes = Math.min(this.#options.segmentBytes, Math.ceil(SEGMENT_GROWTH * this.#capacityBytes));
     this.#preparer.prepare(this.#segment().sequence + 1, sizeBytes);
   }

@@ -5,13 +5,13 @@ import type { Disk } from '../seams/index.js';
 export const READ_WINDOW_BYTES: number = 1024 * 1024;
 
 export class ReadWindow {
-  readonly #disk: Disk;
+  readonly #disk: Pick<Disk, 'read'>;
   readonly #path: string;
   #bytes: Uint8Array = new Uint8Array(0);
   #offset = 0;
   #memory: Uint8Array | undefined;
 
-  constructor(disk: Disk, path: string) {
+  constructor(disk: Pick<Disk, 'read'>, path: string) {
     this.#disk = disk;
     this.#path = path;
   }

@@ -29,11 +29,12 @@ import {
   WAL_DIRECTORY,
 } from './format/segment.js';
 import { firstNonZero } from './format/zeros.js';
-import { type LogPosition, type SegmentInfo, segmentInfo, Wal, type WalOptions, type WalState } from './log.js';
+import { type LogPosition, Wal, type WalOptions, type WalState } from './log.js';
 import { LogMarks } from './marks.js';
 import { PayloadMemory } from './payload-memory.js';
 import { READ_WINDOW_BYTES } from './read-window.js';
 import { Replay, type ReplayRefusal } from './replay.js';
+import { type SegmentInfo, segmentInfo } from './segment-info.js';
 import { type SearchResult, SegmentReader } from './segment-reader.js';
 
 /** Committed entries, contiguous across batches. An empty batch gives the caller a chance to do other work. */
@@ -262,7 +263,9 @@ class Recovery {
     this.#syncedBytes = 0;
     yield* this.#readFrames(reader);
     if (next === undefined) yield* this.#finishLast(reader);
-    else if (next.chain !== this.#chain) {
+    else if (next.chain === this.#chain) {
+      (this.#segments.at(-1) as SegmentInfo).end = { endBytes: this.#offset, chain: this.#chain };
+    } else {
       throw new WalError('corrupt', path, this.#offset, 'the log breaks off here, but the next segment continues it');
     }
   }

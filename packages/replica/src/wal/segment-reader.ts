@@ -47,7 +47,13 @@ export class SegmentReader {
   readonly #memory: PayloadMemory;
 
   /** Frame payloads are allocated from `memory`. */
-  constructor(disk: Disk, platform: Platform, path: string, sequence: number, memory: PayloadMemory) {
+  constructor(
+    disk: Pick<Disk, 'read' | 'size'>,
+    platform: Platform,
+    path: string,
+    sequence: number,
+    memory: PayloadMemory,
+  ) {
     this.#window = new ReadWindow(disk, path);
     this.#platform = platform;
     this.#memory = memory;

@@ -13,6 +13,7 @@ import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
 import { CHECK_ROWS } from './checks.js';
 import { CLUSTER_ROWS, type ClusterIdentity } from './cluster.js';
+import { FILE_ROWS } from './files.js';
 import { LIMIT_ROWS } from './limits.js';
 import { HEALTH_ROWS, MEMBER_ROWS, type MemberReading } from './member.js';
 import { REQUEST_ROWS, RequestMetrics } from './requests.js';
@@ -72,6 +73,7 @@ const SCRAPE_ROWS: readonly MetricRow<Scrapes>[] = [
 export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>> = {
   Member: [...MEMBER_ROWS, ...CLUSTER_ROWS],
   'Storage and background work': WORK_ROWS,
+  'Repairs and damaged files': FILE_ROWS,
   Peers: PEER_ROWS,
   'Comparison of members': CHECK_ROWS,
   'Continuous backup': BACKUP_ROWS,
@@ -111,6 +113,7 @@ export class Metrics {
     this.#metrics.push(
       ...metricsOf(MEMBER_ROWS, () => this.#reading),
       ...metricsOf(WORK_ROWS, () => this.#reading?.metrics.work),
+      ...metricsOf(FILE_ROWS, () => this.#reading?.metrics.files),
       ...metricsOf(PEER_ROWS, () => this.#reading),
       ...metricsOf(CHECK_ROWS, () => this.#reading),
       ...metricsOf(BACKUP_ROWS, () => this.#reading?.status.backup),

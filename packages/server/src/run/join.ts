@@ -102,7 +102,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       return { found: together(founders) };
     }
     if (round === 1) log.info({ addresses, reasons }, verdict.reason);
-    else log.debug({ round, reasons }, 'still waiting for a member to join');
+    else log.debug({ round, reasons }, 'still waiting to join a cluster');
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${reasons.join('; ')}`);
     await pause(Math.min(leftMs, pauseMs * (1 - JITTER * Math.random())), signal);

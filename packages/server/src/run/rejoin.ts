@@ -29,6 +29,11 @@ export function foundItselfRemoved({ error, wasReady }: Ending): boolean {
   return !wasReady && error !== undefined && 'code' in error && error.code === 'removed';
 }
 
+/** Whether the member halted because a majority has another state. */
+export function foundItselfDiffering({ error }: Ending): boolean {
+  return error !== undefined && 'code' in error && error.code === 'corrupt';
+}
+
 export function setAside(given: string, log: Log): void {
   const dir = realpathSync.native(given);
   for (const place of placesFor(dir)) rmSync(place, { recursive: true, force: true });

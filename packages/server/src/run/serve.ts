@@ -285,6 +285,7 @@ async function openMember(
     },
     clientAddress,
     found,
+    stopsForRepair: true,
     join: addresses.length > 0 ? join : undefined,
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),

@@ -54,6 +54,14 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['backup-resumed', 'info'],
   ['backup-warning', 'warn'],
   ['backup-incomplete', 'error'],
+  ['repair-begun', 'warn'],
+  ['repair-waits', 'warn'],
+  ['repair-set-aside', 'warn'],
+  ['peers-not-recorded', 'warn'],
+  ['files-checked', 'info'],
+  ['file-check-failed', 'warn'],
+  ['file-damaged', 'error'],
+  ['file-replaced', 'warn'],
   ['halted', 'error'],
 ]);
 

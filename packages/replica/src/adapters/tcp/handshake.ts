@@ -18,6 +18,7 @@ import type { ByteReader } from '@quorate/common/byte-reader';
 import { readU32 } from '@quorate/common/integers';
 import type { Platform } from '@quorate/store';
 import type { DirectoryMark } from '../../core/members/directory-marks.js';
+import type { ReplaceRequest } from '../../core/members/replacement.js';
 import type { Channel } from '../../seams/network.js';
 import { CHANNELS } from '../../seams/network.js';
 import { MARKS_CODE } from '../../wire/codes.js';
@@ -76,6 +77,16 @@ const REFUSALS: readonly (RefusalReason | undefined)[] = [
 
 /** Format version of membership queries and their responses. Adding JSON fields does not require a new version. */
 const QUERY_VERSION = 1;
+/** Format version of a query that asks for a new member id. A release that does not know it gives an empty response. */
+const REPLACEMENT_VERSION = 2;
+
+/** The request of a member that is being repaired (member/repair/new-id.ts). */
+export interface Replacement extends ReplaceRequest {
+  readonly clusterId: number;
+}
+
+/** A number asks for the peer's view, and is the sender's prospective member id, or 0 if unknown. */
+export type Query = number | Replacement;
 
 export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
 
@@ -232,11 +243,17 @@ function endOf(reader: ByteReader, { highest }: Versions): void {
   if (highest <= FIRST_VERSION.highest) reader.finish();
 }
 
-/** Encodes a membership query. `about` is the sender's prospective member id, or 0 if unknown. */
-export function encodeQuery(platform: Platform, about: number): Uint8Array {
+export function encodeQuery(platform: Platform, query: Query): Uint8Array {
   const writer = new ByteWriter(platform);
-  writer.varint(QUERY_VERSION);
-  writer.varint(about);
+  if (typeof query === 'number') {
+    writer.varint(QUERY_VERSION);
+    writer.varint(query);
+  } else {
+    writer.varint(REPLACEMENT_VERSION);
+    writer.varint(query.clusterId);
+    writer.varint(query.id);
+    writer.shortString(query.instance, ADDRESS_CHARS_MAX);
+  }
   return envelope(platform, 'query', writer.take());
 }
 
@@ -247,6 +264,17 @@ export function decodeQuery(body: Uint8Array): number | undefined {
   const about = reader.varint();
   reader.finish();
   return about;
+}
+
+/** Returns undefined for any other query. Throws a WireError if the query is malformed. */
+export function decodeReplacement(platform: Platform, body: Uint8Array): Replacement | undefined {
+  const reader = frameReader(body);
+  if (reader.varint() !== REPLACEMENT_VERSION) return undefined;
+  const clusterId = reader.varint();
+  const id = reader.varint();
+  const instance = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'instance');
+  reader.finish();
+  return { clusterId, id, instance };
 }
 
 /** Encodes the response to a membership query. Throws a RangeError if the response exceeds DIRECTORY_BYTES_MAX. */

@@ -15,10 +15,19 @@ import { commonVersion, FIRST_VERSION, type Versions } from '../../wire/versions
 import { forget, later } from '../system/timers.js';
 import { readDirectly } from './direct-reads.js';
 import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './framing.js';
-import { type Answer, decodeHello, decodeQuery, encodeAnswer, encodeView, type Hello } from './handshake.js';
+import {
+  type Answer,
+  decodeHello,
+  decodeQuery,
+  decodeReplacement,
+  encodeAnswer,
+  encodeView,
+  type Hello,
+  type Replacement,
+} from './handshake.js';
 import type { JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
-import { AcceptingHandshake } from './proof.js';
+import { AcceptingHandshake, type Received } from './proof.js';
 
 /** A one-byte acknowledgement that tells the sender its data is arriving. */
 const RECEIPT: Uint8Array = new Uint8Array([0x06]);
@@ -35,6 +44,8 @@ export interface TcpInboundOptions {
   readonly judge: (hello: Hello) => Answer['refusal'];
   /** Answers a query from a process that is not a member yet. */
   readonly view: (about: number) => Uint8Array;
+  /** Answers a member that asks for a new id. */
+  readonly replace: ((request: Replacement, respond: (json: Uint8Array) => void) => void) | undefined;
   readonly memberId: number;
   /** Called once a peer is accepted, before any of its frames are delivered. */
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
@@ -129,13 +140,7 @@ export class TcpInbound {
     if (complete === undefined) return;
     forget(this.#timer);
     if (complete.side === 'query') {
-      const about = decodeQuery(complete.body);
-      // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
-      // this member uses.
-      const view = about === undefined ? new Uint8Array(0) : this.#options.view(about);
-      if (view.length >= DIRECTORY_BYTES_MAX) throw new WireError(`a view of ${view.length} bytes cannot be sent`);
-      this.#socket.write(encodeView(platform, view));
-      this.#finish('answered a query');
+      this.#answerQuery(complete);
       return;
     }
     const hello = decodeHello(platform, complete.body, versions);
@@ -153,6 +158,30 @@ export class TcpInbound {
     this.#isExcused = complete.isExcused;
     this.#counters = onAccepted(this, hello);
     if (complete.rest.length > 0) this.#frames(hello, complete.rest);
+  }
+
+  #answerQuery({ body, isExcused }: Received): void {
+    const { platform, view, replace } = this.#options;
+    const respond = (json: Uint8Array): void => {
+      if (this.#socket.destroyed) return;
+      if (json.length >= DIRECTORY_BYTES_MAX) {
+        this.#abort(`a view of ${json.length} bytes cannot be sent`, true);
+        return;
+      }
+      this.#socket.write(encodeView(platform, json));
+      this.#finish('answered a query');
+    };
+    // A caller that has not proved the join token may look, but not change the membership.
+    const replacement = isExcused ? undefined : decodeReplacement(platform, body);
+    if (replacement !== undefined && replace !== undefined) {
+      this.#ended = true;
+      replace(replacement, respond);
+      return;
+    }
+    // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
+    // this member uses.
+    const about = decodeQuery(body);
+    respond(about === undefined ? new Uint8Array(0) : view(about));
   }
 
   /** Stops reading, and closes the connection after giving the peer time to read the reply. */

@@ -26,7 +26,7 @@ import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { forget, next, repeatedly } from '../system/timers.js';
 import { frameBytes } from './frame-queue.js';
 import { decodeMarksFrame, encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
-import { TcpInbound } from './inbound.js';
+import { TcpInbound, type TcpInboundOptions } from './inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './limits.js';
 import { TcpLink } from './link.js';
 import { formatAddress, type HostPort, listenAt, parseAddress, plainTransport, type Transport } from './sockets.js';
@@ -43,6 +43,8 @@ export interface TcpNetworkOptions {
   readonly alsoListen?: readonly HostPort[] | undefined;
   /** Answers queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
   readonly view?: ((about: number) => Uint8Array) | undefined;
+  /** Answers a member that asks for a new id; default: an empty response. */
+  readonly replace?: TcpInboundOptions['replace'];
   /** Creates the connections between members. Default: plain TCP. */
   readonly transport?: Transport | undefined;
   readonly clusterId: number;
@@ -291,6 +293,7 @@ export class TcpNetwork implements Network {
       token: this.#transport.token,
       judge: (hello) => this.#judge(hello),
       view: (about) => this.#options.view?.(about) ?? new Uint8Array(0),
+      replace: this.#options.replace,
       onAccepted: (accepted, hello) => this.#accepted(accepted, hello),
       onFrame: (from, hello, frame) => this.#receive(from, hello, frame),
       onClosed: (closed, reason, bad) => {

@@ -6,7 +6,7 @@ import type { Server, Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
 import { VERSIONS } from '../../wire/versions.js';
 import { forget, later } from '../system/timers.js';
-import { decodeHello, decodeQuery, decodeView, encodeQuery, encodeView, type Hello } from './handshake.js';
+import { decodeHello, decodeQuery, decodeView, encodeQuery, encodeView, type Hello, type Query } from './handshake.js';
 import { TCP_LIMITS } from './limits.js';
 import { AcceptingHandshake, DiallingHandshake } from './proof.js';
 import { type HostPort, listenAt, plainTransport, type Transport } from './sockets.js';
@@ -20,11 +20,11 @@ function isTlsFailure(error: NodeJS.ErrnoException): boolean {
   return code === 'EPROTO' || (code.includes('_') && syscall === undefined);
 }
 
-/** Fetches the encoded cluster view from the peer at `address`. Rejects if no valid response arrives in time. */
+/** Fetches the encoded response to a query from the peer at `address`. Rejects if no valid response arrives in time. */
 export function askPeer(
   platform: Platform,
   address: string,
-  about: number,
+  query: Query,
   timeoutMs: number,
   signal?: AbortSignal,
   transport: Transport = plainTransport,
@@ -33,7 +33,7 @@ export function askPeer(
     const socket = transport.dial(address);
     const reader = new DiallingHandshake(
       { platform, socket, token: transport.token },
-      encodeQuery(platform, about),
+      encodeQuery(platform, query),
       'view',
     );
     let hasMetServer = false;

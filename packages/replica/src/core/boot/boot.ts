@@ -80,7 +80,7 @@ const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;
 
 /** An empty file that exists if the last start had `forceNewCluster`. */
-const FORCED_FILE = 'forced';
+export const FORCED_FILE: string = 'forced';
 
 /** The files and directories that hold a member's data, apart from its identity. */
 export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];

@@ -68,7 +68,7 @@ export interface Bootstrap {
 const FORMER_MEMBER =
   'this member has belonged to a cluster, so it only joins and never bootstraps another. If that cluster is gone for good, restore a ' +
   'backup or empty the data directory';
-const WAITING_TO_JOIN = 'waiting for a member to join';
+const WAITING_TO_JOIN = 'waiting to join a cluster';
 const WAITING_FOR_OTHERS =
   'the data directory is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
   'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER bootstraps one at once';

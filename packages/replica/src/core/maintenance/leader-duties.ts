@@ -22,6 +22,7 @@ import {
 } from '../members/membership.js';
 import type { Peers } from '../members/peers.js';
 import type { Priorities } from '../members/priorities.js';
+import { planReplace } from '../members/replacement.js';
 import { type AdminAnswer, mayAdminister, type NeededRevisions, permissionDenied } from '../requests/admin.js';
 import type { AdminRequest, Proposed, Request, Requests } from '../requests/requests.js';
 import type { StateMachine } from '../state/state-machine.js';
@@ -83,6 +84,9 @@ export class LeaderDuties {
           request,
           planAdmit(this.#view(request), operation.request, this.#newMemberId(), this.#options.learnersMax),
         );
+        break;
+      case 'replace':
+        this.#add(request, planReplace(this.#view(request), this.#owner.state().store, operation, this.#newMemberId()));
         break;
       case 'update':
         this.#update(request, operation.id, operation.peerUrls);

@@ -98,19 +98,21 @@ export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequ
     peerUrls: urlsOf(request.peerAddress),
     clientUrls: urlsOf(request.clientAddress),
   };
+  return planJoining(view, member, present?.id);
+}
+
+/** Adds `member` as a learner, and removes the member that it replaces in the same change. */
+export function planJoining(view: ClusterView, member: DirectoryMember, replaces: MemberId | undefined): AddPlan {
   const change: ConfigChange = {
     changes: [
-      ...(present === undefined ? [] : [{ type: 'remove' as const, member: present.id }]),
-      { type: 'add-learner', member: newId },
+      ...(replaces === undefined ? [] : [{ type: 'remove' as const, member: replaces }]),
+      { type: 'add-learner', member: member.id },
     ],
     transition: 'auto',
     context: encodeMembers([member]),
   };
-  if (present !== undefined) {
-    const unsafe = checkQuorum(view, present.id);
-    if (unsafe !== undefined) return unsafe;
-  }
-  return { kind: 'change', change, member, replaces: present?.id };
+  const unsafe = replaces === undefined ? undefined : checkQuorum(view, replaces);
+  return unsafe ?? { kind: 'change', change, member, replaces };
 }
 
 function barred(name: string): Failure {
@@ -151,12 +153,7 @@ export function planAdmit(view: ClusterView, request: AdmitRequest, newId: Membe
     peerUrls,
     clientUrls: [],
   };
-  const change: ConfigChange = {
-    changes: [{ type: 'add-learner', member: newId }],
-    transition: 'auto',
-    context: encodeMembers([member]),
-  };
-  return { kind: 'change', change, member, replaces: undefined };
+  return planJoining(view, member, undefined);
 }
 
 /** Voters, and those who are to vote as soon as they have caught up: etcd's voting members. */

@@ -5,6 +5,7 @@ import { type Failure, failure } from '../common/failure.js';
 import { areTexts, type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
 import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from '../members/directory.js';
 import type { AddRequest, AdmitRequest } from '../members/membership.js';
+import type { ReplaceRequest } from '../members/replacement.js';
 import { NEVER } from './taken-requests.js';
 
 /** The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a revision. */
@@ -32,6 +33,8 @@ export type AdminOperation = AdminTask & {
 type AdminTask =
   | { readonly kind: 'add'; readonly request: AddRequest }
   | { readonly kind: 'admit'; readonly request: AdmitRequest }
+  /** Gives a member that cannot trust its data a new id. Needs cluster version 6. */
+  | ({ readonly kind: 'replace' } & ReplaceRequest)
   | { readonly kind: 'update'; readonly id: MemberId; readonly peerUrls: readonly string[] }
   | { readonly kind: 'promote'; readonly id: MemberId; readonly learnerOnly?: boolean }
   | { readonly kind: 'remove'; readonly id: MemberId; readonly isStrict?: boolean; readonly mayRejoin?: boolean }
@@ -83,6 +86,7 @@ const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<Adm
     },
   },
   admit: { kind: isText, request: { peerUrls: areTexts, isLearner: isFlag, isStrict: [isFlag] } },
+  replace: { kind: isText, id: isInteger, instance: isText },
   update: { kind: isText, id: isInteger, peerUrls: areTexts },
   promote: { kind: isText, id: isInteger, learnerOnly: [isFlag] },
   remove: { kind: isText, id: isInteger, isStrict: [isFlag], mayRejoin: [isFlag] },

@@ -65,6 +65,8 @@ export class Snapshots {
   /** StateMachine.workBytes at the newest snapshot, or at the one that is being taken. */
   #coveredWorkBytes = 0;
   #aborted = false;
+  /** True if the next tick starts a snapshot, however short the log is. */
+  #isWanted = false;
   takenTotal = 0;
   /** Snapshot transfer counters for each peer, by member id. */
   readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
@@ -115,6 +117,15 @@ export class Snapshots {
   /** Index of the newest durable snapshot; 0 if there is none. */
   get index(): number {
     return this.#newest?.index ?? 0;
+  }
+
+  get newest(): SnapshotFile | undefined {
+    return this.#newest;
+  }
+
+  /** Asks for a snapshot, unless one is under way. It may have the index of the newest one, and then replaces that file. */
+  takeSoon(): void {
+    this.#isWanted = !this.#taker.active && !this.#receiver.active && this.#owner.state().appliedIndex > 0;
   }
 
   /** True while a snapshot from the leader is being received or loaded. */
@@ -261,17 +272,22 @@ export class Snapshots {
   }
 
   #maybeTake(): void {
-    const { store, workBytes } = this.#owner.state();
-    if (this.#taker.active || this.#receiver.active || this.#owner.state().appliedIndex <= this.index) return;
+    if (this.#taker.active || this.#receiver.active || !(this.#isWanted || this.#isDue())) return;
+    this.#isWanted = false;
+    this.#coveredWorkBytes = this.#owner.state().workBytes;
+    this.#taker.start(this.#owner.state().freeze());
+  }
+
+  #isDue(): boolean {
+    const { store, workBytes, appliedIndex } = this.#owner.state();
+    if (appliedIndex <= this.index) return false;
     // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
     // growing state could postpone snapshots forever.
     //
     // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
     const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
     const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
-    if (this.#owner.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes < dueBytes) return;
-    this.#coveredWorkBytes = workBytes;
-    this.#taker.start(this.#owner.state().freeze());
+    return this.#owner.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes >= dueBytes;
   }
 
   /**

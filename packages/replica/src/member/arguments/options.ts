@@ -17,6 +17,7 @@ import { type AuthOptions, authOptions } from './auth-options.js';
 import { backupOptions } from './backup-options.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls } from './kinds.js';
 import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
+import { REPAIR_DEFAULTS, REPAIR_OPTIONS, type RepairTuning } from './repair-options.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
 
 export interface PeerOptions {
@@ -39,7 +40,7 @@ export interface NewCluster {
 }
 
 /** Options of open() that have a default. */
-export interface Tuning {
+export interface Tuning extends RepairTuning {
   /** Member name, unique within the cluster and stored in the data directory. Default 'default'. */
   readonly name: string;
   /**
@@ -206,6 +207,7 @@ const KiB = 1024;
 const MiB = 1024 * KiB;
 
 const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
+  ...REPAIR_DEFAULTS,
   name: 'default',
   learnersMax: LEARNERS_MAX,
   heartbeatMs: 100,
@@ -342,6 +344,7 @@ const OPEN: Shape<OpenOptions> = {
   clientUrls: checks.optional(publishedUrls),
   cluster: checks.optional(staticCluster),
   forceNewCluster: checks.optional(checks.flag),
+  ...REPAIR_OPTIONS,
   learnersMax: checks.optional(checks.integer(0, 1_000)),
   signal: checks.optional(checks.signal),
   join: checks.optional(checks.callback()),

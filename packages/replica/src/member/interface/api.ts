@@ -18,6 +18,7 @@ import type {
 import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
 import type { CheckResult, CheckStatus } from '../../core/members/check-record.js';
 import type { BackupStatus } from './backup.js';
+import type { FileMetrics } from './files.js';
 
 export type Bytes = string | Uint8Array;
 
@@ -163,8 +164,8 @@ export interface MemberInfo {
 export interface AddByUrls {
   readonly peerUrls: readonly string[];
   /**
-   * Whether to add the member as a learner. Default: false, which adds a voter. A voter counts toward the quorum even before its process
-   * has started.
+   * Whether the member stays a learner until promote(). Default: false, with which it joins as a learner too, but becomes a voter by itself
+   * once it has caught up.
    */
   readonly isLearner?: boolean;
   /** Applies etcd's safety checks, like `RemoveOptions.isStrict`. Default false. */
@@ -485,6 +486,8 @@ export interface MemberMetrics {
   readonly peerBytesReceived: Readonly<Record<number, number>>;
   /** Counts and durations of the member's work. Undefined for a member that runs without Raft. */
   readonly work?: WorkMetrics | undefined;
+  /** The member's repairs and the checks of its files. Undefined for a member that runs without Raft. */
+  readonly files?: FileMetrics | undefined;
   /** Peers that this member is connected to or is trying to reach. */
   readonly peers?: readonly PeerMetrics[] | undefined;
 }

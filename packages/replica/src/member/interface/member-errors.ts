@@ -37,11 +37,15 @@ export function haltError(reason: HaltReason): QuorateError {
   return toError(reason);
 }
 
-const DAMAGE_ADVICE =
+export const DAMAGE_ADVICE: string =
   '; nothing was changed: start this member with an empty directory, so that it joins again and gets everything from the others, or restore a snapshot';
 
-function isDamage({ code }: WalError): boolean {
-  return code === 'corrupt' || code === 'gap' || code === 'missing';
+/** Whether the error shows that stored bytes are lost. Files that are newer, foreign or forbidden are not damaged. */
+export function isDamage(error: unknown): error is WalError | DiskError {
+  if (error instanceof WalError) return error.code === 'corrupt' || error.code === 'gap' || error.code === 'missing';
+  // A disk reports a sector that it cannot read as EIO.
+  const isRead = error instanceof DiskError && error.operation === 'read';
+  return isRead && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EIO';
 }
 
 /** Converts a startup failure into the error that open() rejects with. */

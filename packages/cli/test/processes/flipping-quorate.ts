@@ -1,0 +1,21 @@
+/** The program `quorate` on a machine with bad memory: SIGUSR2 flips a bit in the value of the key `flipped`. */
+import { flipBitInMemory } from '@quorate/testkit/common/damage';
+import { runCli } from '../../src/program.js';
+import { runProgram } from '../../src/serve/run-program.js';
+
+await runProgram((argv, io, load) =>
+  runCli(argv, io, async () => {
+    const modules = await load();
+    return {
+      ...modules,
+      openMember: async (options) => {
+        const member = await modules.openMember(options);
+        process.removeAllListeners('SIGUSR2').on('SIGUSR2', () => {
+          flipBitInMemory(member, 'flipped');
+          io.err('a bit has flipped\n');
+        });
+        return member;
+      },
+    };
+  }),
+);

@@ -1,0 +1,15 @@
+/** The checks of a member's own files, and its repairs. Dates are in milliseconds since 1970. */
+export interface FileMetrics {
+  /** Number of times that the member has set its files aside and returned as a learner. The count survives restarts. */
+  readonly repairs: number;
+  /** Date of the last such repair, or 0. */
+  readonly repairedAtMs: number;
+  /** Number of times that the member has read all its files since its start. */
+  readonly checks: number;
+  /** Date of the last check, or of the start, which reads all files too. */
+  readonly checkedAtMs: number;
+  /** Number of damaged files that the checks have found. */
+  readonly damagedTotal: number;
+  /** 1 while a damaged file is not replaced yet, otherwise 0. */
+  readonly damaged: number;
+}

@@ -1,0 +1,241 @@
+/**
+ * The door of a member that is replaced within its process (lasting-member.ts). During the repair, requests wait and watches pause, as they
+ * do while a cluster elects a leader.
+ */
+import {
+  type Command,
+  decodeCommand,
+  type ErrorResponse,
+  encodeCommand,
+  type Response,
+  type StoreHash,
+  type Watcher,
+  type WatchOptions,
+  type WatchSink,
+} from '@quorate/store';
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { forget, later } from '../../adapters/system/timers.js';
+import { type Failure, failure, type Result, stopping } from '../../core/common/failure.js';
+import type { Behind } from '../../core/requests/client-gate.js';
+import type { LongListener } from '../../core/requests/requests.js';
+import {
+  type Consistency,
+  type DoorHeader,
+  QuorateError,
+  type StateSnapshot,
+  type StoreRights,
+} from '../interface/api.js';
+import type { Reports } from '../reports/reports.js';
+import type { LongWaiter, ServedDoor, ServedStore } from '../user-door.js';
+import { LastingWatcher } from './lasting-watcher.js';
+
+/** Maximum number of requests that wait for a repair. */
+const WAITING_MAX = 10_000;
+const BUSY = failure('busy', 'rejected', 'too many requests are waiting for the repair of this member');
+const LATE = failure('timeout', 'rejected', 'this member is being repaired');
+
+export interface LastingDoorOptions {
+  readonly requestTimeoutMs: number;
+  /** Receives errors thrown by callbacks. */
+  readonly faulted: (error: unknown) => void;
+}
+
+export class LastingDoor implements ServedDoor {
+  readonly header: DoorHeader;
+  readonly #options: LastingDoorOptions;
+  #door: ServedDoor;
+  /** The requests that wait, or undefined unless a repair is under way or has failed. */
+  #waiting: Set<() => void> | undefined;
+  /** The revision that the member had reached when the repair began. */
+  #lastRevision = 0;
+  readonly #watchers = new Set<LastingWatcher>();
+  readonly #leaderListeners = new Set<(leaderId: number) => void>();
+  /** Undefined once the member has stopped for good. */
+  #stopListeners: Set<() => void> | undefined = new Set();
+
+  constructor(door: ServedDoor, options: LastingDoorOptions) {
+    this.#options = options;
+    this.#door = door;
+    const present = (): DoorHeader => this.#door.header;
+    this.header = {
+      clusterId: door.header.clusterId,
+      get memberId(): number {
+        return present().memberId;
+      },
+      get revision(): number {
+        return present().revision;
+      },
+      get raftTerm(): number {
+        return present().raftTerm;
+      },
+    };
+    this.follow(door);
+  }
+
+  /** Turns to a new member. Requests go on waiting until resume(). */
+  follow(door: ServedDoor): void {
+    this.#door = door;
+    door.onLeaderChange((leaderId) => this.#announce(leaderId));
+    door.onStop(() => (door.awaitsRepair === true ? this.#pause() : this.stop()));
+  }
+
+  /** Ends the repair. The new member must have caught up, or reads would go back in time. */
+  resume(): void {
+    if (this.#waiting === undefined || this.#stopListeners === undefined) return;
+    for (const watcher of this.#watchers) this.#guard(() => watcher.attach(this.#door));
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    for (const release of waiting) this.#guard(release);
+  }
+
+  /** Ends the door for good. */
+  stop(): void {
+    const listeners = this.#stopListeners ?? [];
+    this.#stopListeners = undefined;
+    for (const release of this.#waiting ?? []) this.#guard(release);
+    this.#waiting?.clear();
+    for (const listener of listeners) this.#guard(listener);
+  }
+
+  execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
+    if (this.#waiting === undefined) {
+      this.#door.execute(command, done, long);
+      return;
+    }
+    // The caller may reuse the command's buffers.
+    const copy = decodeCommand(nodePlatform, encodeCommand(nodePlatform, command));
+    this.#wait(() => this.execute(copy, done, long), done);
+  }
+
+  put(command: Uint8Array, waiter: LongWaiter): void {
+    if (this.#waiting === undefined) this.#door.put(command, waiter);
+    else this.#putLater(command, waiter);
+  }
+
+  read(consistency: Consistency, done: (result: Result<undefined>) => void): void {
+    if (this.#waiting === undefined) this.#door.read(consistency, done);
+    else this.#readLater(consistency, done);
+  }
+
+  hash(revision: number, done: (result: Result<StoreHash | ErrorResponse>) => void): void {
+    if (this.#waiting === undefined) this.#door.hash(revision, done);
+    else this.#wait(() => this.hash(revision, done), done);
+  }
+
+  watch(options: WatchOptions, sink: WatchSink): Watcher {
+    const watcher = new LastingWatcher(options, sink, this.#watchers);
+    if (this.#waiting === undefined) watcher.attach(this.#door);
+    else watcher.detach(this.#lastRevision);
+    this.#watchers.add(watcher);
+    return watcher;
+  }
+
+  snapshot(): StateSnapshot {
+    if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', LATE.message);
+    return this.#door.snapshot();
+  }
+
+  get behind(): Behind | undefined {
+    return this.#waiting === undefined ? this.#door.behind : 'joining';
+  }
+
+  get reports(): Reports | undefined {
+    return this.#door.reports;
+  }
+
+  get canWatch(): boolean {
+    return this.#door.canWatch;
+  }
+
+  store(): ServedStore {
+    return this.#door.store();
+  }
+
+  rights(): StoreRights {
+    return this.#door.rights();
+  }
+
+  timeMs(): number {
+    return this.#door.timeMs();
+  }
+
+  quota(): ReturnType<ServedDoor['quota']> {
+    return this.#door.quota();
+  }
+
+  hasLeader(): boolean {
+    return this.#door.hasLeader();
+  }
+
+  isCurrentLeader(): boolean {
+    return this.#door.isCurrentLeader();
+  }
+
+  countRenewal(): void {
+    this.#door.countRenewal();
+  }
+
+  isLearner(): boolean {
+    return this.#door.isLearner();
+  }
+
+  onLeaderChange(listener: (leaderId: number) => void): () => void {
+    this.#leaderListeners.add(listener);
+    return () => this.#leaderListeners.delete(listener);
+  }
+
+  onStop(listener: () => void): () => void {
+    if (this.#stopListeners === undefined) listener();
+    else this.#stopListeners.add(listener);
+    return () => this.#stopListeners?.delete(listener);
+  }
+
+  #pause(): void {
+    if (this.#waiting !== undefined || this.#stopListeners === undefined) return;
+    this.#waiting = new Set();
+    this.#lastRevision = this.#door.header.revision;
+    for (const watcher of this.#watchers) watcher.detach();
+    this.#announce(0);
+  }
+
+  // These two are methods of their own, because a closure would cost put() and read() an allocation at every call.
+  #putLater(command: Uint8Array, waiter: LongWaiter): void {
+    this.#wait(
+      () => this.put(command, waiter),
+      (refusal) => waiter.done(refusal),
+    );
+  }
+
+  #readLater(consistency: Consistency, done: (result: Result<undefined>) => void): void {
+    this.#wait(() => this.read(consistency, done), done);
+  }
+
+  #wait(retry: () => void, refuse: (refusal: Failure) => void): void {
+    const waiting = this.#waiting as Set<() => void>;
+    if (this.#stopListeners === undefined || waiting.size >= WAITING_MAX) {
+      refuse(this.#stopListeners === undefined ? stopping : BUSY);
+      return;
+    }
+    const timer = later(() => {
+      waiting.delete(release);
+      this.#guard(() => refuse(LATE));
+    }, this.#options.requestTimeoutMs);
+    const release = (): void => {
+      forget(timer);
+      retry();
+    };
+    waiting.add(release);
+  }
+
+  #announce(leaderId: number): void {
+    for (const listener of this.#leaderListeners) this.#guard(() => listener(leaderId));
+  }
+
+  #guard(callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      this.#options.faulted(error);
+    }
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Verifies the checksums of a running member's snapshot and log. The files are read in the thread pool and at a limited rate, so that
+ * neither the main thread nor the writes of the log have to wait.
+ */
+import { open } from 'node:fs/promises';
+import { toDiskError } from '../../adapters/disk/to-disk-error.js';
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { WalError } from '../../wal/format/errors.js';
+import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from '../../wal/format/segment.js';
+import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
+import { PayloadMemory } from '../../wal/payload-memory.js';
+import { READ_WINDOW_BYTES } from '../../wal/read-window.js';
+import type { WrittenSegment } from '../../wal/segment-info.js';
+import { type FrameReading, SegmentReader } from '../../wal/segment-reader.js';
+import type { DirectoryIds, SnapshotFile } from '../../wal/snapshot-file.js';
+
+export interface VerifierOptions extends DirectoryIds {
+  /** Absolute path of the data directory. */
+  readonly dir: string;
+  /** Called after each read. Waits as long as the rate limit demands. */
+  readonly pace: (bytes: number) => Promise<void>;
+}
+
+/** Interrupts a synchronous reader that needs bytes which are not in memory. */
+class NotLoaded extends Error {
+  readonly offset: number;
+  readonly length: number;
+
+  constructor(offset: number, length: number) {
+    super('not loaded');
+    this.offset = offset;
+    this.length = length;
+  }
+}
+
+/** Serves a synchronous reader from the part of a file that has been loaded. `bytes` is shorter than `length` at the end of the file. */
+class LoadedWindow {
+  loaded: { readonly offset: number; readonly length: number; readonly bytes: Uint8Array } | undefined;
+  readonly #sizeBytes: number;
+
+  constructor(sizeBytes: number) {
+    this.#sizeBytes = sizeBytes;
+  }
+
+  size(): number {
+    return this.#sizeBytes;
+  }
+
+  read(_path: string, offset: number, length: number): Uint8Array {
+    const { loaded } = this;
+    if (loaded === undefined || offset < loaded.offset || offset + length > loaded.offset + loaded.length) {
+      throw new NotLoaded(offset, length);
+    }
+    return loaded.bytes.subarray(offset - loaded.offset, offset - loaded.offset + length);
+  }
+}
+
+/** The methods reject with a WalError for a damaged file, and with a DiskError for a file that cannot be read. */
+export class FileVerifier {
+  readonly #options: VerifierOptions;
+
+  constructor(options: VerifierOptions) {
+    this.#options = options;
+  }
+
+  async snapshot({ file }: SnapshotFile): Promise<void> {
+    const unframer = new SnapshotUnframer(nodePlatform, file, () => {});
+    let offset = 0;
+    for (let isOver = false; !isOver; ) {
+      const { bytes } = await this.#read(file, offset, READ_WINDOW_BYTES);
+      unframer.push(bytes);
+      offset += bytes.length;
+      isOver = bytes.length < READ_WINDOW_BYTES;
+    }
+    if (unframer.finish().trailer.length > 0) throw new WalError('corrupt', file, offset, 'bytes after the end');
+  }
+
+  /**
+   * Follows the chain of checksums from the segment's header to the last frame that the member has written. `isLast` tells whether that
+   * frame is still the last one.
+   */
+  async segment({ path, sequence, endBytes, chain: lastChain }: WrittenSegment, isLast: () => boolean): Promise<void> {
+    const first = await this.#read(path, 0, SEGMENT_HEADER_BYTES);
+    let { chain } = this.#headerOf(path, sequence, first);
+    const window = new LoadedWindow(first.sizeBytes);
+    const memory = new PayloadMemory(nodePlatform);
+    const reader = new SegmentReader(window, nodePlatform, path, sequence, memory);
+    for (let offset = SEGMENT_HEADER_BYTES; ; ) {
+      let reading: FrameReading;
+      try {
+        reading = reader.readFrame(offset, chain);
+      } catch (error) {
+        if (!(error instanceof NotLoaded)) throw error;
+        // The reader starts again at the frame's beginning, and may then ask for bytes from any part of the frame.
+        const length = error.offset - offset + error.length;
+        window.loaded = { offset, length, bytes: (await this.#read(path, offset, length)).bytes };
+        continue;
+      }
+      const damage = reading.kind === 'damaged' ? reading.detail : undefined;
+      if (offset >= endBytes) {
+        if (chain !== lastChain)
+          throw new WalError('corrupt', path, offset, 'these are not the frames that were written');
+        // A start would take stray bits after the last frame for a damaged frame.
+        if (damage !== undefined && isLast()) throw new WalError('corrupt', path, offset, damage);
+        return;
+      }
+      if (reading.kind !== 'frame') throw new WalError('corrupt', path, offset, damage ?? 'a frame is lost');
+      memory.release(0);
+      offset = reading.end;
+      chain = reading.header.chain;
+    }
+  }
+
+  #headerOf(path: string, sequence: number, { bytes, sizeBytes }: Piece): SegmentHeader {
+    if (bytes.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'segment header cut off');
+    const header = decodeSegmentHeader(nodePlatform, bytes, path, { ...this.#options, sequence });
+    if (sizeBytes >= header.capacityBytes) return header;
+    throw new WalError('corrupt', path, sizeBytes, `the file is cut off, it had ${header.capacityBytes} bytes`);
+  }
+
+  /** Opens the file for each read, because an open file would keep its space after the member has removed it. */
+  async #read(path: string, offset: number, length: number): Promise<Piece> {
+    const piece = await readPiece(`${this.#options.dir}/${path}`, offset, length).catch((error: unknown) => {
+      throw toDiskError('read', path, error);
+    });
+    await this.#options.pace(piece.bytes.length);
+    return piece;
+  }
+}
+
+interface Piece {
+  readonly bytes: Uint8Array;
+  /** Size of the whole file. */
+  readonly sizeBytes: number;
+}
+
+async function readPiece(path: string, offset: number, length: number): Promise<Piece> {
+  const file = await open(path, 'r');
+  try {
+    const { size: sizeBytes } = await file.stat();
+    const bytes = new Uint8Array(Math.max(0, Math.min(length, sizeBytes - offset)));
+    let filled = 0;
+    while (filled < bytes.length) {
+      const { bytesRead } = await file.read(bytes, filled, bytes.length - filled, offset + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    return { bytes: bytes.subarray(0, filled), sizeBytes };
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Asks the other members for a new id (core/members/replacement.ts). The request goes to their peer ports, with this member's certificate
+ * or join token, because that is the one way that every member has: many have no join address, and embedded ones have no HTTP.
+ */
+import { nodePlatform } from '../../adapters/system/platform.js';
+import { systemClock } from '../../adapters/system/system.js';
+import { sleep } from '../../adapters/system/timeouts.js';
+import type { Query, Replacement } from '../../adapters/tcp/handshake.js';
+import { askPeer } from '../../adapters/tcp/query.js';
+import type { Transport } from '../../adapters/tcp/sockets.js';
+import { type Failure, failure, type Result, success } from '../../core/common/failure.js';
+import { dialAddress } from '../../core/members/peer-urls.js';
+import { decodePeerView } from '../../core/members/peer-view.js';
+import { tooOldToReplace } from '../../core/members/replacement.js';
+import type { Replica } from '../../core/replica.js';
+import { type AdminAnswer, decodeAnswer, decodeFailure, encodeJson } from '../../core/requests/admin.js';
+import type { Tracer } from '../../seams/index.js';
+import { memberAddresses } from '../arguments/cluster.js';
+import type { MemberSettings } from '../arguments/options.js';
+import { until } from '../interface/cancellation.js';
+import type { PendingRepair } from './records.js';
+
+const VIEW_TIMEOUT_MS = 2_000;
+const REPLACE_TIMEOUT_MS = 5_000;
+const PAUSE_MS = 50;
+const PAUSE_MS_MAX = 1_000;
+
+export const ALONE: Failure = failure('invalid-argument', 'invalid', 'no other member is known');
+const OTHER_CLUSTER = failure('no-leader', 'rejected', 'a member of another cluster has responded');
+const OLD_RELEASE = failure('invalid-argument', 'invalid', 'a member runs a release that cannot repair');
+
+export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {
+  readonly transport: Transport;
+  readonly trace: Tracer;
+  /** The peer addresses that the member recorded while it ran. */
+  readonly addresses: readonly string[];
+  /** Milliseconds to wait for a healthy majority. */
+  readonly patienceMs: number;
+  /** Makes the request durable. Called before the first request, so a member that reaches nobody writes nothing. */
+  readonly asking: () => Promise<void>;
+}
+
+/** The other side of askForNewId(): a running member passes the request to its leader. */
+export function answerReplacement(
+  replica: Pick<Replica, 'state' | 'administer'>,
+  clusterId: number,
+  { clusterId: asked, id, instance }: Replacement,
+  respond: (json: Uint8Array) => void,
+): void {
+  const refusal = asked === clusterId ? tooOldToReplace(replica.state.store.clusterVersion) : OTHER_CLUSTER;
+  if (refusal !== undefined) respond(encodeJson(refusal));
+  else
+    replica.administer({ kind: 'replace', id, instance }, (result) =>
+      respond(encodeJson(result.ok ? result.value : result)),
+    );
+}
+
+/** Resolves with the cluster's response, or with its last refusal. */
+export async function askForNewId(pending: PendingRepair, options: AskingOptions): Promise<Result<AdminAnswer>> {
+  const { signal, trace, patienceMs } = options;
+  let deadlineMs = systemClock.nowMs() + patienceMs;
+  let reported = '';
+  let asked: Promise<void> | undefined;
+  const asking = (): Promise<void> => (asked ??= options.asking());
+  for (let pauseMs = PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    const result = await askOnce(pending, { ...options, asking });
+    if (result.ok || result.code === 'removed' || result.code === 'invalid-argument') return result;
+    // A majority that is busy with another member's repair is healthy.
+    if (result.code === 'busy') deadlineMs = systemClock.nowMs() + patienceMs;
+    if (systemClock.nowMs() >= deadlineMs) return result;
+    if (result.message !== reported) trace.event('repair-waits', { reason: result.message });
+    reported = result.message;
+    await until(signal, 'rejected', () => sleep(pauseMs));
+  }
+}
+
+async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<Result<AdminAnswer>> {
+  const { clusterId, memberId: id, instance } = pending;
+  const { signal, transport, patienceMs } = options;
+  const ask = (address: string, query: Query, timeoutMs: number): Promise<Uint8Array> =>
+    askPeer(nodePlatform, address, query, timeoutMs, signal, transport);
+  const addresses = await until(signal, 'rejected', () => addressesOf(clusterId, options));
+  if (addresses.length === 0) return ALONE;
+  const problems = await Promise.all(
+    addresses.map(async (address) => {
+      try {
+        const view = decodePeerView(await ask(address, id, VIEW_TIMEOUT_MS));
+        return view.isMember && view.clusterId === clusterId ? undefined : `${address}: no member of this cluster`;
+      } catch (error) {
+        return `${address}: ${(error as Error).message}`;
+      }
+    }),
+  );
+  let refusal: Failure = failure('no-leader', 'rejected', `no other member responds (${problems.join('; ')})`);
+  for (const address of addresses.filter((_, position) => problems[position] === undefined)) {
+    await options.asking();
+    try {
+      const response = await ask(address, { clusterId, id, instance }, Math.min(REPLACE_TIMEOUT_MS, patienceMs));
+      const answer = decodeAnswer(response);
+      if (answer !== undefined) return success(answer);
+      refusal = decodeFailure(response) ?? OLD_RELEASE;
+    } catch (error) {
+      refusal = failure('no-leader', 'rejected', `${address}: ${(error as Error).message}`);
+    }
+    if (refusal.code !== 'no-leader') return refusal;
+  }
+  const hasResponded = problems.includes(undefined);
+  return hasResponded
+    ? { ...refusal, message: `the other members are no majority with a leader (${refusal.message})` }
+    : refusal;
+}
+
+async function addressesOf(clusterId: number, options: AskingOptions): Promise<readonly string[]> {
+  const { name, cluster, locate, addresses, trace } = options;
+  const others = cluster?.members.filter((member) => member.name !== name) ?? [];
+  const all = new Set([...addresses, ...others.map(({ peerUrls }) => dialAddress(peerUrls[0] ?? '') ?? '')]);
+  try {
+    const located = memberAddresses('the result of locate', (await locate?.(clusterId)) ?? []);
+    for (const { peerAddress } of located) all.add(peerAddress);
+  } catch (error) {
+    trace.event('locate-failed', { reason: error instanceof Error ? error.message : String(error) });
+  }
+  all.delete('');
+  return [...all];
+}

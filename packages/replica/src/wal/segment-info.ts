@@ -1,0 +1,32 @@
+/** The log's knowledge of its segment files. */
+import { segmentPath } from './format/segment.js';
+
+export interface SegmentInfo {
+  readonly sequence: number;
+  /** The segment file's path. It is cached here because every write needs it. */
+  readonly path: string;
+  /** Highest entry index ever written to the segment. Initially the index of the entry that precedes the segment. */
+  maxIndex: number;
+  /** Set once the log has moved on to the next segment. */
+  end: SegmentEnd | undefined;
+}
+
+interface SegmentEnd {
+  /** Offset after the last frame. */
+  readonly endBytes: number;
+  /** The chained checksum of the last frame. */
+  readonly chain: number;
+}
+
+/** The part of a segment file that no later write changes. */
+export interface WrittenSegment extends SegmentEnd, Pick<SegmentInfo, 'sequence' | 'path'> {}
+
+export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
+  return { sequence, path: segmentPath(sequence), maxIndex, end: undefined };
+}
+
+/** `present` is the end of the last segment. That segment is left out until its first write has finished. */
+export function writtenOf(segments: readonly SegmentInfo[], present: SegmentEnd): readonly WrittenSegment[] {
+  const all = segments.map(({ sequence, path, end = present }) => ({ sequence, path, ...end }));
+  return all.filter(({ endBytes }) => endBytes > 0);
+}

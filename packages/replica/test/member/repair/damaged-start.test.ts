@@ -1,0 +1,210 @@
+/** Tests the start of a member whose files are damaged: when it is repaired, when it refuses, and crashes in between. */
+import assert from 'node:assert/strict';
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { describe, it } from 'node:test';
+import { flipBitAt, flipBitOf } from '@quorate/testkit/common/damage';
+import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
+import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { systemClock, systemRandom } from '../../../src/adapters/system/system.js';
+import { boot } from '../../../src/core/boot/boot.js';
+import { memberSettings } from '../../../src/member/arguments/options.js';
+import { peerTransport } from '../../../src/member/peer-transport.js';
+import { withRepair } from '../../../src/member/repair/repair.js';
+import type { OpenDirectory } from '../../../src/member/start/open-directory.js';
+import { start } from '../../../src/member/start/start.js';
+import { type DiskDone, DiskError, noTrace } from '../../../src/seams/index.js';
+import { readIdentity } from '../../../src/wal/identity.js';
+import { contentsOf, Members, VALUE } from './support.js';
+
+/** Stops a member and damages its log. Returns the member's id. */
+async function damage(members: Members, position: number): Promise<number> {
+  const { id } = members.at(position).cluster.status();
+  await members.at(position).close();
+  flipBitOf(VALUE, members.dirOf(position), 'wal');
+  return id;
+}
+
+describe('a member with damaged files', () => {
+  it('[D6] returns under a new id, keeps the files of its last repair, and is repaired once a day at most', async (t) => {
+    const members = await Members.start(t, 3);
+    const dir = members.dirOf(2);
+    const firstId = await damage(members, 2);
+    const damaged = contentsOf(dir);
+    damaged.delete('peers.json');
+    // Neither a list of members nor a join callback is needed.
+    const { cluster: _, ...alone } = members.optionsOf(2);
+    await members.open(2, { ...alone, cluster: undefined as never });
+    await members.returned(2, firstId);
+    assert.equal(String((await members.at(2).kv.get('key'))?.value), VALUE);
+    assert.deepEqual(contentsOf(path.join(dir, 'former-data')), damaged);
+    assert.equal(members.at(0).cluster.status().members.length, 3);
+    assert.equal(members.at(2).metrics().files?.repairs, 1);
+
+    const { id: secondId } = members.at(2).cluster.status();
+    await members.at(2).close();
+    flipBitAt(path.join(dir, 'identity.json'), 40);
+    const before = contentsOf(dir);
+    await assert.rejects(members.open(2), { code: 'data-folder', message: /less than a day ago.*delete repair\.json/ });
+    assert.deepEqual(contentsOf(dir), before);
+
+    writeFileSync(path.join(dir, 'repair.json'), JSON.stringify({ repairs: 1, repairedAtMs: Date.now() - 86_400_001 }));
+    await members.open(2);
+    await members.returned(2, secondId);
+    assert.equal(members.at(2).metrics().files?.repairs, 2);
+    assert.equal(contentsOf(dir).get(path.join('former-data', 'identity.json')), before.get('identity.json'));
+  });
+
+  it('[D6] refuses to start, and keeps its files, unless the others are a majority that knows it', async (t) => {
+    const members = await Members.start(t, 3);
+    const dir = members.dirOf(2);
+    await damage(members, 2);
+    const before = contentsOf(dir);
+    const refuses = async (options: Parameters<Members['open']>[1], message: RegExp): Promise<void> => {
+      await assert.rejects(members.open(2, { requestTimeoutMs: 50, ...options }), { code: 'data-folder', message });
+      const after = contentsOf(dir);
+      after.delete('repair.json');
+      assert.deepEqual(after, before);
+    };
+    await refuses({ repair: false }, /checksum does not match; nothing was changed: .* restore a snapshot$/);
+    await refuses({ forceNewCluster: true }, /checksum does not match; nothing was changed: .* restore a snapshot$/);
+    await refuses({ name: 'node1' }, /belongs to member "node2"/);
+    const peer = { listen: members.optionsOf(2).peer?.listen ?? '', token: 'the token of another cluster' };
+    await refuses({ peer }, /No automatic repair, because no other member responds/);
+    assert.ok(!existsSync(path.join(dir, 'repair.json')));
+    await members.at(1).close();
+    await refuses({}, /checksum does not match; nothing was changed: .* No automatic repair, because /);
+  });
+
+  it('is not repaired below cluster version 6', async (t) => {
+    const members = await Members.start(t, 3, { clusterVersionMax: 5 });
+    await damage(members, 2);
+    await assert.rejects(members.open(2), { message: /a repair needs cluster version 6, and the cluster is at 5$/ });
+  });
+
+  it('does not take files that are newer or foreign for damage, nor return after its removal', async (t) => {
+    const members = await Members.start(t, 3);
+    const dir = members.dirOf(2);
+    const { id } = members.at(2).cluster.status();
+    await members.at(2).close();
+    const identity = readFileSync(path.join(dir, 'identity.json'), 'utf8');
+    writeFileSync(path.join(dir, 'identity.json'), identity.replace('"formatVersion": 1', '"formatVersion": 2'));
+    await assert.rejects(members.open(2), { message: /format version 2, this program reads 1$/ });
+    writeFileSync(path.join(dir, 'identity.json'), identity);
+    cpSync(path.join(members.dirOf(1), 'wal'), path.join(dir, 'wal'), { recursive: true });
+    await assert.rejects(members.open(2), { message: /belongs to member \d+ of cluster \d+, not to member/ });
+    rmSync(path.join(dir, 'wal'), { recursive: true });
+    await members.at(0).cluster.remove(id);
+    await assert.rejects(members.open(2), {
+      code: 'removed',
+      message: /removed from the cluster; besides, .*log is missing/,
+    });
+    assert.equal(members.at(0).cluster.status().members.length, 2);
+  });
+
+  it('waits while another member catches up', async (t) => {
+    const members = await Members.start(t, 3);
+    const { cluster } = members.at(0);
+    const other = await cluster.join({ name: 'other', peerAddress: '127.0.0.1:1', instance: 'abcdef01' });
+    const formerId = await damage(members, 2);
+    const opening = members.open(2);
+    await members.traced(/^2 repair-waits members are repaired one at a time, and other has not caught up/);
+    await cluster.remove(other.memberId);
+    await opening;
+    await members.returned(2, formerId);
+  });
+
+  it('[D6] completes its repair after a crash at any write, under one new id', async (t) => {
+    const members = await Members.start(t, 3);
+    const dir = members.dirOf(2);
+    const formerId = await damage(members, 2);
+    const damaged = contentsOf(dir);
+    damaged.delete('peers.json');
+    const settings = memberSettings(members.optionsOf(2));
+    const { transport } = await peerTransport(settings, noTrace);
+    /** Boots with a disk that stops after a number of writes. Resolves with the member's id, or with undefined after the crash. */
+    const run = async (at: string, writesMax: number): Promise<number | undefined> => {
+      const disk = new CrashingDisk(at, writesMax);
+      const seams = { disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace: noTrace };
+      // A boot that found the directory empty would bootstrap a cluster, with an id of its own.
+      const options = { ...settings, peerAddress: '', clientAddress: '', forceNewCluster: false };
+      const booting = (): ReturnType<typeof boot> => boot({ ...options, beginning: { kind: 'found' } }, seams);
+      try {
+        const booted = await withRepair({ ...settings, dir: at, disk, transport, trace: noTrace }, () =>
+          start(booting(), { folder: {} as OpenDirectory, transport, listen: [] }),
+        );
+        return booted.identity.memberId;
+      } catch (error) {
+        assert.match(String(error), /crashed/);
+        return undefined;
+      } finally {
+        await new Promise<void>((resolve) => disk.close(resolve));
+      }
+    };
+    // Crashes during the first record come before any request. The copies below share that record, and so its instance id.
+    for (let writes = 0; !existsSync(path.join(dir, 'repair.json')); writes += 1) await run(dir, writes);
+    const ids = new Set<number | undefined>();
+    for (let writes = 0, isOver = false; !isOver; writes += 1) {
+      const copy = `${dir}-${writes}`;
+      cpSync(dir, copy, { recursive: true });
+      isOver = (await run(copy, writes)) !== undefined;
+      ids.add(await run(copy, Number.POSITIVE_INFINITY));
+      assert.deepEqual(contentsOf(path.join(copy, 'former-data')), damaged, `after a crash at write ${writes}`);
+      assert.equal(readIdentity(new FileDisk(copy), nodePlatform, 'former-identity.json')?.memberId, formerId);
+      assert.match(
+        readFileSync(path.join(copy, 'repair.json'), 'utf8'),
+        /^\{\s+"repairs": 1,\s+"repairedAtMs": \d+\s+\}/,
+      );
+    }
+    const listed = (await members.at(0).cluster.members()).filter(({ name }) => name === 'node2');
+    assert.deepEqual(
+      [...ids],
+      listed.map(({ id }) => id),
+    );
+    assert.equal(listed[0]?.voter, false);
+  });
+});
+
+/** Fails every change after a number of them. It skips syncs, which a crash of the process does not need. */
+class CrashingDisk extends FileDisk {
+  #writesLeft: number;
+
+  constructor(dir: string, writesMax: number) {
+    super(dir);
+    this.#writesLeft = writesMax;
+  }
+
+  override create(file: string, sizeBytes: number, done: DiskDone): void {
+    if (this.#goesOn(done)) super.create(file, sizeBytes, done);
+  }
+
+  override write(file: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void {
+    if (this.#goesOn(done)) super.write(file, offset, chunks, done);
+  }
+
+  override writeSynced(file: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void {
+    this.write(file, offset, chunks, done);
+  }
+
+  override rename(from: string, to: string, done: DiskDone): void {
+    if (this.#goesOn(done)) super.rename(from, to, done);
+  }
+
+  override makeDirectory(directory: string, done: DiskDone): void {
+    if (this.#goesOn(done)) super.makeDirectory(directory, done);
+  }
+
+  override sync(_file: string, done: DiskDone): void {
+    setImmediate(done, undefined);
+  }
+
+  override syncDirectory(_directory: string, done: DiskDone): void {
+    setImmediate(done, undefined);
+  }
+
+  #goesOn(done: DiskDone): boolean {
+    this.#writesLeft -= 1;
+    if (this.#writesLeft < 0) setImmediate(done, new DiskError('io', 'write', '', 'crashed'));
+    return this.#writesLeft >= 0;
+  }
+}
