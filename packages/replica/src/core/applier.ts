@@ -12,6 +12,7 @@ import { type Failure, tooManyResults } from './common/failure.js';
 import type { ClusterTime } from './maintenance/cluster-time.js';
 import { PUBLICATION_TAG } from './members/directory.js';
 import type { Requests } from './requests/requests.js';
+import { dateIn } from './state/command-version.js';
 import { count, type ReplicaCounters } from './state/counters.js';
 import type { AppliedCommand, StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
@@ -41,6 +42,7 @@ export interface ApplierOwner {
 }
 
 export class Applier {
+  beforeDate: (() => void) | undefined;
   readonly #owner: ApplierOwner;
   readonly #tooManyResults: Failure;
   /** Number of watch events produced in this iteration of the replica's main loop. */
@@ -84,6 +86,7 @@ export class Applier {
 
   #applyNormal(state: StateMachine, entry: Entry): void {
     const { requests, watches, work, resultsMax } = this.#owner;
+    if (dateIn(entry.data) !== undefined) this.beforeDate?.();
     const need = requests.needOf(entry.index, entry.term);
     const applied = state.apply(entry, work, need === 'nothing' ? 0 : resultsMax, need === 'long');
     if (applied !== undefined) {

@@ -240,6 +240,11 @@ export class Replica implements NetworkInput {
     return this.#halted;
   }
 
+  /** Sets the listener that is called before a date entry is applied, when the state has all writes of the second before. */
+  beforeDate(listener: () => void): void {
+    this.#applier.beforeDate = listener;
+  }
+
   /** Returns a point-in-time view of the state. Release the view after use, because it pins old versions in memory. */
   freeze(): FrozenState {
     return this.#state.freeze();

@@ -1,11 +1,5 @@
 /** Settings of continuous backup. */
 import type { BackupOptions } from '@quorate/replica';
-import {
-  BACKUP_ENDPOINT,
-  BACKUP_INTERVAL_MS,
-  BACKUP_KEEP_MS,
-  BACKUP_URL,
-} from '@quorate/replica/member/arguments/backup-options';
 import { choice, duration, type Kind, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
@@ -27,7 +21,10 @@ export interface BackupConfig {
 }
 
 const DAY_MS = 86_400_000;
-const shorter = duration(BACKUP_KEEP_MS.min, BACKUP_KEEP_MS.max);
+const shorter = duration(60_000, 3_650 * DAY_MS);
+/** The patterns allow no user or password, because the URLs appear in the log and the status. */
+const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
+const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
 const keep: Kind<number> = {
   allowed: 'a duration such as 7d or 36h, from 1m to 3650d',
@@ -50,13 +47,13 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
     'file with the keys that encrypt the backup, one a line: the first writes, all read; none: no encryption. Required for S3',
   ),
   backupKeepMs: setting('QUORATE_BACKUP_KEEP', keep, 'how long every revision stays restorable', {
-    default: BACKUP_KEEP_MS.default,
+    default: 7 * DAY_MS,
   }),
   backupIntervalMs: setting(
     'QUORATE_BACKUP_INTERVAL',
-    duration(BACKUP_INTERVAL_MS.min, BACKUP_INTERVAL_MS.max),
+    duration(100, 3_600_000),
     'time between uploads; a longer one costs fewer requests, and risks more writes',
-    { default: BACKUP_INTERVAL_MS.default },
+    { default: 1_000 },
   ),
   restore: setting(
     'QUORATE_RESTORE',

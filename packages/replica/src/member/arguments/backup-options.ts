@@ -10,8 +10,8 @@ type Bounds = Readonly<Record<'min' | 'default' | 'max', number>>;
 export const BACKUP_KEEP_MS: Bounds = { min: 60_000, default: 7 * DAY_MS, max: 3_650 * DAY_MS };
 export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600_000 };
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
-export const BACKUP_URL: RegExp = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
-export const BACKUP_ENDPOINT: RegExp = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
+const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
+const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
 /** Checks a string without showing it in the error, because it may hold a secret. */
 function hidden(allowed: string, pattern: RegExp = /^\S+$/): Check<string> {

@@ -2,7 +2,7 @@
  * Notes when this member applied the entries that are not uploaded yet. Every member does so, because any of them may have to upload these
  * entries as the next leader.
  *
- * The backlog looks at the state a few times a second, and never at single entries, so that it costs a write nothing.
+ * The backlog looks at the state a few times a second, and never at single writes, so that it costs them nothing.
  */
 import type { Moment } from '@quorate/archive';
 import type { Replica } from '../../core/replica.js';
@@ -12,6 +12,7 @@ import type { UploadLimits } from './limits.js';
 /** Maximum number of marks. At this number every second mark is dropped, so that a bucket that is down for weeks cannot fill the heap. */
 const MARKS_MAX = 65_536;
 const SIGHTINGS_MAX = 1_024;
+const SECOND_MS = 1_000;
 
 /** Writes that the member was first seen to have applied at `atMs` on its clock. None of them is after `index`. */
 interface Sighting {
@@ -32,7 +33,6 @@ export class Backlog {
   readonly #limits: UploadLimits;
   #marks: Moment[] = [];
   #last: Moment = { index: 0, revision: 0, timeMs: 0 };
-  #markedMs = Number.NEGATIVE_INFINITY;
   #markedBytes = 0;
   #sightings: Sighting[] = [];
   #content: readonly unknown[] = [];
@@ -45,24 +45,26 @@ export class Backlog {
     this.#limits = limits;
   }
 
-  /** Looks for new writes, and makes a mark if one is due. A log file ends at a mark, so many bytes also call for one. */
+  /** Looks for new writes. A log file ends at a mark, so many bytes call for one. */
   look(): void {
-    const { markMs, fileBytes } = this.#limits;
     this.#noteWrites();
-    const isLarge = this.#source.window.appendedBytes - this.#markedBytes >= fileBytes / 2;
-    if (isLarge || this.#clocks.clock.nowMs() - this.#markedMs >= markMs) this.mark();
+    if (this.#source.window.appendedBytes - this.#markedBytes >= this.#limits.fileBytes / 2) this.mark();
   }
 
-  /** Returns a mark for the last applied entry. */
+  /**
+   * Returns a mark for the last applied entry. Call this also before each date entry. The mark lies within the second that the log gives its
+   * writes, so that a time means the same in the backup as in the history, however late this member has applied them.
+   */
   mark(): Moment {
     const { appliedIndex: index, store } = this.#source.state;
     if (index === this.#last.index) return this.#last;
     this.#noteWrites();
-    const timeMs = Math.max(this.#last.timeMs, Math.floor(this.#clocks.calendar.dateMs()));
+    const dateMs = Math.floor(this.#clocks.calendar.dateMs());
+    const secondMs = store.dates.latestMs ?? dateMs;
+    const timeMs = Math.max(this.#last.timeMs, secondMs + 1, Math.min(dateMs, secondMs + SECOND_MS));
     this.#last = { index, revision: store.revision, timeMs };
     if (this.#marks.length === MARKS_MAX) this.#marks = this.#marks.filter((_, at) => at % 2 === 1);
     this.#marks.push(this.#last);
-    this.#markedMs = this.#clocks.clock.nowMs();
     this.#markedBytes = this.#source.window.appendedBytes;
     return this.#last;
   }

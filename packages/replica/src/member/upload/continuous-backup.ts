@@ -19,9 +19,9 @@ import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
 import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
 import { Uploader } from './uploader.js';
 
-const BUSY_LOOKS_PER_MARK = 4;
-/** Looks per mark while a leader waits for its first entry or its timeline, or while the member stops. */
-const EAGER_LOOKS_PER_MARK = 50;
+const BUSY_LOOKS = 4;
+/** Looks per `lookMs` while a leader waits for its first entry or its timeline, or while the member stops. */
+const EAGER_LOOKS = 50;
 const SILENT_PERIODS_MAX = 3;
 
 const NOTHING: Progress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
@@ -81,6 +81,7 @@ export class ContinuousBackup {
     this.#heardMs = seams.clock.nowMs();
     this.#timer = seams.loop.timer(() => this.#look());
     replica.window.neededFrom = 0;
+    replica.beforeDate(() => void this.#context.backlog.mark());
     this.leaderChanged(replica.raft.leader);
   }
 
@@ -181,11 +182,11 @@ export class ContinuousBackup {
 
   #pauseMs({ state }: Progress): number {
     const { replica, limits } = this.#context;
-    const periodMs = Math.min(limits.markMs, limits.intervalMs);
+    const periodMs = Math.min(limits.lookMs, limits.intervalMs);
     const isStarting = this.#uploader !== undefined && this.#timeline === undefined && state === 'starting';
-    if (isStarting || this.#awaitsOwnEntries || this.#finished !== undefined) return periodMs / EAGER_LOOKS_PER_MARK;
+    if (isStarting || this.#awaitsOwnEntries || this.#finished !== undefined) return periodMs / EAGER_LOOKS;
     const isBusy = replica.state.appliedIndex !== this.#lookedIndex || this.#context.backlog.pendingMs > 0;
-    return isBusy ? periodMs / BUSY_LOOKS_PER_MARK : periodMs;
+    return isBusy ? periodMs / BUSY_LOOKS : periodMs;
   }
 
   /** Whether the member leads, and has yet to apply its first entry or to raise the version of a new cluster. */

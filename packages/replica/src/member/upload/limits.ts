@@ -10,8 +10,8 @@ export interface UploadLimits {
   readonly intervalMs: number;
   /** Milliseconds for which every revision stays restorable. */
   readonly keepMs: number;
-  /** Milliseconds between two marks, and between two looks at an idle member. A busy member is looked at four times as often. */
-  readonly markMs: number;
+  /** Milliseconds between two looks at an idle member. A busy member is looked at four times as often. */
+  readonly lookMs: number;
   /** Milliseconds that entries wait if they hold only renewals of leases and time stamps. */
   readonly renewalsMs: number;
   /** Bytes of entries at which a log file is uploaded before its time. */
@@ -37,7 +37,7 @@ export interface UploadLimits {
 export const UPLOAD_LIMITS: UploadLimits = {
   intervalMs: BACKUP_INTERVAL_MS.default,
   keepMs: BACKUP_KEEP_MS.default,
-  markMs: 1_000,
+  lookMs: 1_000,
   renewalsMs: 60_000,
   fileBytes: 8 * MiB,
   partBytes: PART_BYTES_MAX,

@@ -18,13 +18,14 @@ export type Claim =
 
 /** Makes sure that the bucket has the record of the cluster's timeline, unless the prefix belongs to another cluster. */
 export async function claimTimeline(context: LeaderContext): Promise<Claim> {
-  const { replica, archive, attempts, backlog, ids } = context;
+  const { replica, archive, attempts, calendar, ids } = context;
   const { directory, appliedIndex } = replica.state;
   const { timeline } = directory;
   const stored = timeline && (await attempts.repeated((signal) => orFault(archive.readTimeline(timeline.id, signal))));
   if (stored !== undefined && !(stored instanceof ArchiveError)) return { kind: 'owned', record: stored };
   const branch = timeline === undefined ? directory.branchAt(appliedIndex) : timeline.parent;
-  const { revision, timeMs } = backlog.mark();
+  const { revision } = replica.state.store;
+  const timeMs = Math.floor(calendar.dateMs());
   const recordWith = (lastIndex: number): TimelineRecord => ({
     id: timeline?.id ?? archive.newId(),
     clusterId: ids.clusterId,

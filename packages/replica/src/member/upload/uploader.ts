@@ -53,6 +53,10 @@ export class Uploader {
   /** No full may have an earlier date. */
   #timeMsMin = 0;
   #newestFull: Pick<FullRecord, 'index' | 'timeMs' | 'clusterVersion'> | undefined;
+  /** Reading of the clock when this uploader began, or finished a full. It bounds the age of a full whose date lies in the future. */
+  #fullMs: number;
+  /** The result of the last listing, which saves reading the fulls' records again. */
+  #fulls: readonly Full[] = [];
   #isKeyNew = false;
   #begunFullIndex = 0;
   /** Bytes of log after the newest full, minus `#log.bytes`. */
@@ -87,6 +91,7 @@ export class Uploader {
     };
     this.#termIndex = member.replica.state.appliedIndex;
     this.#startIndex = startIndex;
+    this.#fullMs = member.clock.nowMs();
     this.#writers = [archive.newId()];
     const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0 } = known ?? {};
     this.#dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
@@ -259,7 +264,7 @@ export class Uploader {
   }
 
   get #isFullDue(): boolean {
-    const { replica, calendar, limits } = this.#context;
+    const { replica, calendar, clock, limits } = this.#context;
     if (this.#running.has('full') || !this.#mayTakeFull) return false;
     if (this.#base === 'missing') return true;
     const full = this.#newestFull;
@@ -268,15 +273,17 @@ export class Uploader {
     if (this.#isKeyNew) return true;
     const logBytes = this.#logBytesBefore + (this.#log?.bytes ?? 0);
     const isHeavy = logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
-    const isOld = calendar.dateMs() - full.timeMs >= limits.fullMs;
+    const isOld = Math.max(calendar.dateMs() - full.timeMs, clock.nowMs() - this.#fullMs) >= limits.fullMs;
     return appliedIndex > full.index && (isHeavy || isOld || store.clusterVersion !== full.clusterVersion);
   }
 
   async #uploadFull(timeline: TimelineRecord): Promise<void> {
     const context = this.#context;
-    const { archive, backlog, trace } = context;
+    const { archive, backlog, calendar, clock, trace } = context;
     const mark = backlog.mark();
-    const moment = { ...mark, timeMs: Math.max(mark.timeMs, this.#timeMsMin, this.#log?.end.timeMs ?? 0) };
+    // The mark has the date of the last write, which may be long ago.
+    const timeMs = Math.max(Math.floor(calendar.dateMs()), mark.timeMs, this.#timeMsMin, this.#log?.end.timeMs ?? 0);
+    const moment = { ...mark, timeMs };
     // A name is never used twice, and an idle cluster may need a second full at one index.
     const isRepeated = moment.index === this.#begunFullIndex;
     const writer = isRepeated ? archive.newId() : this.#writers[0];
@@ -290,6 +297,7 @@ export class Uploader {
       throw new Error('a full backup was given up, because it took too long or its state came into doubt');
     trace.event('backup-full', { timeline: timeline.id, index: full.index, revision: full.revision });
     this.#newestFull = full;
+    this.#fullMs = clock.nowMs();
     this.#isKeyNew = false;
     this.#logBytesBefore = -bytes;
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs, earliestMs: this.#dates.earliestMs ?? full.timeMs };
@@ -323,7 +331,11 @@ export class Uploader {
     const { archive, attempts } = this.#context;
     const [log, known] = [this.#log, this.#newestFull];
     const expected = log?.end.index ?? 0;
-    const fulls = await attempts.repeated((signal) => listFulls(archive, record.id, signal), LONG_LISTING_MS);
+    const fulls = await attempts.repeated(
+      (signal) => listFulls(archive, record.id, signal, this.#fulls),
+      LONG_LISTING_MS,
+    );
+    this.#fulls = fulls;
     const full = newestFull(fulls)?.record;
     const found =
       full && (await attempts.repeated((signal) => surveyLog(archive, record.id, full.index, signal), LONG_LISTING_MS));

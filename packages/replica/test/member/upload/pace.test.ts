@@ -132,3 +132,22 @@ test('marks never go back, whatever the clocks of the leaders do', async () => {
     times.toSorted((a, b) => a - b),
   );
 });
+
+test('a second means the same state in the backup as in the history, also if a follower uploads it later', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
+  await backed.write(1, 1_000);
+  const [follower] = backed.cluster.followers;
+  follower?.pause();
+  const firstMs = 1_000 * Math.ceil((backed.leader.seams?.calendar.dateMs() ?? 0) / 1_000);
+  await backed.write(12, 330);
+  follower?.release();
+  backed.cluster.catchUp();
+  backed.leader.replica?.administer({ kind: 'transfer', target: follower?.id ?? 0 }, () => {});
+  await backed.until(() => backed.cluster.leader === follower);
+  await backed.uploaded();
+  const { dates, revision } = backed.leader.store;
+  for (let timeMs = firstMs; timeMs <= firstMs + 3_000; timeMs += 1_000) {
+    const { store } = await restored(backed.archive, { kind: 'time', timeMs });
+    assert.equal(store.revision, dates.revisionAt(timeMs, revision));
+  }
+});
