@@ -12,7 +12,7 @@ export async function readSettingFile(what: string, path: string): Promise<strin
     for await (const piece of createReadStream(path, { end: BYTES_MAX })) pieces.push(piece as Buffer);
   } catch (error) {
     // People put the secret itself where the path belongs.
-    const shown = /^[\w+/=-]{40,}$/.test(path) && !path.startsWith('/') ? '(its path looks like a secret)' : path;
+    const shown = /^(?:[\da-f]{64}|[\w+/-]{43}=)$/i.test(path.trim()) ? '(its path looks like a key)' : path;
     throw invalidSetting(`the ${what} ${shown} cannot be read: ${(error as NodeJS.ErrnoException).code}`);
   }
   const bytes = Buffer.concat(pieces);

@@ -1,5 +1,5 @@
 /** Reads a directory in the order of an S3 listing. A week's log has 600,000 names, so they are sorted in slices. */
-import { opendir } from 'node:fs/promises';
+import { opendir, stat } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 
 const SLICE_NAMES = 4096;
@@ -13,8 +13,7 @@ async function merged(one: readonly string[], other: readonly string[]): Promise
   return all;
 }
 
-/** Returns the wanted names in order. The name of a directory ends with a slash. */
-export async function sortedNames(directory: string, isWanted: (name: string) => boolean): Promise<string[]> {
+async function readSorted(directory: string, isWanted: (name: string) => boolean): Promise<string[]> {
   const slices: string[][] = [];
   const names: string[] = [];
   for await (const entry of await opendir(directory, { bufferSize: 1024 })) {
@@ -24,4 +23,15 @@ export async function sortedNames(directory: string, isWanted: (name: string) =>
   slices.push(names.toSorted());
   while (slices.length > 1) slices.push(await merged(slices.shift() ?? [], slices.shift() ?? []));
   return slices[0] ?? [];
+}
+
+/** Returns the wanted names in order. The name of a directory ends with a slash. */
+export async function sortedNames(directory: string, isWanted: (name: string) => boolean): Promise<string[]> {
+  const { mtimeMs } = await stat(directory);
+  const names = await readSorted(directory, isWanted);
+  if ((await stat(directory)).mtimeMs === mtimeMs) return names;
+  // A directory that grows while it is read may show a new log file but not the one before, which would look like a gap. Every file up to
+  // the last one seen existed before this second pass.
+  const last = names.at(-1) ?? '';
+  return readSorted(directory, (name) => name <= last && isWanted(name));
 }

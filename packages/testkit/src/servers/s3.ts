@@ -1,6 +1,6 @@
 /**
  * Runs a real S3 server, SeaweedFS, which checks signatures. It listens on loopback only and sends no telemetry. A start takes half a second
- * of CPU time and four seconds of waiting, so the tests of a file should share one server, each with its own prefix.
+ * of CPU time but 18 s of waiting, so the tests of a file should share one server, each with its own prefix.
  */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -63,11 +63,13 @@ function command(ports: readonly number[]): string[] {
   ];
 }
 
-/** Resolves once the bucket has taken a file. */
+/** Resolves once the bucket takes files without delay. */
 async function prepare(filerPort: number | undefined, target: BackupTarget): Promise<boolean> {
   // A bucket is a folder of the file service, which needs no signature.
   await (await fetch(`http://127.0.0.1:${filerPort}/buckets/${BUCKET}/`, { method: 'POST' })).arrayBuffer();
-  await (await openArchive(target)).bucket.put('ready', Uint8Array.of(1));
+  const { bucket } = await openArchive(target);
+  // After its first file, SeaweedFS 4.18 holds up all puts until it has run for 15 s. No flag shortens that.
+  for (const name of ['first', 'second']) await bucket.put(name, Uint8Array.of(1));
   return true;
 }
 
@@ -89,8 +91,12 @@ export async function startS3Server(): Promise<S3Server> {
     dataDirectory: folder,
     command: command(ports),
     workingFolder: folder,
-    // The user's own configuration could add listeners.
-    env: { HOME: path.join(folder, 'home') },
+    env: {
+      // The user's own configuration could add listeners.
+      HOME: path.join(folder, 'home'),
+      // One volume is enough, and is ready sooner than the usual seven.
+      WEED_MASTER_VOLUME_GROWTH_COPY_1: '1',
+    },
   });
   const stop = async (): Promise<void> => {
     await server.kill();

@@ -1,0 +1,149 @@
+/** The S3 bucket against a scripted server on loopback, for the responses that a healthy server does not give. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer as createSecureServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { type Issued, TestCa } from '@quorate/testkit/common/test-ca';
+import { S3Bucket } from '../src/bucket/s3-bucket.js';
+import type { S3Location } from '../src/bucket/target.js';
+import { checkBackupTarget, openArchive } from '../src/index.js';
+import { namesIn } from './bucket-contract.js';
+
+type Reply = (response: ServerResponse) => unknown;
+
+const CREDENTIALS = { accessKeyId: 'id', secretAccessKey: 'hunter2', sessionToken: 'hunter3' };
+const TARGET = { url: 's3://bucket/a&b', keyFile: 'none' };
+
+function reply(status: number, body = '', headers = {}): Reply {
+  return (response) => response.writeHead(status, headers).end(body);
+}
+
+function page(names: readonly string[], rest = ''): Reply {
+  const contents = names.map((name) => `<Contents><Key>a&amp;b/${name}</Key><Size>1</Size></Contents>`);
+  return reply(200, `<ListBucketResult>${contents.join('')}${rest}</ListBucketResult>\n`);
+}
+
+const more = (token: string): string =>
+  `<IsTruncated>true</IsTruncated><NextContinuationToken>${token}</NextContinuationToken>`;
+
+const cut: Reply = (response) =>
+  response.writeHead(200, { 'content-length': 9 }).write('abc', () => response.destroy());
+
+/** Gives the replies in order, and repeats the last. */
+async function scripted(t: TestContext, replies: readonly Reply[], options: { timeoutMs?: number; tls?: Issued } = {}) {
+  const requests: IncomingMessage[] = [];
+  const handle = (request: IncomingMessage, response: ServerResponse): void =>
+    void (replies[requests.push(request.resume()) - 1] ?? replies.at(-1))?.(response);
+  const server = options.tls ? createSecureServer(options.tls, handle) : createServer(handle);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  const endpoint = `http${options.tls ? 's' : ''}://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const location = checkBackupTarget({ ...TARGET, s3: { endpoint } }, {}) as S3Location;
+  const bucket = new S3Bucket(location, { ...options, credentials: async () => CREDENTIALS, readPausesMs: [0, 0] });
+  return { bucket, requests, endpoint };
+}
+
+test('a put has a length, a signed body and the session token', async (t) => {
+  const { bucket, requests } = await scripted(t, [reply(200)]);
+  await bucket.put('x/y', Buffer.from('abc'));
+  const { url, headers } = requests[0] as IncomingMessage;
+  assert.deepEqual(
+    [
+      url,
+      headers['content-length'],
+      headers['transfer-encoding'],
+      headers['x-amz-content-sha256'],
+      headers['x-amz-security-token'],
+    ],
+    ['/bucket/a%26b/x/y', '3', undefined, createHash('sha256').update('abc').digest('hex'), 'hunter3'],
+  );
+  assert.match(headers.authorization ?? '', /SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-amz-security-token/);
+});
+
+test('a listing follows its tokens, also through an empty page', async (t) => {
+  const { bucket, requests } = await scripted(t, [
+    page(['0', '2'], more('t+/=')),
+    page([], more('u')),
+    page(['&#51;', '&#x34;']),
+  ]);
+  assert.deepEqual(await namesIn(bucket, '', '1'), ['2', '3', '4']);
+  assert.deepEqual(
+    requests.map(({ url }) => url?.replace('/bucket?list-type=2&prefix=a%26b%2F&', '')),
+    ['start-after=a%26b%2F1', 'continuation-token=t%2B%2F%3D', 'continuation-token=u'],
+  );
+});
+
+test('no other response passes for a short listing, a missing file or a stored one', async (t) => {
+  const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
+  for (const one of [
+    reply(200, '<html></html>'),
+    reply(200, '<ListBucketResult>'),
+    page(['1'], '<IsTruncated>true</IsTruncated>'),
+    endless,
+  ])
+    await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not a listing of S3/);
+  await assert.rejects(
+    (await scripted(t, [reply(404, 'Not Found')])).bucket.get('a', 1),
+    /status 404: check the endpoint/,
+  );
+  const { bucket, requests } = await scripted(t, [
+    reply(301, '', { location: '/moved', 'x-amz-bucket-region': 'eu-west-1' }),
+  ]);
+  await assert.rejects(bucket.put('a', Buffer.of(1)), /status 301: the bucket is in the region eu-west-1/);
+  assert.equal(requests.length, 1);
+});
+
+test('reads are repeated after a passing fault, and puts are left to the caller', async (t) => {
+  const busy = reply(503, '<Error><Code>SlowDown</Code></Error>');
+  const { bucket } = await scripted(t, [busy, busy, cut, reply(200, 'whole'), busy]);
+  await assert.rejects(bucket.put('a', Buffer.of(1)), {
+    kind: 'unavailable',
+    message: /^writing a in .* 503 SlowDown$/,
+  });
+  assert.equal(String(await bucket.get('a', 9)), 'whole');
+  await assert.rejects(bucket.get('a', 9), { kind: 'unavailable' });
+});
+
+test("an error leaves out the server's message, which may quote credentials", async (t) => {
+  const { bucket } = await scripted(t, [
+    reply(400, '<Error><Code>ExpiredToken</Code><Message>hunter3</Message></Error>'),
+  ]);
+  await assert.rejects(bucket.get('a', 1), {
+    kind: 'denied',
+    message: /^(?!.*hunter).*ExpiredToken: renew the session token$/,
+  });
+});
+
+test('a body without an end is cut off at its limit', async (t) => {
+  const { bucket } = await scripted(t, [(response) => response.write(Buffer.alloc(100))]);
+  await assert.rejects(bucket.get('a', 99), { kind: 'too-large' });
+});
+
+test('a server that stalls runs into the timeout, or the signal', async (t) => {
+  for (const stall of [() => undefined, (response) => response.write('a')] satisfies Reply[]) {
+    const { bucket } = await scripted(t, [stall], { timeoutMs: 20 });
+    await assert.rejects(bucket.get('a', 9), {
+      kind: 'unavailable',
+      message: /no response for 20 ms|not finish within 600 ms/,
+    });
+  }
+  const stop = new AbortController();
+  const { bucket } = await scripted(t, [() => stop.abort(new Error('stopped'))]);
+  await assert.rejects(bucket.get('a', 9, stop.signal), { message: 'stopped' });
+});
+
+test('a private CA must be named, and may be an intermediate', async (t) => {
+  const ca = new TestCa(t, 'intermediate', new TestCa(t));
+  const { endpoint } = await scripted(t, [reply(200)], { tls: ca.issue('s3', 'server') });
+  const put = async (caFile?: string): Promise<void> =>
+    (await openArchive({ ...TARGET, s3: { ...CREDENTIALS, endpoint, caFile } }, { env: {} })).bucket.put(
+      'a',
+      Buffer.of(1),
+    );
+  await put(ca.caFile);
+  await assert.rejects(put(), { kind: 'unavailable', message: /UNABLE_TO_VERIFY_LEAF_SIGNATURE/ });
+  await assert.rejects(put(ca.write('other', 'text')), { kind: 'invalid-setting', message: /holds no certificate/ });
+});

@@ -1,0 +1,125 @@
+/** Several timelines in one prefix: the choice of one, moments before a branch, and pruning. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import {
+  type Archive,
+  deleteTimeline,
+  kinOf,
+  planPrune,
+  readCatalog,
+  readTimelines,
+  type TimelineRecord,
+} from '../src/index.js';
+import { at, id, inMemory, LATEST, momentAt, restore, timelineOf, Writer } from './history.js';
+
+/** A timeline that began at `second`, from its parent's entry `index`. */
+function childOf(parent: string, digit: string, second: number, index: number, lastIndex = 20): TimelineRecord {
+  return timelineOf(digit, {
+    parent: { timeline: id(parent), index, lastIndex },
+    timeMs: second * 1000,
+    revision: 2 * second,
+  });
+}
+
+/** Writes a full at the timeline's start, and 20 entries. Returns the name of the last file. */
+async function fill(archive: Archive, timeline: TimelineRecord): Promise<string> {
+  const writer = new Writer(archive, 'a', timeline);
+  const start = timeline.timeMs / 1000;
+  await writer.full(start);
+  await writer.log(start + 1, start + 10);
+  return writer.log(start + 11, start + 20);
+}
+
+async function withChild(): Promise<ReturnType<typeof inMemory> & { readonly parentsLast: string }> {
+  const made = inMemory();
+  const parentsLast = await fill(made.archive, timelineOf('1'));
+  await fill(made.archive, childOf('1', '2', 100, 10));
+  return { ...made, parentsLast };
+}
+
+test('only a prefix without timelines is empty', async () => {
+  const { archive, bucket } = inMemory();
+  for (const name of ['README', '0/x', 'other/timelines/x.json', 'timelines/notes'])
+    await bucket.put(name, Uint8Array.of(1));
+  await assert.rejects(restore(archive), { kind: 'empty' });
+  const full = await new Writer(archive).full(1, false);
+  await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /no good moment/ });
+});
+
+test('the child is restored, and earlier moments come from the parent, also past the branch', async () => {
+  const { archive } = await withChild();
+  assert.deepEqual((await restore(archive)).span, [100, 120]);
+  for (const second of [5, 15]) {
+    assert.deepEqual((await restore(archive, at(second))).span, [0, second]);
+    assert.deepEqual((await restore(archive, { kind: 'revision', revision: 2 * second })).span, [0, second]);
+  }
+  assert.deepEqual((await restore(archive, LATEST, { timeline: id('1') })).span, [0, 20]);
+  const { timelines, highestRevision } = await readCatalog(archive);
+  assert.deepEqual([timelines.map(({ children }) => children), highestRevision], [[[id('2')], []], 240]);
+});
+
+test('two timelines without children, and a parent that has grown, need a choice', async () => {
+  const two = await withChild();
+  await fill(two.archive, childOf('1', '3', 200, 20));
+  await assert.rejects(restore(two.archive), { kind: 'ambiguous', choices: [id('2'), id('3')] });
+  const grown = await withChild();
+  await new Writer(grown.archive).log(21, 22);
+  await assert.rejects(restore(grown.archive), { kind: 'ambiguous', message: /1+ has grown since 2+ branched/ });
+  assert.deepEqual((await restore(grown.archive, LATEST, { timeline: id('2') })).span, [100, 120]);
+});
+
+test('a lost or damaged record does not hide its timeline', async () => {
+  const { archive, bucket } = await withChild();
+  const name = `timelines/${id('2')}.json`;
+  const text = Buffer.from(bucket.files.get(name) ?? []).toString();
+  bucket.files.set(name, Buffer.from(text.replace('"index": 10', '"index": 11')));
+  await assert.rejects(readTimelines(archive), { kind: 'damaged', file: name });
+  assert.match((await restore(archive)).reading.warnings.join(), /json is damaged/);
+  bucket.files.delete(name);
+  const { span, reading } = await restore(archive);
+  assert.deepEqual([span, reading.warnings], [[100, 120], [`${name} is missing`]]);
+});
+
+test("a child reveals the loss of its parent's tail", async () => {
+  const { archive, bucket, parentsLast } = await withChild();
+  bucket.files.delete(parentsLast);
+  await assert.rejects(restore(archive, at(15)), {
+    kind: 'missing',
+    lastGood: momentAt(10),
+    message: /11 to 20, .* timeline 2/,
+  });
+});
+
+test('a child that died before its first full is passed over, unless it had gone back', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive, 'b', childOf('1', '2', 100, 20)).full(100, false);
+  const { span, reading } = await restore(archive);
+  assert.deepEqual(span, [0, 20]);
+  assert.match(reading.warnings.join(), /timeline 2+ continued this one but has no full/);
+  await archive.ensureTimeline(childOf('1', '3', 110, 10));
+  await assert.rejects(restore(archive), { kind: 'ambiguous', choices: [id('1')] });
+  await fill(archive, childOf('1', '4', 120, 10));
+  assert.deepEqual((await restore(archive)).span, [120, 140]);
+});
+
+test('timelines are kin if they share an ancestor, even a pruned one', () => {
+  const records = [childOf('1', '2', 0, 0), childOf('1', '3', 0, 0), childOf('2', '4', 0, 0), timelineOf('9')];
+  assert.deepEqual(kinOf(records, childOf('1', '2', 0, 0)), { unrelated: [id('9')], children: [id('4')] });
+  assert.deepEqual(kinOf(records.slice(0, 1), timelineOf('5')), { unrelated: [id('2')], children: [] });
+});
+
+test('pruning takes only timelines that were replaced before the window', async () => {
+  const { archive, bucket } = await withChild();
+  await fill(archive, childOf('2', '3', 200, 120, 120));
+  await fill(archive, timelineOf('9'));
+  const prunable = async (startSecond: number): Promise<string[]> =>
+    planPrune(await readCatalog(archive), { nowMs: 1_000_000, keepMs: 1_000_000 - startSecond * 1000 });
+  assert.deepEqual([await prunable(99), await prunable(199), await prunable(500)], [[], [id('1')], [id('1'), id('2')]]);
+  await new Writer(archive).log(600, 600);
+  await new Writer(archive).full(599);
+  assert.deepEqual(await prunable(500), []);
+  for (const digit of '129') await deleteTimeline(archive, id(digit));
+  assert.ok([...bucket.files.keys()].every((name) => name.includes(id('3'))));
+  assert.deepEqual((await restore(archive)).span, [200, 220]);
+});
