@@ -9,7 +9,7 @@ function nameOf({ id, name }: CheckedMember): string {
 
 export function checkProblems({ result, members, differing, stopped }: CheckStatus): readonly Problem[] {
   if (result === 'not-checked') {
-    const silent = members.filter(({ hash }) => hash === undefined).map(nameOf);
+    const silent = members.filter((member) => member.result === 'not-checked').map(nameOf);
     const remedy = 'start or remove any member that is down, then run `quorate check`';
     return [{ title: `${silent.join(', ')} could not be checked`, remedy }];
   }

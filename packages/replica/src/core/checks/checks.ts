@@ -172,7 +172,8 @@ export class Checks {
 
   #announce(): void {
     const { status } = this;
-    if (status === undefined) return;
+    // A new member that catches up applies results from before its time.
+    if (status?.members.some(({ id }) => id === this.#options.memberId) !== true) return;
     const { result, index, revision, members, differing, stopped } = status;
     const names = (isMeant: (member: (typeof members)[number]) => boolean): string =>
       members
