@@ -1,21 +1,25 @@
 /**
- * Hashing, compression and encryption. Large inputs go to Node.js's thread pool, so that a member's turns stay short. Small inputs are
- * processed at once, which costs less than the handover.
+ * Hashing, compression and encryption of large inputs without long turns. Compression runs in Node.js's thread pool. Hashes and ciphers run
+ * in slices: Web Crypto would use the pool too, but first copies the whole input on the main thread, which takes about as long.
  */
-import { createCipheriv, createDecipheriv, createHash, subtle } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { brotliCompress, brotliCompressSync, brotliDecompress, brotliDecompressSync, constants } from 'node:zlib';
 
 export const TAG_BYTES = 16;
+/** Bytes that are processed between two pauses, which takes a few milliseconds. */
+export const SLICE_BYTES: number = 2 * 1024 * 1024;
+
 /** Every key encrypts one file, so the nonce can be constant. */
 const NONCE = new Uint8Array(12);
-/** Brotli's quality 1 is several times faster than zlib's fastest level, and Node.js 20 has no Zstandard. */
+/** Brotli's quality 1 is faster than zlib's fastest level, and Node.js 20 has no Zstandard. */
 const QUALITY = 1;
 /** Room for the output of an input that does not shrink. With it, zlib fills one buffer and need not join several. */
 const SLACK_BYTES = 1024;
 
 export class Work {
+  /** The size up to which compressing at once costs less than the handover to a thread. */
   readonly #inlineBytesMax: number;
 
   constructor(inlineBytesMax: number) {
@@ -27,10 +31,18 @@ export class Work {
     if (this.#inlineBytesMax !== Infinity) await setImmediate();
   }
 
+  async inSlices(bytes: Uint8Array, take: (slice: Uint8Array, offset: number) => unknown): Promise<void> {
+    for (let offset = 0; offset < bytes.length; offset += SLICE_BYTES) {
+      if (bytes.length > SLICE_BYTES) await this.pause();
+      take(bytes.subarray(offset, offset + SLICE_BYTES), offset);
+    }
+  }
+
   /** Returns the hash in hexadecimal. */
   async sha256(bytes: Uint8Array): Promise<string> {
-    if (bytes.length <= this.#inlineBytesMax) return createHash('sha256').update(bytes).digest('hex');
-    return Buffer.from(await subtle.digest('SHA-256', bytes)).toString('hex');
+    const hash = createHash('sha256');
+    await this.inSlices(bytes, (slice) => hash.update(slice));
+    return hash.digest('hex');
   }
 
   async compress(bytes: Uint8Array): Promise<Uint8Array> {
@@ -46,26 +58,22 @@ export class Work {
     return promisify(brotliDecompress)(bytes, options);
   }
 
-  /** Encrypts with AES-256-GCM, and appends the tag. Never use `key` twice. */
-  async encrypt(key: Uint8Array, additionalData: Uint8Array, bytes: Uint8Array): Promise<Uint8Array> {
-    if (bytes.length <= this.#inlineBytesMax) {
-      const cipher = createCipheriv('aes-256-gcm', key, NONCE).setAAD(additionalData);
-      return Buffer.concat([cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
-    }
-    const imported = await subtle.importKey('raw', key, 'AES-GCM', false, ['encrypt']);
-    return new Uint8Array(await subtle.encrypt({ name: 'AES-GCM', iv: NONCE, additionalData }, imported, bytes));
+  /** Encrypts with AES-256-GCM into `output`, which has room for the tag too. Never use `key` twice. */
+  async encrypt(key: Uint8Array, additionalData: Uint8Array, bytes: Uint8Array, output: Uint8Array): Promise<void> {
+    const cipher = createCipheriv('aes-256-gcm', key, NONCE).setAAD(additionalData);
+    await this.inSlices(bytes, (slice, offset) => output.set(cipher.update(slice), offset));
+    cipher.final();
+    output.set(cipher.getAuthTag(), bytes.length);
   }
 
   /** Rejects unless the tag is right. */
   async decrypt(key: Uint8Array, additionalData: Uint8Array, bytes: Uint8Array): Promise<Uint8Array> {
-    if (bytes.length <= this.#inlineBytesMax) {
-      const cipher = createDecipheriv('aes-256-gcm', key, NONCE, { authTagLength: TAG_BYTES });
-      const plain = cipher.setAAD(additionalData).update(bytes.subarray(0, -TAG_BYTES));
-      cipher.setAuthTag(bytes.subarray(-TAG_BYTES)).final();
-      return plain;
-    }
-    const imported = await subtle.importKey('raw', key, 'AES-GCM', false, ['decrypt']);
-    return new Uint8Array(await subtle.decrypt({ name: 'AES-GCM', iv: NONCE, additionalData }, imported, bytes));
+    const cipher = createDecipheriv('aes-256-gcm', key, NONCE, { authTagLength: TAG_BYTES }).setAAD(additionalData);
+    const body = bytes.subarray(0, -TAG_BYTES);
+    const output = Buffer.allocUnsafeSlow(body.length);
+    await this.inSlices(body, (slice, offset) => output.set(cipher.update(slice), offset));
+    cipher.setAuthTag(bytes.subarray(-TAG_BYTES)).final();
+    return output;
   }
 }
 

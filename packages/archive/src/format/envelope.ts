@@ -18,7 +18,6 @@ const SALT_BYTES = 32;
 const HEADER_BYTES = SALT_AT + SALT_BYTES;
 const COMPRESSED = 1;
 const ENCRYPTED = 2;
-const COPY_SLICE_BYTES = 2 * 1024 * 1024;
 
 /** The most bytes that the envelope adds to its content. */
 export const ENVELOPE_BYTES: number = HEADER_BYTES + TAG_BYTES;
@@ -68,8 +67,9 @@ export async function seal(sealer: Sealer, name: string, content: Uint8Array): P
   const sha256 = await work.sha256(content);
   const compressed = await work.compress(content);
   const isCompressed = compressed.length < content.length;
-  let body = isCompressed ? compressed : content;
-  const header = Buffer.alloc(HEADER_BYTES);
+  const body = isCompressed ? compressed : content;
+  const bytes = Buffer.allocUnsafeSlow(body.length + (key === undefined ? HEADER_BYTES : ENVELOPE_BYTES));
+  const header = bytes.subarray(0, HEADER_BYTES).fill(0);
   header.set(MAGIC);
   header[FORMAT_AT] = FORMAT;
   header[FLAGS_AT] = (isCompressed ? COMPRESSED : 0) | (key === undefined ? 0 : ENCRYPTED);
@@ -77,17 +77,12 @@ export async function seal(sealer: Sealer, name: string, content: Uint8Array): P
   header.set(nameDigest(name), NAME_AT);
   if (key === undefined) {
     header.set(checksum(header, name, sha256), SALT_AT);
+    await work.inSlices(body, (slice, offset) => bytes.set(slice, HEADER_BYTES + offset));
   } else {
     const salt = sealer.randomBytes(SALT_BYTES);
     header.write(key.id, KEY_ID_AT, 'hex');
     header.set(salt, SALT_AT);
-    body = await work.encrypt(key.forFile(salt), authenticated(header, name), body);
-  }
-  const bytes = Buffer.allocUnsafeSlow(HEADER_BYTES + body.length);
-  bytes.set(header);
-  for (let at = 0; at < body.length; at += COPY_SLICE_BYTES) {
-    if (at > 0) await work.pause();
-    bytes.set(body.subarray(at, at + COPY_SLICE_BYTES), HEADER_BYTES + at);
+    await work.encrypt(key.forFile(salt), authenticated(header, name), body, bytes.subarray(HEADER_BYTES));
   }
   return { name, bytes, sha256, contentBytes: content.length };
 }

@@ -4,7 +4,7 @@ import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { damaged } from '../common/errors.js';
 import { type Moment, TIME_MS_MAX } from '../common/moment.js';
-import type { Work } from '../common/work.js';
+import { SLICE_BYTES, type Work } from '../common/work.js';
 import { type LogRef, logName, parseLogName } from './names.js';
 
 /** The limit of a log file's content. Writers aim far lower, but one entry can be large. */
@@ -12,7 +12,6 @@ export const LOG_BYTES_MAX: number = 256 * 1024 * 1024;
 export const LOG_ENTRIES_MAX: number = 1024 * 1024;
 
 const SLICE_ENTRIES = 8192;
-const SLICE_BYTES = 2 * 1024 * 1024;
 const SHA256_BYTES = 32;
 
 /** A committed entry. Raft's entries have this shape. */

@@ -113,7 +113,7 @@ async function filesFor(
   const { timeline } = full;
   const end = (side.fork?.index ?? Infinity) - 1;
   const listed: PlannedLog[] = [];
-  // One string for each writer, because a string that is cut from a listing keeps the whole page in memory.
+  // One string for each writer, so that the plan does not keep every listed name in memory.
   const writers = new Map<string, string>();
   for await (const { writer: id, first, last, bytes } of archive.listLogs(timeline, full.index, signal)) {
     const writer = writers.get(id) ?? id;
