@@ -51,6 +51,7 @@ const LONG = [
   '/adapters/',
   'replica/dist/test/member',
   'hung-disk',
+  'packages/archive/',
   '/deploy/',
   'packages/store/',
   'test/core/',
@@ -86,6 +87,7 @@ const PORTABLE = [
  */
 const SHARED: Readonly<Record<string, number>> = {
   'packages/api/dist/test': 1,
+  'packages/archive/dist/test': 1,
   'packages/cli/dist/test': 2,
   'packages/cli/dist/test/processes': 2,
   'packages/cli/dist/test/ui': 1,
