@@ -5,6 +5,7 @@ import { flagName, type Setting, type SettingKey, settingKeys, settings } from '
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
+import { addTop } from './cluster/top-program.js';
 import { isText } from './common/argument-bytes.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
@@ -92,6 +93,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
   addKeys(program, io);
   addDel(program, io);
   addCluster(program, io);
+  addTop(program, io);
   addUi(program, io, parsePort);
   addBackups(program, io);
   addCertificates(program, io);
@@ -177,7 +179,10 @@ function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeMod
     'SERVER_ADDRESS=localhost:8888 quorate serve --service-debug',
     'quorate serve --env-file .env2 --quorate-log-level debug --print-config',
   );
-  command.addHelpText('after', '\nFlags have priority over the environment, then come the file and the defaults.');
+  command.addHelpText(
+    'after',
+    '\nFlags have priority, then come QUORATE_SETTINGS_FILE, the environment, the env file and the defaults.',
+  );
   command.action(async (options: Readonly<Record<string, unknown>>) => {
     const { serve } = await import('./serve/serve.js');
     const flags: Partial<Record<SettingKey, string>> = {};

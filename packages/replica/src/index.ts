@@ -81,6 +81,7 @@ export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
 export { MemberStore, open, openStandalone } from './embedded/member-store.js';
 export type { AuthKeys, AuthOptions, AuthRole, AuthUser } from './member/arguments/auth-options.js';
 export { directDoor } from './member/arguments/door.js';
+export type { LiveOptions } from './member/arguments/live-options.js';
 export type { NewCluster, OpenOptions, PeerOptions } from './member/arguments/options.js';
 export type { RestoredMember, RestoreOptions, SavedState } from './member/arguments/restore-options.js';
 export { type StaticCluster, type StaticMember, staticIds } from './member/arguments/static-cluster.js';

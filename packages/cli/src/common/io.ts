@@ -9,6 +9,8 @@ export interface CliIo {
   readonly outBytes?: (bytes: Uint8Array) => Promise<void>;
   /** Shows one line of progress in place of the last; '' erases it. Undefined unless standard error is a terminal. See progress.ts. */
   readonly status?: (text: string) => void;
+  /** Returns the height of the terminal. Undefined unless standard output is a terminal that can be cleared. */
+  readonly screenRows?: () => number;
   /** Standard input, or undefined if it is not redirected. */
   input?(): AsyncIterable<Uint8Array> | undefined;
   /** Asks on standard error, and resolves with the typed line. Absent unless standard input is a terminal. */

@@ -2,8 +2,9 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { ETCD_VERSION, QUORATE_VERSION } from '@quorate/server/common/version';
+import { type ConfigResult, withSettingsFile } from '@quorate/server/config/parse';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { runServer, type ServeModules } from '../serve/serve.js';
+import { readFile, runServer, type ServeModules } from '../serve/serve.js';
 import { readArguments } from './arguments.js';
 import { helpText } from './help.js';
 import { notifyReady } from './notify.js';
@@ -49,8 +50,13 @@ export async function runEtcdCommand(
     for (const error of errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
   }
+  const readSettings = (): ConfigResult => withSettingsFile(plan.config, readFile);
+  const settings = readSettings();
+  for (const warning of settings.warnings) io.err(`quorate-etcd: warning: ${warning}\n`);
   try {
-    await runServer(plan.config, load, {
+    if (!settings.ok) throw new CliFailure(EXIT.failed, settings.errors.join('\nquorate-etcd: '));
+    await runServer(settings.config, load, {
+      read: readSettings,
       etcdOptions: plan.etcdOptions,
       onReady: (log) => notifyReady(io.env, (reason) => log.warn({ reason }, 'systemd could not be notified')),
     });

@@ -3,6 +3,7 @@
 import type { OpenOptions } from '@quorate/replica';
 import { printable } from '@quorate/server/common/printable';
 import { parseAddress } from '@quorate/server/config/address';
+import type { DiagnosisConfig } from '@quorate/server/config/diagnosis-settings';
 import { formatDurationMs, parseDurationMs } from '@quorate/server/config/duration';
 import { boolean, hostList, originList } from '@quorate/server/config/kinds';
 import { meaningOf } from '@quorate/server/config/readings';
@@ -88,11 +89,7 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   const limits = readLimits(reader);
   const origins = readOrigins(reader);
   const authToken = readTokens(reader);
-  const variables = { ...readMember(reader, env), ...readPage(reader, env), ...readBackup(reader, env) };
-  const checks = readChecks(reader, {
-    checkIntervalMs: readVariable(reader, env, settings.checkIntervalMs) ?? keyApiDefaults().checkIntervalMs,
-    checkAtStart: readVariable(reader, env, settings.checkAtStart) === true,
-  });
+  const variables = readFeatures(reader, env);
   const level = LOG_LEVELS.get(reader.text('log-level'));
   if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
   const format = reader.text('log-format');
@@ -105,7 +102,6 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     ...keyApiDefaults(),
     ...times,
     ...variables,
-    ...checks,
     serverAddress: client,
     advertiseAddress: advertisedClient(urls),
     raftStoreDir: dir,
@@ -131,6 +127,20 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     member,
   };
   return { ok: true, config, etcdOptions, warnings, doubt: reader.doubt };
+}
+
+/** Reads the settings of the features that have few of etcd's flags, or none. */
+function readFeatures(reader: Reader, env: Environment): Partial<Config> {
+  return {
+    ...readMember(reader, env),
+    ...readPage(reader, env),
+    ...readBackup(reader, env),
+    ...readDiagnosis(reader, env),
+    ...readChecks(reader, {
+      checkIntervalMs: readVariable(reader, env, settings.checkIntervalMs) ?? keyApiDefaults().checkIntervalMs,
+      checkAtStart: readVariable(reader, env, settings.checkAtStart) === true,
+    }),
+  };
 }
 
 /** Deduplicates addresses, so that an address with both an http and an https URL gets one listener. */
@@ -165,6 +175,19 @@ function readPage(reader: Reader, env: Environment): UiConfig {
     uiName: readVariable(reader, env, settings.uiName),
     uiColor: readVariable(reader, env, settings.uiColor) ?? defaults.uiColor,
     uiFrameAncestors: readVariable(reader, env, settings.uiFrameAncestors) ?? defaults.uiFrameAncestors,
+  };
+}
+
+function readDiagnosis(reader: Reader, env: Environment): DiagnosisConfig & Pick<Config, 'settingsFile'> {
+  const defaults = keyApiDefaults();
+  // As in etcd, a threshold of 0 selects the default.
+  const threshold = (flag: string): number | undefined =>
+    parseDurationMs(reader.text(reader.given(flag) === undefined ? `experimental-${flag}` : flag)) || undefined;
+  return {
+    slowRequestMs: threshold('warning-unary-request-duration') ?? defaults.slowRequestMs,
+    slowApplyMs: threshold('warning-apply-duration') ?? defaults.slowApplyMs,
+    diskTimeoutMs: readVariable(reader, env, settings.diskTimeoutMs) ?? defaults.diskTimeoutMs,
+    settingsFile: readVariable(reader, env, settings.settingsFile),
   };
 }
 

@@ -32,6 +32,8 @@ export async function runProgram(
       process.stdout.write(bytes, done);
     }),
     err: (text) => void process.stderr.write(text),
+    ...(isatty(1) &&
+      process.env['TERM'] !== 'dumb' && { screenRows: () => process.stdout.rows || Number.POSITIVE_INFINITY }),
     input: () => (isatty(0) ? undefined : process.stdin),
     ...(isatty(0) && { ask }),
   };

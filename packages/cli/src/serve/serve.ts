@@ -3,10 +3,11 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 import { errorFields } from '@quorate/server/common/error-fields';
-import { parseConfig } from '@quorate/server/config/parse';
+import { type ConfigResult, parseConfig } from '@quorate/server/config/parse';
 import { configJson, configTable } from '@quorate/server/config/print';
 import type { Config, SettingKey } from '@quorate/server/config/settings';
 import { decodeTextFile } from '@quorate/server/config/text-file';
+import { LiveSettings } from '@quorate/server/live/live-settings';
 import { removeAbsentMembers } from '@quorate/server/run/absent-members';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
 import { createLog, type Log } from '@quorate/server/run/log';
@@ -29,6 +30,7 @@ import { connectionsWithin, handleLimit } from '@quorate/server/runtime/handle-l
 import { serverProblem } from '@quorate/server/runtime/node-version';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { onStopSignals, type StopSignal } from '../common/signals.js';
+import { keepWatch } from './keep-watch.js';
 
 export interface ServeOptions {
   readonly flags: Readonly<Partial<Record<SettingKey, string>>>;
@@ -48,19 +50,21 @@ export interface ServeModules {
 /** Runs the server and resolves after a requested shutdown. Rejects with a CliFailure if the server stops for any other reason. */
 export async function serve(io: CliIo, options: ServeOptions, load: () => Promise<ServeModules>): Promise<void> {
   const { flags, envFile } = options;
-  const result = parseConfig({ flags, env: io.env, envFile, readFile, memberIn, isTerminal: isatty(2) });
+  const isTerminal = isatty(2);
+  const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn, isTerminal });
+  const result = read();
   for (const warning of result.warnings) io.err(`quorate: warning: ${warning}\n`);
   if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
   if (options.printConfig) {
     io.out(options.json ? configJson(result.entries) : configTable(result.entries));
     return;
   }
-  if (!options.forceNewCluster) await runServer(result.config, load);
+  if (!options.forceNewCluster) await runServer(result.config, load, { read });
   else {
     io.err(
       'quorate: warning: --force-new-cluster: all other members are removed for good; start without it next time\n',
     );
-    await runServer(result.config, () => load().then(forcing));
+    await runServer(result.config, () => load().then(forcing), { read });
   }
 }
 
@@ -75,6 +79,8 @@ function forcing(modules: ServeModules): ServeModules {
 
 export interface RunOptions {
   readonly etcdOptions?: EtcdOptions;
+  /** Reads the settings again. Without this function, they never change. */
+  readonly read?: () => ConfigResult;
   /** Called once the member is ready to serve clients. */
   readonly onReady?: (log: Log) => void;
   /** Like `onReady`, but the callback receives the host:port that serves clients. */
@@ -97,14 +103,16 @@ export async function runServer(
     bindings: config.raftNodeId === undefined ? {} : { member: config.raftNodeId },
   });
   const stop = new AbortController();
-  const removeHandlers = onStopRequest(log, (signal) => {
+  const live = new LiveSettings(config, options.read ?? (() => ({ ok: true, config, entries: [], warnings: [] })), log);
+  const endWatch = keepWatch(config, live, log);
+  const removeHandlers = onStopRequest(log, live, (signal) => {
     log.info({ signal }, 'stopping; repeat the signal after a second to exit at once');
     stop.abort(new Error(`stopped by ${signal}`));
   });
   try {
-    const modules = { ...(await load()), log, signal: stop.signal, offersSample: options.offersSample === true };
+    const modules = { ...(await load()), log, live, signal: stop.signal, offersSample: options.offersSample === true };
     const settings = { ...config, connectionsMax: connectionsFor(config, log) };
-    const run = (): Promise<Ending> => runMember(settings, modules, options);
+    const run = (): Promise<Ending> => runMember(live.over(settings), modules, options);
     const { rejoin, raftStoreDir } = config;
     if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
     let ending = await run();
@@ -124,6 +132,7 @@ export async function runServer(
     log.fatal(errorFields(error), 'could not start');
     throw new CliFailure(EXIT.failed, reason, { cause: error });
   } finally {
+    endWatch();
     // After a shutdown request, keep the signal handlers installed. The same signal may arrive twice, and without a handler the duplicate
     // would kill the process.
     if (!stop.signal.aborted) removeHandlers();
@@ -177,12 +186,16 @@ function connectionsFor({ connectionsMax: wanted }: Config, log: Log): number {
 
 /**
  * Calls `stop` on SIGINT and SIGTERM. SIGHUP also calls `stop` if the process has a terminal. Without a terminal (systemd, nohup), SIGHUP
- * reloads the certificates instead.
+ * reloads the settings and the certificates instead.
  */
-function onStopRequest(log: Log, stop: (signal: StopSignal) => void): () => void {
+function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) => void): () => void {
   if ([0, 1, 2].some(isatty)) return onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], stop);
   const reload = (): void => {
-    log.info({ signal: 'SIGHUP' }, 'reading certificates again; this signal stops only a server in a terminal');
+    log.info(
+      { signal: 'SIGHUP' },
+      'reading settings and certificates again; this signal stops only a server in a terminal',
+    );
+    live.reload(true);
     void import('@quorate/replica/tls').then(({ TlsCredentials }) => TlsCredentials.reloadAll());
   };
   process.on('SIGHUP', reload);
@@ -193,7 +206,7 @@ function onStopRequest(log: Log, stop: (signal: StopSignal) => void): () => void
   };
 }
 
-function readFile(file: string): string | undefined {
+export function readFile(file: string): string | undefined {
   try {
     return decodeTextFile(readFileSync(file));
   } catch (error) {

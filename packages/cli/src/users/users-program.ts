@@ -74,9 +74,9 @@ function addUser(user: Command, io: CliIo): void {
   examples(revoke, 'quorate user leases', 'quorate user revoke-leases guest');
 }
 
-function withKeys(command: Command): Command {
+function withKeys(command: Command, key: string, description: string): Command {
   return command
-    .argument('<key>')
+    .argument(key, description)
     .argument('[end]', 'the first key after the range')
     .addOption(new Option('--prefix', 'all keys that begin with it').conflicts('fromKey'))
     .option('--from-key', 'this key and all after it');
@@ -85,7 +85,7 @@ function withKeys(command: Command): Command {
 /**
  * Builds the key range as its own object, separate from the command's options. In those options, `key` already means the TLS private key.
  */
-function keysOf(key: string, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
+function keysOf(key: string | undefined, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
   return { key, end, prefix, fromKey };
 }
 
@@ -103,22 +103,34 @@ function addRole(role: Command, io: CliIo): void {
     .argument('<role>')
     .action(async (name: string, options: ClientOptions) => (await import('./users.js')).showRole(io, name, options));
   const grant = withKeys(
-    clientCommand(role, 'grant-permission', 'Give a role a right on a key or a range.')
+    clientCommand(role, 'grant-permission', 'Give a role a permission on keys, or on the cluster.')
       .argument('<role>')
-      .argument('<access>', 'read, write or readwrite'),
+      .argument('<access>', 'read, write or readwrite; without a key: backup or monitor'),
+    '[key]',
+    'needed for read, write and readwrite',
   ).action(
-    async (name: string, access: string, key: string, end: string | undefined, options: ClientOptions & KeyFlags) =>
-      (await import('./users.js')).grantPermission(io, name, access, keysOf(key, end, options), options),
+    async (
+      name: string,
+      access: string,
+      key: string | undefined,
+      end: string | undefined,
+      options: ClientOptions & KeyFlags,
+    ) => (await import('./users.js')).grantPermission(io, name, access, keysOf(key, end, options), options),
   );
   examples(
     grant,
     'quorate role grant-permission writer readwrite --prefix jobs/',
     "quorate role grant-permission auditor read --prefix ''",
+    'quorate role grant-permission operator monitor',
   );
   withKeys(
-    clientCommand(role, 'revoke-permission', 'Take a right from a role, with the same keys as in the grant.').argument(
-      '<role>',
-    ),
+    clientCommand(role, 'revoke-permission', 'Take a permission from a role, with the same keys as in the grant.')
+      .argument('<role>')
+      .addOption(
+        new Option('--cluster', 'take the permission on the cluster that <key> names').conflicts(['prefix', 'fromKey']),
+      ),
+    '<key>',
+    'with --cluster: backup or monitor',
   ).action(async (name: string, key: string, end: string | undefined, options: ClientOptions & KeyFlags) =>
     (await import('./users.js')).revokePermission(io, name, keysOf(key, end, options), options),
   );

@@ -2,6 +2,12 @@
 import { type Access, ClientError, type KeySelection, type Permission } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { withoutFileMarks } from '@quorate/server/config/readings';
+import {
+  CLUSTER_PERMISSIONS,
+  type ClusterPermission,
+  clusterPermissionKey,
+  clusterPermissionOf,
+} from '@quorate/store/auth/cluster-permissions';
 import { secretOfInput } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';
@@ -14,7 +20,7 @@ export interface KeyFlags {
 }
 
 export interface Keys extends KeyFlags {
-  readonly key: string;
+  readonly key: string | undefined;
   readonly end: string | undefined;
 }
 
@@ -133,7 +139,12 @@ export async function showRole(io: CliIo, role: string, options: ClientOptions):
     key: key.toString(),
     ...(rangeEnd.length > 0 && { end: rangeEnd.toString() }),
   }));
-  print(io, options, { role, permissions: rows }, table(permissions.map((one) => [one.access, keysText(one)])));
+  print(io, options, { role, permissions: rows }, table(permissions.map(permissionRow)));
+}
+
+function permissionRow(permission: Permission): readonly string[] {
+  const name = clusterPermissionOf({ key: permission.key.toString(), rangeEnd: permission.rangeEnd.toString() });
+  return name === undefined ? [permission.access, keysText(permission)] : [name, 'the cluster'];
 }
 
 function keysText({ key, rangeEnd }: Permission): string {
@@ -147,7 +158,15 @@ function keysText({ key, rangeEnd }: Permission): string {
   return isPrefix ? `prefix ${key.toString()}` : `from ${key.toString()} to ${rangeEnd.toString()}`;
 }
 
+function clusterSelection(name: ClusterPermission, { key, end, prefix, fromKey }: Keys): KeySelection {
+  if (key !== undefined || end !== undefined || prefix === true || fromKey === true) {
+    throw new CliFailure(EXIT.usage, `${name} is a permission on the cluster, and takes no keys`);
+  }
+  return { from: clusterPermissionKey(name), to: clusterPermissionKey(name) };
+}
+
 function selectionOf({ key, end, prefix, fromKey }: Keys): KeySelection {
+  if (key === undefined) throw new CliFailure(EXIT.usage, "missing required argument 'key'");
   if (end !== undefined && (prefix === true || fromKey === true)) {
     throw new CliFailure(EXIT.usage, 'give an end, --prefix or --from-key, only one of them');
   }
@@ -163,15 +182,36 @@ export async function grantPermission(
   keys: Keys,
   options: ClientOptions,
 ): Promise<void> {
-  const kind = ACCESSES.find((one) => one === access);
-  if (kind === undefined) throw new CliFailure(EXIT.usage, `${access} is no access; allowed: ${ACCESSES.join(', ')}`);
-  const selection = selectionOf(keys);
+  const name = CLUSTER_PERMISSIONS.find((one) => one === access);
+  const kind = name === undefined ? ACCESSES.find((one) => one === access) : 'read';
+  if (kind === undefined) {
+    const allowed = `${ACCESSES.join(', ')}; without a key: ${CLUSTER_PERMISSIONS.join(', ')}`;
+    throw new CliFailure(EXIT.usage, `${access} is no access; allowed: ${allowed}`);
+  }
+  const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, keys);
   await withClient(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
-  print(io, options, { role, access: kind }, `${printable(role)} may ${access}\n`);
+  print(
+    io,
+    options,
+    { role, access },
+    `${printable(role)} ${name === undefined ? 'may' : 'has the permission'} ${access}\n`,
+  );
 }
 
-export async function revokePermission(io: CliIo, role: string, keys: Keys, options: ClientOptions): Promise<void> {
-  const selection = selectionOf(keys);
+export async function revokePermission(
+  io: CliIo,
+  role: string,
+  keys: Keys,
+  options: ClientOptions & { readonly cluster?: boolean },
+): Promise<void> {
+  const name = options.cluster === true ? CLUSTER_PERMISSIONS.find((one) => one === keys.key) : undefined;
+  if (options.cluster === true && name === undefined) {
+    throw new CliFailure(
+      EXIT.usage,
+      `${keys.key} is no permission on the cluster; allowed: ${CLUSTER_PERMISSIONS.join(', ')}`,
+    );
+  }
+  const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, { ...keys, key: undefined });
   await withClient(io, options, ({ auth }) => auth.revokePermission(role, selection));
   print(io, options, { role }, `took the right from ${printable(role)}\n`);
 }

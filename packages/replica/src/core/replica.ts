@@ -26,7 +26,7 @@ import type { RecoveredState } from './boot/recovery.js';
 import type { Checks } from './checks/checks.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
-import { type ReplicaOptions, resultsMaxOf } from './common/options.js';
+import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/options.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { ClusterTime } from './maintenance/cluster-time.js';
 import { EarlyCommands } from './maintenance/early-commands.js';
@@ -221,6 +221,10 @@ export class Replica implements NetworkInput {
   /** The current quota in bytes, or a negative number if there is no quota. */
   get quotaBytes(): number {
     return this.#storeDuties.quotaBytes;
+  }
+
+  configure(limits: StoreLimits): void {
+    this.#storeDuties.configure(limits);
   }
 
   get requests(): Requests {

@@ -50,6 +50,11 @@ export class TurnMeter {
     return this.#isRunning;
   }
 
+  /** The time at which the current or the last turn began. */
+  get begunMs(): number {
+    return this.#begunMs;
+  }
+
   /** True under light load: the current event loop turn and the recent ones each handled at most one entry or read. */
   get isQuiet(): boolean {
     return this.#quietTurns >= QUIET_TURNS && this.#work <= 1;

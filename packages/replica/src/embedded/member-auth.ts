@@ -1,6 +1,7 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
 import { randomBytes } from 'node:crypto';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
+import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import { hashPassword, PasswordsBusyError } from '../adapters/system/passwords.js';
 import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
@@ -123,11 +124,12 @@ export class MemberAuth {
 
   /**
    * Grants a role access to keys: `grantPermission('writer', 'readwrite', { prefix: 'jobs/' })`.
-   * Replaces an earlier grant for the same keys.
+   * Replaces an earlier grant for the same keys. `{ from: 'quorate:backup', to: 'quorate:backup' }` grants the permission `backup`, and
+   * `quorate:monitor` likewise.
    */
   async grantPermission(role: string, kind: PermissionType, keys: AuthKeys): Promise<void> {
     const type = access('kind', kind);
-    await this.#change({ change: 'grant-permission', role: nameOf('role', role), type, ...rangeOf(keys) });
+    await this.#change(grantOf(nameOf('role', role), { type, ...rangeOf(keys) }));
   }
 
   /** Revokes a permission. `keys` must match the keys passed to grantPermission(). */

@@ -1,5 +1,8 @@
 /** Exposes an in-process member through the generic Store interface. */
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
+import { directDoor } from '../member/arguments/door.js';
+import { checks, invalidArgument } from '../member/arguments/kinds.js';
+import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
 import { memberSettings } from '../member/arguments/options.js';
 import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../member/interface/api.js';
@@ -8,6 +11,7 @@ import { openError } from '../member/interface/member-errors.js';
 import { openLasting } from '../member/lasting/lasting-member.js';
 import { ownerDoor } from '../member/owner-door.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
+import type { ServedDoor } from '../member/user-door.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
@@ -44,6 +48,17 @@ export class MemberStore extends Store implements Member {
   /** Counters and gauges; cheap to read. */
   metrics(): MemberMetrics {
     return { ...this.#member.metrics(), ranges: this.#backend.reads.total };
+  }
+
+  /**
+   * Changes limits without a restart: `configure({ quotaBytes: 2 ** 30 })`. Omitted options keep their values, and a wrong one changes
+   * nothing. Only the leader's limits apply, so configure every member. The change is not stored: give the same options to the next open().
+   */
+  configure(options: LiveOptions): void {
+    const given = Object.entries(checks.record(LIVE_OPTIONS)('', options)).filter(([, value]) => value !== undefined);
+    const door = directDoor(this.door) as ServedDoor;
+    if (door.configure === undefined) throw invalidArgument('a standalone store has no limits to configure');
+    door.configure(Object.fromEntries(given));
   }
 
   /** Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. */

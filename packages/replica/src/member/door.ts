@@ -21,6 +21,7 @@ import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
 import { FrozenState, type StateChunks, type StateMachine } from '../core/state/state-machine.js';
 import type { DirectoryIds } from '../wal/format/snapshot-header.js';
 import { SnapshotFramer } from '../wal/format/snapshot-stream.js';
+import { type LiveOptions, storeLimitsOf } from './arguments/live-options.js';
 import {
   type Consistency,
   type DoorHeader,
@@ -32,7 +33,7 @@ import type { Reports } from './reports/reports.js';
 import type { LongWaiter, ServedDoor } from './user-door.js';
 
 export interface DoorOptions extends DirectoryIds {
-  readonly quotaBytes: number;
+  readonly live?: LiveOptions;
   /** Receives errors thrown by listeners. The member keeps running after such an error. */
   readonly faulted: (error: unknown) => void;
 }
@@ -94,12 +95,14 @@ export class ReplicaDoor implements ServedDoor {
   readonly #options: DoorOptions;
   readonly #leaderListeners = new Set<(leaderId: number) => void>();
   readonly #stopListeners = new Set<() => void>();
+  #live: LiveOptions;
   #hasStopped = false;
 
   constructor(replica: Replica, options: DoorOptions, reports?: Reports) {
     this.reports = reports;
     this.#replica = replica;
     this.#options = options;
+    this.#live = options.live ?? {};
     const { clusterId, memberId } = options;
     this.header = {
       clusterId,
@@ -182,6 +185,11 @@ export class ReplicaDoor implements ServedDoor {
 
   quota(): { readonly bytesMax: number; readonly bytesUsed: number } {
     return { bytesMax: this.#replica.quotaBytes, bytesUsed: this.#replica.state.store.bytes };
+  }
+
+  configure(changes: LiveOptions): void {
+    this.#live = { ...this.#live, ...changes };
+    this.#replica.configure(storeLimitsOf(this.#live));
   }
 
   hasLeader(): boolean {

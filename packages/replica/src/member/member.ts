@@ -61,6 +61,7 @@ async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<B
 /** Loads the TLS credentials, if any, and opens the member. Releases the credentials when the member stops. */
 async function openSecured(folder: OpenDirectory, settings: MemberSettings): Promise<BareMember> {
   const trace = new Journal(systemClock, guardedTrace(settings.trace, settings.onFault));
+  folder.watchDisk(settings.dir, settings.diskTimeoutMs, trace);
   const { transport, close } = await peerTransport(settings, trace);
   try {
     const member = await openIn(folder, settings, transport, trace);

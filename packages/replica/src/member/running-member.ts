@@ -25,6 +25,7 @@ import { answerReplacement } from './repair/new-id.js';
 import { recordingPeers } from './repair/records.js';
 import { requestRepair } from './repair/repair.js';
 import type { Journal } from './reports/journal.js';
+import { LogProgress } from './reports/log-progress.js';
 import { Reports } from './reports/reports.js';
 import { RoundTrips } from './round-trips.js';
 import type { OpenDirectory } from './start/open-directory.js';
@@ -110,7 +111,10 @@ export class RunningMember implements BareMember {
     this.#driver = new Driver({ ...options, initialPeers: options.peers }, seams, recovered, {
       halted: (reason) => this.#halted(reason),
       faulted: options.faulted,
-      turnEnded: times.turnEnded,
+      turnEnded: (milliseconds) => {
+        times.turnEnded(milliseconds);
+        progress.turnEnded();
+      },
       work: times,
       leaderChanged: (leader) => {
         this.#backup?.leaderChanged(leader);
@@ -120,7 +124,10 @@ export class RunningMember implements BareMember {
     this.#backup = options.startBackup?.(options, seams, this.#driver);
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
+    const progress = new LogProgress(systemClock, replica);
     this.#reports = new Reports({
+      progress,
+      diskHang: () => folder.disk.watch.hang,
       clock: systemClock,
       journal: options.trace,
       watches: replica.watches,

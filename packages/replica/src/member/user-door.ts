@@ -25,6 +25,7 @@ import type { Result } from '../core/common/failure.js';
 import { permissionDenied } from '../core/requests/admin.js';
 import type { Behind } from '../core/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
+import type { LiveOptions } from './arguments/live-options.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
 import type { Reports } from './reports/reports.js';
 
@@ -58,6 +59,8 @@ export interface ServedDoor extends MemberDoor {
   readonly user?: string | undefined;
   /** True once the member has stopped because it differs from the majority, if its next start will repair it. @internal */
   readonly awaitsRepair?: boolean | undefined;
+  /** Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this method. @internal */
+  configure?(changes: LiveOptions): void;
   store(): ServedStore;
   /** A large response may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;

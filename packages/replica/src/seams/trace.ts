@@ -96,6 +96,9 @@ export interface TraceEvents {
   'file-damaged': { file: string; reason: string };
   /** A start no longer needs the damaged bytes of this file. */
   'file-replaced': { file: string };
+  /** An operation on the data directory has exceeded `diskTimeoutMs`. Repeated once a minute. */
+  'disk-hangs': DiskDelay;
+  'disk-recovered': DiskDelay;
   halted: { reason: string };
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */
@@ -134,6 +137,13 @@ interface NewMember {
   /** Id of the member being replaced, if any. */
   replaces: number | undefined;
   address: string;
+}
+
+interface DiskDelay {
+  directory: string;
+  operation: string;
+  file: string;
+  milliseconds: number;
 }
 
 interface Link {

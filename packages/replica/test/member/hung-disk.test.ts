@@ -10,6 +10,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, afterEach, describe, it, mock } from 'node:test';
+import { waitUntil } from '@quorate/testkit';
+import { DiskWatch } from '../../src/adapters/disk/disk-watch.js';
 import { open } from '../../src/index.js';
 
 const TIMEOUT_MS = 300;
@@ -29,9 +31,9 @@ after(() => {
 let held: (() => void)[] = [];
 
 /** Makes all further writes hang. */
-function hang(): void {
-  const write = fs.write as (...call: unknown[]) => void;
-  mock.method(fs, 'write', (...call: unknown[]) => held.push(() => Reflect.apply(write, fs, call)));
+function hang(method: 'write' | 'fsync' = 'write'): void {
+  const write = fs[method] as (...call: unknown[]) => void;
+  mock.method(fs, method, (...call: unknown[]) => held.push(() => Reflect.apply(write, fs, call)));
   syncBuiltinESMExports();
 }
 
@@ -59,6 +61,58 @@ async function openLater(dir: string): Promise<Awaited<ReturnType<typeof open>>>
 }
 
 describe('a disk that hangs', () => {
+  for (const [method, operation, file] of [
+    ['write', 'write', /^wal\//],
+    ['fsync', 'sync', /^lock-/],
+  ] as const) {
+    it(`is named when a ${operation} of ${method === 'write' ? 'a busy' : 'an idle'} member hangs, and when it recovers`, async (t) => {
+      const dir = folder();
+      const events = new Map<string, Readonly<Record<string, unknown>>>();
+      const member = await open({
+        dir,
+        awaitDisk: 'never',
+        diskTimeoutMs: 200,
+        trace: { event: (name, data) => void events.set(name, data) },
+      });
+      t.after(() => member.close());
+      await member.kv.put('a', '1');
+      hang(method);
+      const put = method === 'write' && member.kv.put('a', '2');
+      // A loaded machine may report other operations too.
+      const isNamed = (event: string): boolean => held.length > 0 && file.test(String(events.get(event)?.['file']));
+      await waitUntil(() => isNamed('disk-hangs'), 'the report');
+      const { milliseconds, file: _file, ...named } = events.get('disk-hangs') ?? {};
+      assert.deepEqual(named, { directory: dir, operation });
+      assert.ok(Number(milliseconds) >= 200);
+      events.clear();
+      release();
+      await put;
+      await waitUntil(() => events.has('disk-recovered'), 'the recovery');
+    });
+  }
+
+  it('is not suspected after a pause of the process, and is reported once a minute', () => {
+    let nowMs = 0;
+    const events: string[] = [];
+    const watch = new DiskWatch({ nowMs: () => nowMs });
+    watch.start({
+      directory: '/data',
+      timeoutMs: 1000,
+      trace: { event: (name) => void events.push(`${name} ${nowMs}`) },
+      probe: () => {},
+    });
+    const paused = watch.begin('write', 'wal/1');
+    nowMs = 5000;
+    watch.look();
+    watch.end(paused);
+    const hung = watch.begin('write', 'wal/1');
+    for (; nowMs < 70_000; nowMs += 100) watch.look();
+    assert.deepEqual(watch.hang, { operation: 'write', milliseconds: 65_000 });
+    watch.end(hung);
+    assert.equal(watch.hang, undefined);
+    assert.deepEqual(events, ['disk-hangs 6000', 'disk-hangs 66000', 'disk-recovered 70000']);
+  });
+
   it('[D2] delays close() only for a while, and keeps the directory locked', { timeout: 30_000 }, async () => {
     const dir = folder();
     const member = await open({ dir });

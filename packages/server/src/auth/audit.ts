@@ -36,6 +36,8 @@ export interface AuditEntry {
 export type Release = () => void;
 
 export interface Audit {
+  /** True while nothing is recorded, so that requests can take their fast paths. */
+  readonly isOff?: boolean;
   /** Never throws. `isRefusal` marks a call that changed nothing, whose line is subject to the budget in refusal-budget.ts. */
   record(entry: AuditEntry, isRefusal?: boolean): void;
   /**

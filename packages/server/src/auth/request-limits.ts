@@ -4,12 +4,17 @@
  * The limiter keeps one timestamp per caller, and moves it forward by 1/rate seconds for every accepted request. It rejects a request that
  * would move the timestamp more than a second ahead of the clock.
  */
+import type { AuthConfig } from '../config/auth-settings.js';
 import type { Callers, Credentials } from './callers.js';
 
 export interface RequestLimitsOptions {
   /** Maximum number of requests per second, or undefined for no limit. */
   readonly perUser: number | undefined;
   readonly perAddress: number | undefined;
+}
+
+export function ratesOf(config: AuthConfig): RequestLimitsOptions {
+  return { perUser: config.userRequestsPerSecond, perAddress: config.addressRequestsPerSecond };
 }
 
 const SECOND_MS = 1000;
@@ -47,20 +52,24 @@ class Pace {
 export class RequestLimits {
   /** Number of requests rejected since startup, by type of limit. */
   readonly refused = { user: 0, address: 0 };
+  /** True while there is no limit, so that requests can take their fast paths. */
+  isOff = true;
   readonly #callers: Callers;
-  readonly #users: Pace | undefined;
-  readonly #addresses: Pace | undefined;
+  #users: Pace | undefined;
+  #addresses: Pace | undefined;
   readonly #nowMs: () => number;
 
-  constructor(
-    callers: Callers,
-    { perUser, perAddress }: RequestLimitsOptions,
-    nowMs = (): number => performance.now(),
-  ) {
+  constructor(callers: Callers, options: RequestLimitsOptions, nowMs = (): number => performance.now()) {
     this.#callers = callers;
+    this.#nowMs = nowMs;
+    this.configure(options);
+  }
+
+  /** Replaces the limits. Every caller begins with a full burst again. */
+  configure({ perUser, perAddress }: RequestLimitsOptions): void {
+    this.isOff = perUser === undefined && perAddress === undefined;
     this.#users = perUser === undefined ? undefined : new Pace(perUser);
     this.#addresses = perAddress === undefined ? undefined : new Pace(perAddress);
-    this.#nowMs = nowMs;
   }
 
   /**
@@ -68,6 +77,7 @@ export class RequestLimits {
    * again. Pass the client's address as host:port.
    */
   refuseFor(credentials: Credentials, address: string): number | undefined {
+    if (this.isOff) return undefined;
     const nowMs = this.#nowMs();
     const host = address.slice(0, address.lastIndexOf(':'));
     const caller = this.#users && this.#callers.isNeeded ? this.#callers.identify(credentials) : undefined;

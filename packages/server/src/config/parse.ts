@@ -1,6 +1,6 @@
 /**
- * Parses the settings and reports all errors together. Precedence, highest first: flags, environment variables, env file, defaults. File
- * access is injected, so tests need no real files.
+ * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE, environment variables,
+ * env file, defaults. File access is injected, so tests need no real files.
  */
 
 import { nearest } from '@quorate/api/common/nearest';
@@ -14,6 +14,7 @@ import {
   type Config,
   flagName,
   JSON_BYTES_PER_BYTE_MAX,
+  LIVE_KEYS,
   OTHER_VARIABLES,
   type Setting,
   type SettingKey,
@@ -76,7 +77,7 @@ const BODY_OVERHEAD_BYTES = 64;
 export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
   const warnings: string[] = [];
-  const file = readEnvFile(sources, errors, warnings);
+  const file = readFiles(sources, { errors, warnings });
   const isFileWhole = errors.length === 0;
   warnOfUnknown('environment', namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), warnings);
   const values: Partial<Record<SettingKey, unknown>> = {};
@@ -112,7 +113,7 @@ export function parseSettings(
   keys: readonly SettingKey[],
 ): Problems & { readonly config: Partial<Config> } {
   const problems: Problems = { errors: [], warnings: [] };
-  const file = readEnvFile(sources, problems.errors, problems.warnings);
+  const file = readFiles(sources, problems);
   const values = keys.map((key) => {
     const setting = settings[key] as Setting<unknown>;
     const found = findValue(key, setting, sources, file, problems);
@@ -121,20 +122,67 @@ export function parseSettings(
   return { ...problems, config: Object.fromEntries(values) as Partial<Config> };
 }
 
+/**
+ * Returns `config` with the values of its settings file, for a server that has etcd's flags instead of settings. Only the settings that
+ * can change while a server runs are taken.
+ */
+export function withSettingsFile(config: Config, readFile: ConfigSources['readFile']): ConfigResult {
+  const errors: string[] = [];
+  const warnings: string[] = [];
+  if (config.settingsFile === undefined) return { ok: true, config, entries: [], warnings };
+  const file = readEnvFile({ readFile, envFile: config.settingsFile }, settings.settingsFile.name, {
+    errors,
+    warnings,
+  });
+  const values: Partial<Record<SettingKey, unknown>> = {};
+  for (const key of settingKeys) {
+    const setting = settings[key] as Setting<unknown>;
+    const found = findIn(file, setting.name);
+    if (found === undefined) continue;
+    if (LIVE_KEYS.includes(key)) values[key] = valueOf(setting, found, errors, warnings);
+    else warnings.push(`${file.path}: ${setting.name} is ignored: it needs \`quorate serve\``);
+  }
+  if (errors.length > 0) return { ok: false, errors, warnings };
+  return { ok: true, config: { ...config, ...values } as Config, entries: [], warnings };
+}
+
+interface ReadFile {
+  readonly path: string;
+  readonly values: ReadonlyMap<string, EnvValue>;
+}
+
+/** The env file, and the settings file if there is one. */
+interface Files extends ReadFile {
+  readonly overriding?: ReadFile;
+}
+
+function readFiles(sources: ConfigSources, problems: Problems): Files {
+  const file = readEnvFile(sources, '--env-file', problems);
+  const { name, kind } = settings.settingsFile;
+  const envFile = find(name, sources.flags.settingsFile, sources, file)?.readings.find(
+    (text) => kind.parse(text) !== undefined,
+  );
+  if (envFile === undefined) return file;
+  const { path, values } = readEnvFile({ ...sources, envFile }, name, problems);
+  // The settings file cannot name another one.
+  return { ...file, overriding: { path, values: new Map([...values].filter(([variable]) => variable !== name)) } };
+}
+
+/** `label` names the file's flag or setting in errors. */
 function readEnvFile(
-  sources: ConfigSources,
-  errors: string[],
-  warnings: string[],
-): { readonly path: string; readonly values: ReadonlyMap<string, EnvValue> } {
+  sources: Pick<ConfigSources, 'envFile' | 'readFile'>,
+  label: string,
+  { errors, warnings }: Problems,
+): ReadFile {
   const path = sources.envFile ?? DEFAULT_ENV_FILE;
   let content: string | undefined;
   try {
     content = sources.readFile(path);
   } catch (error) {
-    errors.push(`--env-file ${path}: cannot be read: ${error instanceof Error ? error.message : String(error)}`);
+    errors.push(`${label} ${path}: cannot be read: ${error instanceof Error ? error.message : String(error)}`);
   }
   if (content === undefined) {
-    if (sources.envFile !== undefined && errors.length === 0) errors.push(`--env-file ${path}: there is no such file`);
+    if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: there is no such file`);
     return { path, values: new Map() };
   }
   const { values: written, errors: wrongLines } = parseEnvFile(content);
@@ -196,12 +244,14 @@ function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: s
 function reportEmpty(
   setting: Setting<unknown>,
   sources: ConfigSources,
-  file: ReturnType<typeof readEnvFile>,
+  file: Files,
   { errors, warnings }: Problems,
 ): void {
-  const empty = variablesOf(setting).find((name) => sources.env[name] !== undefined || file.values.has(name));
+  const empty = variablesOf(setting).find(
+    (name) => sources.env[name] !== undefined || (file.overriding?.values.has(name) ?? false) || file.values.has(name),
+  );
   if (empty === undefined) return;
-  if (setting.mayBeEmpty && !file.values.get(empty)?.isCommentedOut) {
+  if (setting.mayBeEmpty && !(file.overriding?.values.get(empty) ?? file.values.get(empty))?.isCommentedOut) {
     warnings.push(`${empty} is empty, and counts as not set`);
   } else errors.push(`${empty} is empty: remove it, or put quotes around a value that begins with #`);
 }
@@ -211,7 +261,7 @@ function findValue(
   key: SettingKey,
   setting: Setting<unknown>,
   sources: ConfigSources,
-  file: ReturnType<typeof readEnvFile>,
+  file: Files,
   problems: Problems,
 ): Found | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
@@ -231,19 +281,24 @@ function findValue(
   }
 }
 
-/** An empty value counts as not set: `SERVICE_RAFT_JOIN_ADDR=` in an env file means "no address". */
+/** An empty value counts as not set: `SERVICE_RAFT_JOIN_ADDR=` in an env file means "no address". In the settings file, it restores the default. */
 function find(
   name: string,
   flag: string | undefined,
   sources: ConfigSources,
-  file: ReturnType<typeof readEnvFile>,
+  file: Files,
   isAsWritten: (text: string) => boolean = () => false,
 ): Found | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${flagName(name)}` };
+  if (file.overriding?.values.has(name) === true) return findIn(file.overriding, name);
   const text = sources.env[name] ?? '';
   const line = withoutFileMarks(text);
   const variable = isAsWritten(line) ? [line] : readingsOfVariable(text);
   if (variable.at(-1) !== '') return { readings: variable, origin: 'environment' };
+  return findIn(file, name);
+}
+
+function findIn(file: ReadFile, name: string): Found | undefined {
   const value = file.values.get(name);
   return value === undefined || value.readings.at(-1) === ''
     ? undefined

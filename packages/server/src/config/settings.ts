@@ -6,8 +6,8 @@ import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
 import { type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { type CheckConfig, checkSettings } from './check-settings.js';
+import { type DiagnosisConfig, diagnosisSettings } from './diagnosis-settings.js';
 import { type HistoryConfig, historySettings } from './history-settings.js';
-
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
 import { type RepairConfig, repairSettings } from './repair-settings.js';
 import { type Setting, setting } from './setting.js';
@@ -41,6 +41,7 @@ export interface Config
     AuthConfig,
     BackupConfig,
     CheckConfig,
+    DiagnosisConfig,
     HistoryConfig,
     RepairConfig,
     UiConfig {
@@ -86,6 +87,7 @@ export interface Config
   readonly origins: readonly string[];
   /** Host names under which clients reach the server. For the default, see listen/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
+  readonly settingsFile: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
 }
@@ -280,6 +282,12 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ...checkSettings,
   ...repairSettings,
   ...uiSettings,
+  ...diagnosisSettings,
+  settingsFile: setting(
+    'QUORATE_SETTINGS_FILE',
+    text('the path of a file, without quotes around it or control characters in it', FOLDER),
+    'env file that overrides the environment; the member applies changes of log level, quota, request limits and audit log without a restart',
+  ),
   logLevel: setting(
     'QUORATE_LOG_LEVEL',
     choice('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),
@@ -297,6 +305,23 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
 };
 
 export const settingKeys: readonly SettingKey[] = Object.keys(settings) as SettingKey[];
+
+/** The settings that a running server can change. docs/operating/changing-settings.md lists them too. */
+export const LIVE_KEYS: readonly SettingKey[] = [
+  'logLevel',
+  'quotaBytes',
+  'userLeasesMax',
+  'userRequestsPerSecond',
+  'addressRequestsPerSecond',
+  'requestsMax',
+  'bodyBytesMax',
+  'keyBytesMax',
+  'valueBytesMax',
+  'keysMax',
+  'auditLog',
+  'slowRequestMs',
+  'slowApplyMs',
+];
 
 /** Maps the settings to the member's OpenOptions. */
 export function memberOptions(config: Config): Partial<OpenOptions> {

@@ -12,6 +12,7 @@ import { audited } from './guards/audited.js';
 import { limited } from './guards/limited.js';
 import { guarded } from './guards/require-leader.js';
 import { ServicesByCaller } from './guards/services-by-caller.js';
+import { switched } from './guards/switched.js';
 import { KvService } from './kv/kv.js';
 import { LeaseService } from './lease/lease.js';
 import { MaintenanceService } from './maintenance/maintenance.js';
@@ -42,6 +43,9 @@ export function etcdServices(
     ...new ElectionService(one).methods(),
   ];
   const served = guarded(owner, new ServicesByCaller(owner, callers, make, onFault).methods());
-  const recorded = audit === undefined ? served : audited(served, callers, audit, onFault);
-  return requestLimits === undefined ? recorded : limited(recorded, requestLimits);
+  const recorded =
+    audit === undefined ? served : switched(served, audit, (all) => audited(all, callers, audit, onFault));
+  return requestLimits === undefined
+    ? recorded
+    : switched(recorded, requestLimits, (all) => limited(all, requestLimits));
 }

@@ -11,6 +11,7 @@ import type { RequestLimits } from '../auth/request-limits.js';
 import { QUORATE_VERSION } from '../common/version.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
+import type { Traffic } from '../traffic/traffic.js';
 import { Admission } from './admission.js';
 import { audited, type Note, noting } from './audited.js';
 import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
@@ -19,6 +20,7 @@ import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
 import { findPath, ROUTES, type Route } from './routes.js';
 import { rotateTokenKey } from './token-key.js';
+import { top } from './top.js';
 
 export interface HttpApiOptions {
   /** Size and key count limits of the HTTP API at /key. */
@@ -33,6 +35,8 @@ export interface HttpApiOptions {
   readonly callers?: Callers;
   readonly audit?: Audit | undefined;
   readonly requestLimits?: RequestLimits | undefined;
+  /** @internal */
+  readonly traffic?: Traffic | undefined;
   /** Called with unexpected errors (bugs). The client receives status 500. */
   readonly onFault?: (error: unknown) => void;
 }
@@ -69,6 +73,7 @@ export class HttpApi implements RequestHandler {
   readonly #options: HttpApiOptions;
   readonly #onFault: (error: unknown) => void;
   #member: Member | undefined;
+  #reports: ServedDoor['reports'];
   /** The handlers that act as the member's owner. */
   #own: Handlers | undefined;
   #phase: Phase = 'starting';
@@ -98,9 +103,18 @@ export class HttpApi implements RequestHandler {
    */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
-    const { callers, limits } = this.#options;
+    const { callers, limits, traffic } = this.#options;
     const door = directDoor(member.door) as ServedDoor;
-    if (door.reports) door.reports.server = () => ({ release: QUORATE_VERSION, givesWay: this.health.misplaced });
+    const { reports } = door;
+    this.#reports = reports;
+    if (reports)
+      reports.server = (request) => ({
+        release: QUORATE_VERSION,
+        givesWay: this.health.misplaced,
+        ...traffic?.report(request),
+      });
+    if (traffic) traffic.progress = reports?.progress;
+    this.health.diskHang = () => reports?.diskHang;
     const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: Note): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
       cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),
@@ -136,9 +150,9 @@ export class HttpApi implements RequestHandler {
 
   handle(request: HttpRequest): Answer {
     const { audit, callers, requestLimits } = this.#options;
-    const refusal = requestLimits && this.#limit(request, requestLimits);
+    const refusal = requestLimits?.isOff === false ? this.#limit(request, requestLimits) : undefined;
     if (refusal !== undefined) return refusal;
-    if (audit === undefined) return this.#serve(request);
+    if (audit === undefined || audit.isOff === true) return this.#serve(request);
     return audited(audit, callers, request, (note) => this.#serve(request, note));
   }
 
@@ -210,6 +224,8 @@ export class HttpApi implements RequestHandler {
         return withMember(({ keys }) => keys.revisionAt(query));
       case 'GET /cluster/members':
         return withMember(({ cluster }) => cluster.members(query));
+      case 'GET /cluster/top':
+        return withMember(() => top(this.#reports, query));
       case 'POST /cluster/members':
         return withMember(({ cluster }) => this.#refuseGrowth() ?? cluster.add(request.body));
       case 'DELETE /cluster/members/{member}':

@@ -24,19 +24,19 @@ import type { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
 /**
- * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user ('user'), or root
- * permissions ('root').
+ * Access level that a route requires: no login ('open'), permission for the requested key ('keys'), any logged-in user ('user'), the
+ * permission `monitor`, or root permissions ('root').
  */
-type Need = 'open' | 'keys' | 'user' | 'root';
+type Need = 'open' | 'keys' | 'user' | 'monitor' | 'root';
 
 const USER = { kind: 'user' } as const;
-const ROOT = { kind: 'root' } as const;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
 const READ_BY_USERS: ReadonlySet<string> = new Set(['/cluster/status', '/cluster/members', '/cluster/revision']);
 
 function needOf(method: string, path: string): Need {
   if (path.startsWith('/key')) return 'keys';
   if (!path.startsWith('/cluster/')) return 'open';
+  if (path === '/cluster/top') return 'monitor';
   return (method === 'GET' || method === 'HEAD') && READ_BY_USERS.has(path) ? 'user' : 'root';
 }
 
@@ -92,7 +92,7 @@ export class CallerGate {
   }
 
   async #judgeWhenOpen(request: HttpRequest, need: Need, serve: Serve): Promise<HttpResponse> {
-    const purpose = need === 'user' ? 'status' : 'data';
+    const purpose = need === 'user' || need === 'monitor' ? 'status' : 'data';
     const result = await new Promise<Result<undefined>>((resolve) => this.#gate.pass(purpose, resolve));
     if (result.ok) return await this.#judge(request, need, serve);
     if (need !== 'keys') return answers.jsonError(503, result.code, result.message);
@@ -115,7 +115,7 @@ export class CallerGate {
     if (code === 'auth-old') {
       return { ...refused(401, 'revision of auth store is old: log in again'), headers: CHALLENGE };
     }
-    if (need !== 'keys' && handlers.door.refusalOf(need === 'user' ? USER : ROOT) !== undefined) {
+    if (need !== 'keys' && need !== 'open' && handlers.door.refusalOf({ kind: need }) !== undefined) {
       return refused(403, 'permission denied');
     }
     if (caller !== undefined || !(authorization || certificateName)) return serve(handlers);

@@ -9,6 +9,7 @@
  * A member that is still starting is alive but not ready.
  */
 import type { Member, ReadOptions } from '@quorate/replica';
+import type { DiskHang } from '@quorate/replica/member/reports/report';
 import { text, textError } from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 
@@ -102,6 +103,7 @@ export class Health {
   misplaced: string | undefined;
   /** Whether the member refuses clients because it has yet to enable authentication. */
   awaitsAuth: () => boolean = () => false;
+  diskHang: () => DiskHang | undefined = () => undefined;
 
   /** All checks by type and name, including those that never ran. */
   readonly checks: readonly CheckCounts[] = [
@@ -123,6 +125,7 @@ export class Health {
     const reason =
       this.misplaced ??
       (this.awaitsAuth() ? AWAITS_AUTH : undefined) ??
+      this.#diskFailure(query) ??
       (await healthReason(life, parameters.get('serializable') === 'true', parameters.getAll('exclude')));
     const body = JSON.stringify({ health: reason === '' ? 'true' : 'false', reason });
     if (reason !== '') {
@@ -149,7 +152,16 @@ export class Health {
     if (life.member === undefined) return textError(503, '[-]running failed: starting');
     if (this.misplaced !== undefined) return textError(503, `[-]own_cluster failed: ${this.misplaced}`);
     if (this.awaitsAuth()) return textError(503, `[-]running failed: ${AWAITS_AUTH}`);
+    const disk = check === undefined ? this.#diskFailure(query) : undefined;
+    if (disk !== undefined) return textError(503, `[-]disk failed: ${disk}`);
     return this.#run('readyz', checks, life.member, query);
+  }
+
+  /** The reason has no path, because probes need no user. `/livez` ignores the disk, because a restart does not cure it. */
+  #diskFailure(query: string): string | undefined {
+    const hang = this.diskHang();
+    if (hang === undefined || new URLSearchParams(query).getAll('exclude').includes('disk')) return undefined;
+    return `the disk hangs: a ${hang.operation} has not ended after ${hang.milliseconds} ms`;
   }
 
   async #run(

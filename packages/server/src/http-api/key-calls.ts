@@ -36,11 +36,9 @@ const CHANGES_MAX = 1000;
 export class KeyCalls {
   readonly #kv: Kv;
   readonly #door: ServedDoor;
+  /** The server may change these limits at any time. */
   readonly #limits: Limits;
   readonly #writeOptions: WriteOptions;
-  readonly #keyTooLong: HttpResponse;
-  readonly #valueTooLong: HttpResponse;
-  readonly #tooManyKeys: HttpResponse;
   /** Called with unexpected errors (bugs). */
   readonly #onFault: (error: unknown) => void;
 
@@ -50,9 +48,6 @@ export class KeyCalls {
     this.#door = door;
     this.#limits = limits;
     this.#writeOptions = { limits };
-    this.#keyTooLong = answers.keyTooLong(limits.keyBytesMax);
-    this.#valueTooLong = answers.valueTooLong(limits.valueBytesMax);
-    this.#tooManyKeys = answers.tooManyKeys(limits.keysMax);
     this.#onFault = onFault;
   }
 
@@ -88,7 +83,7 @@ export class KeyCalls {
   async get(segment: string, query: string): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;
-    if (isLongerThan(key, this.#limits.keyBytesMax)) return this.#keyTooLong;
+    if (isLongerThan(key, this.#limits.keyBytesMax)) return answers.keyTooLong(this.#limits.keyBytesMax);
     const options = readOptions(query);
     if (options === undefined) return answers.BAD_CONSISTENCY;
     const isHistory = query !== '' && flagIn(query, 'history');
@@ -152,8 +147,8 @@ export class KeyCalls {
   /** Checks the size limits up front in order to fail fast. The store checks them again when it applies the write. */
   #refusal(key: string | Uint8Array, value: string): HttpResponse | undefined {
     if (key.length === 0) return answers.KEY_EMPTY;
-    if (isLongerThan(key, this.#limits.keyBytesMax)) return this.#keyTooLong;
-    if (isLongerThan(value, this.#limits.valueBytesMax)) return this.#valueTooLong;
+    if (isLongerThan(key, this.#limits.keyBytesMax)) return answers.keyTooLong(this.#limits.keyBytesMax);
+    if (isLongerThan(value, this.#limits.valueBytesMax)) return answers.valueTooLong(this.#limits.valueBytesMax);
     return undefined;
   }
 
@@ -167,9 +162,9 @@ export class KeyCalls {
   /** Maps a limit-exceeded error to its response. Returns undefined for any other error. */
   #limitAnswer(error: unknown): HttpResponse | undefined {
     if (!(error instanceof QuorateError)) return undefined;
-    if (error.code === 'key-too-long') return this.#keyTooLong;
-    if (error.code === 'value-too-long') return this.#valueTooLong;
-    return error.code === 'too-many-keys' ? this.#tooManyKeys : undefined;
+    if (error.code === 'key-too-long') return answers.keyTooLong(this.#limits.keyBytesMax);
+    if (error.code === 'value-too-long') return answers.valueTooLong(this.#limits.valueBytesMax);
+    return error.code === 'too-many-keys' ? answers.tooManyKeys(this.#limits.keysMax) : undefined;
   }
 }
 

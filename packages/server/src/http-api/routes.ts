@@ -12,6 +12,7 @@ export const ROUTES = [
   ['GET', '/cluster/status'],
   ['GET', '/cluster/revision'],
   ['GET', '/cluster/members'],
+  ['GET', '/cluster/top'],
   ['POST', '/cluster/members', 'has a body'],
   ['DELETE', '/cluster/members/{member}'],
   ['POST', '/cluster/members/{member}/promote'],

@@ -23,7 +23,7 @@ export interface ExchangeOwner {
   handle(request: HttpRequest): Promise<HttpResponse> | HttpResponse;
   onFault(error: unknown): void;
   /** Called once per HTTP request, when the request is over. The status is 0 if the client disconnected before the response. */
-  onEnd(exchange: Exchange, status: number): void;
+  onEnd(exchange: Exchange, status: number, response?: HttpResponse): void;
 }
 
 export interface Exchange extends Deadline {
@@ -32,6 +32,8 @@ export interface Exchange extends Deadline {
   /** Whether the request changes data. */
   readonly isWrite: boolean;
   readonly startedAtMs: number;
+  /** The request, once it has arrived whole. */
+  readonly request: HttpRequest | undefined;
   start(): void;
   /** Rejects the request with the given response, without calling the API. */
   refuse(response: HttpResponse): void;
@@ -43,6 +45,7 @@ export class NodeExchange implements Exchange {
   previous: Deadline | undefined = undefined;
   next: Deadline | undefined = undefined;
   readonly startedAtMs: number = performance.now();
+  request: HttpRequest | undefined = undefined;
   readonly method: string;
   readonly path: string;
   readonly isWrite: boolean;
@@ -52,7 +55,6 @@ export class NodeExchange implements Exchange {
   #body: GatheredBytes | undefined;
   /** Whether the client is waiting for `100 Continue` before sending the body. */
   #awaitsContinue: boolean;
-  #handedOver = false;
   #answered = false;
 
   constructor(owner: ExchangeOwner, incoming: IncomingMessage, outgoing: ServerResponse) {
@@ -78,7 +80,7 @@ export class NodeExchange implements Exchange {
 
   expire(): void {
     // A write that was already passed to the member may still be applied after this timeout, so report its outcome as unknown.
-    const unknown = this.#handedOver && this.isWrite;
+    const unknown = this.request !== undefined && this.isWrite;
     this.#send(unknown ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT, !this.#incoming.complete);
   }
 
@@ -112,13 +114,11 @@ export class NodeExchange implements Exchange {
   }
 
   #handOver(body: Uint8Array | undefined): void {
-    this.#handedOver = true;
     this.#body = undefined;
     const { method, path } = this;
     const peer = new Peer(this.#incoming.socket);
-    ask(this.#owner, { method, path, headers: this.#incoming.headers, body, peer }, (response) =>
-      this.#send(response, false),
-    );
+    this.request = { method, path, headers: this.#incoming.headers, body, peer };
+    ask(this.#owner, this.request, (response) => this.#send(response, false));
   }
 
   /** Sends the response. Pass `isCutOff` as true if the rest of the request will not be read; the connection then closes afterwards. */
@@ -143,7 +143,7 @@ export class NodeExchange implements Exchange {
       outgoing.end(response.body);
       if (!this.#incoming.complete && this.#hasBody()) this.#limitRest();
     }
-    this.#owner.onEnd(this, response.status);
+    this.#owner.onEnd(this, response.status, response);
   }
 
   /** Sends the response, drains the request up to LINGER_MS or LINGER_BYTES_MAX, then closes the connection. */

@@ -146,20 +146,20 @@ class PlainExchange implements Exchange {
   readonly isWrite: boolean;
   readonly #owner: ExchangeOwner;
   readonly #connection: PlainConnection;
-  readonly #request: PlainRequest;
+  readonly request: PlainRequest;
   #answered = false;
 
   constructor(owner: ExchangeOwner, connection: PlainConnection, request: PlainRequest) {
     this.#owner = owner;
     this.#connection = connection;
-    this.#request = request;
+    this.request = request;
     this.method = request.method;
     this.path = request.path;
     this.isWrite = request.method !== 'GET';
   }
 
   start(): void {
-    ask(this.#owner, this.#request, (response) => this.#send(response));
+    ask(this.#owner, this.request, (response) => this.#send(response));
   }
 
   refuse(response: HttpResponse): void {
@@ -181,7 +181,7 @@ class PlainExchange implements Exchange {
     if (this.#answered) return;
     this.#answered = true;
     this.#connection.answer(response);
-    this.#owner.onEnd(this, response.status);
+    this.#owner.onEnd(this, response.status, response);
   }
 }
 

@@ -34,6 +34,9 @@ export interface Interface {
   readonly servesPlainly?: ((path: string) => boolean) | undefined;
 }
 
+/** `response` is undefined if the client disconnected before it. */
+export type ExchangeListener = (exchange: Exchange, response: HttpResponse | undefined, milliseconds: number) => void;
+
 export interface HttpServerOptions {
   readonly bodyBytesMax: number;
   /** Request timeout in milliseconds. A request that times out gets status 504. */
@@ -59,6 +62,8 @@ export interface HttpServerOptions {
   readonly page?: (incoming: IncomingMessage, outgoing: ServerResponse) => boolean;
   /** Called with the result of every request. The status is 0 if the client disconnected before the response. */
   readonly observe?: (method: string, path: string, status: number, seconds: number) => void;
+  /** Called at the end of every request of the API handler. @internal */
+  readonly onExchange?: ExchangeListener | undefined;
   readonly onForeign?: ForeignListener | undefined;
   readonly onFault?: (error: unknown) => void;
   /** The TLS configuration. If it is unset, TLS connections are rejected. */
@@ -94,7 +99,9 @@ interface Entrance {
 }
 
 export class HttpServer implements ConnectionsOwner {
-  readonly bodyBytesMax: number;
+  /** This limit and the next may change while the server runs. */
+  bodyBytesMax: number;
+  requestsMax: number;
   readonly requestTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly idleMs: number;
@@ -119,6 +126,7 @@ export class HttpServer implements ConnectionsOwner {
     this.#handler = handler;
     this.#options = options;
     this.bodyBytesMax = options.bodyBytesMax;
+    this.requestsMax = options.requestsMax;
     this.requestTimeoutMs = options.requestTimeoutMs;
     this.keepAliveMs = options.keepAliveMs ?? KEEP_ALIVE_MS;
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
@@ -188,11 +196,12 @@ export class HttpServer implements ConnectionsOwner {
     this.#options.onFault?.(error);
   }
 
-  onEnd(exchange: Exchange, status: number): void {
+  onEnd(exchange: Exchange, status: number, response?: HttpResponse): void {
     this.#requestsUnderWay -= 1;
     (exchange.isWrite ? this.#writes : this.#reads).remove(exchange);
-    const seconds = (performance.now() - exchange.startedAtMs) / 1000;
-    this.#options.observe?.(exchange.method, exchange.path, status, seconds);
+    const milliseconds = performance.now() - exchange.startedAtMs;
+    this.#options.observe?.(exchange.method, exchange.path, status, milliseconds / 1000);
+    this.#options.onExchange?.(exchange, response, milliseconds);
   }
 
   /**
@@ -260,8 +269,8 @@ export class HttpServer implements ConnectionsOwner {
   exchange(exchange: Exchange): void {
     this.#requestsUnderWay += 1;
     // Apply the limit only to key requests. Health probes and metrics matter most under overload, so they must still be answered.
-    if (this.#requestsUnderWay > this.#options.requestsMax && exchange.path.startsWith('/key')) {
-      exchange.refuse(answers.busy(this.#options.requestsMax));
+    if (this.#requestsUnderWay > this.requestsMax && exchange.path.startsWith('/key')) {
+      exchange.refuse(answers.busy(this.requestsMax));
       return;
     }
     (exchange.isWrite ? this.#writes : this.#reads).add(exchange);

@@ -13,6 +13,7 @@ import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
 import { CHECK_ROWS } from './checks.js';
 import { CLUSTER_ROWS, type ClusterIdentity } from './cluster.js';
+import { DIAGNOSIS_ROWS, type Diagnosis } from './diagnosis.js';
 import { FILE_ROWS } from './files.js';
 import { LIMIT_ROWS } from './limits.js';
 import { HEALTH_ROWS, MEMBER_ROWS, type MemberReading } from './member.js';
@@ -80,14 +81,15 @@ export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>
   "Requests to etcd's API": CALL_ROWS,
   'HTTP requests': REQUEST_ROWS,
   'Health checks': HEALTH_ROWS,
+  'Slow requests, disk and settings': DIAGNOSIS_ROWS,
   Security: [...CERTIFICATE_ROWS, ...AUDIT_ROWS, ...LIMIT_ROWS],
   'Versions and scrapes': SCRAPE_ROWS,
   Process: RUNTIME_ROWS,
 };
 
-/** Optional metric sources. A disabled feature is undefined and exports no metrics. */
+/** Optional metric sources. A feature that is undefined or off exports no metrics. */
 export interface UserSources {
-  readonly audit: AuditLog | undefined;
+  readonly audit: (Pick<AuditLog, 'linesLost'> & { readonly isOff?: boolean }) | undefined;
   readonly requestLimits: RequestLimits | undefined;
 }
 
@@ -139,8 +141,22 @@ export class Metrics {
   }
 
   addUsers({ audit, requestLimits }: UserSources): void {
-    if (audit !== undefined) this.#metrics.push(...metricsOf(AUDIT_ROWS, () => audit));
-    if (requestLimits !== undefined) this.#metrics.push(...metricsOf(LIMIT_ROWS, () => requestLimits));
+    const add = <Source extends { readonly isOff?: boolean }>(
+      rows: readonly MetricRow<Source>[],
+      source?: Source,
+    ): void => {
+      const metrics = metricsOf(rows, () => source);
+      this.#metrics.push(
+        ...metrics.map((metric) => () => (source === undefined || source.isOff === true ? '' : metric())),
+      );
+    };
+    add<NonNullable<UserSources['audit']>>(AUDIT_ROWS, audit);
+    add<RequestLimits>(LIMIT_ROWS, requestLimits);
+  }
+
+  /** @internal */
+  addDiagnosis(diagnosis: Diagnosis): void {
+    this.#metrics.push(...metricsOf(DIAGNOSIS_ROWS, () => diagnosis));
   }
 
   addCalls(source: CallStats): void {

@@ -3,7 +3,8 @@ import type { Member } from '@quorate/replica';
 import { AuditLog } from '../auth/audit.js';
 import { callerOptions } from '../auth/caller-options.js';
 import { Callers, NO_RIGHTS } from '../auth/callers.js';
-import { RequestLimits } from '../auth/request-limits.js';
+import { RequestLimits, ratesOf } from '../auth/request-limits.js';
+import { SwitchedAudit } from '../auth/switched-audit.js';
 import { errorFields } from '../common/error-fields.js';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { declaresRoot } from '../config/root-relations.js';
@@ -11,9 +12,8 @@ import type { Log } from './log.js';
 
 export interface ServerUsers {
   readonly callers: Callers;
-  readonly audit: AuditLog | undefined;
-  /** The rate limits, or undefined if there are none. */
-  readonly requestLimits: RequestLimits | undefined;
+  readonly audit: SwitchedAudit;
+  readonly requestLimits: RequestLimits;
 }
 
 /** The `member` callback returns the server's member, or undefined while the member is not open yet. */
@@ -24,12 +24,18 @@ export async function openUsers(config: AuthConfig, log: Log, member: () => Memb
     options,
     () => member()?.door.header.clusterId ?? 0,
   );
-  const { auditLog, userRequestsPerSecond: perUser, addressRequestsPerSecond: perAddress } = config;
-  const hasLimits = perUser !== undefined || perAddress !== undefined;
-  const requestLimits = hasLimits ? new RequestLimits(callers, { perUser, perAddress }) : undefined;
+  return {
+    callers,
+    requestLimits: new RequestLimits(callers, ratesOf(config)),
+    audit: new SwitchedAudit(openAudit(config, log)),
+  };
+}
+
+/** Throws if the file cannot be opened. */
+export function openAudit({ auditLog }: AuthConfig, log: Log): AuditLog | undefined {
   const failed = (error: Error): void => log.error(errorFields(error), 'QUORATE_AUDIT_LOG cannot be written');
   try {
-    return { callers, requestLimits, audit: auditLog === undefined ? undefined : new AuditLog(auditLog, failed) };
+    return auditLog === undefined ? undefined : new AuditLog(auditLog, failed);
   } catch (cause) {
     throw new Error(`QUORATE_AUDIT_LOG: ${(cause as Error).message}`, { cause });
   }

@@ -24,9 +24,13 @@ import { EtcdEndpoint } from '../etcd/transport/endpoint.js';
 import { Admission } from '../http-api/admission.js';
 import { HttpApi } from '../http-api/api.js';
 import { auditedForeign } from '../http-api/audited.js';
+import { httpTraffic } from '../http-api/http-traffic.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { HttpServer, type HttpServerOptions } from '../listen/server.js';
+import type { LiveSettings } from '../live/live-settings.js';
+import { limitsOf, ServerSettings } from '../live/server-settings.js';
 import { Metrics } from '../metrics/metrics.js';
+import { Traffic } from '../traffic/traffic.js';
 import { PageRoute } from '../ui/server-route.js';
 import { foundersOf, writeBootstrapList } from './bootstrap-list.js';
 import type { EtcdOptions } from './etcd-options.js';
@@ -35,7 +39,7 @@ import { listenForClients } from './listening.js';
 import type { Log } from './log.js';
 import { locateMembers } from './moved-members.js';
 import { openTls, type PortSecurity } from './open-tls.js';
-import { openUsers, type ServerUsers } from './open-users.js';
+import { openAudit, openUsers, type ServerUsers } from './open-users.js';
 import { warnIfPeerPortIsOpen } from './peer-port-warning.js';
 import { ForeignCallers, SecondClusterWatch } from './second-cluster-watch.js';
 import { secureStart } from './secure-start.js';
@@ -83,6 +87,8 @@ export interface ServerModules {
   readonly signal?: AbortSignal;
   /** Whether the web page offers sample data, as it does for `quorate dev`. @internal */
   readonly offersSample?: boolean;
+  /** The source of changed settings. @internal */
+  readonly live?: LiveSettings;
 }
 
 export interface RunningServer {
@@ -128,13 +134,27 @@ export async function startServer(
   }
 }
 
-async function startWith(
-  { tls, users, opened }: { readonly tls: PortSecurity; readonly users: ServerUsers; readonly opened: Opened },
+interface Prepared {
+  readonly tls: PortSecurity;
+  readonly users: ServerUsers;
+  readonly opened: Opened;
+}
+
+interface Assembled extends Pick<Interfaces, 'api' | 'http' | 'etcd' | 'page'> {
+  readonly metrics: Metrics;
+  readonly changing: ServerSettings;
+  /** The listen addresses for clients. */
+  readonly addresses: readonly string[];
+  readonly onFault: (error: unknown) => void;
+}
+
+/** Builds the parts that serve clients, which exist before the member. */
+function assemble(
+  { tls, users, opened }: Prepared,
   config: Config,
-  modules: ServerModules,
+  { log, offersSample, live }: ServerModules,
   etcdOptions: EtcdOptions | undefined,
-): Promise<RunningServer> {
-  const { log, offersSample } = modules;
+): Assembled {
   const metrics = new Metrics(() => opened.member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
   metrics.addCertificates(tls);
@@ -143,7 +163,10 @@ async function startWith(
     haveCertificates: tls.members?.requiresCertificate === true,
   });
   metrics.addUsers(users);
-  const api = new HttpApi(undefined, { limits: config, version: VERSION_BODY, metrics, admission, ...users, onFault });
+  const traffic = new Traffic(users.callers, log, config);
+  const limits = limitsOf(config);
+  const api = new HttpApi(undefined, { limits, version: VERSION_BODY, metrics, admission, ...users, traffic, onFault });
+  metrics.addDiagnosis({ slow: traffic.slow, diskHang: () => api.health.diskHang(), settings: live });
   metrics.addHealth(api.health);
   users.callers.isYielding = () => api.health.misplaced !== undefined;
   const settings = { ...ETCD_DEFAULTS, ...etcdOptions?.settings, electionMs: config.electionTimeoutMs };
@@ -155,6 +178,7 @@ async function startWith(
     callsMax: config.requestsMax,
     receiveTimeoutMs: config.requestTimeoutMs,
     ...users,
+    traffic,
     observe,
     onFault,
   });
@@ -168,9 +192,37 @@ async function startWith(
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
     page: (incoming, outgoing) => page.take(incoming, outgoing),
     observe,
-    onForeign: users.audit && auditedForeign(users.audit),
+    onExchange: httpTraffic(traffic),
+    onForeign: auditedForeign(users.audit),
     onFault,
   });
+  const changing = new ServerSettings(config, {
+    users,
+    traffic,
+    http,
+    gateway: etcd.gateway,
+    limits,
+    quotaBytes: etcdOptions?.member.quotaBytes,
+    openAudit: (changed) => openAudit(changed, log),
+  });
+  return { api, http, etcd, page, metrics, changing, addresses, onFault };
+}
+
+async function startWith(
+  prepared: Prepared,
+  config: Config,
+  modules: ServerModules,
+  etcdOptions: EtcdOptions | undefined,
+): Promise<RunningServer> {
+  const { tls, users, opened } = prepared;
+  const { log, live } = modules;
+  const { api, http, etcd, page, metrics, changing, addresses, onFault } = assemble(
+    prepared,
+    config,
+    modules,
+    etcdOptions,
+  );
+  live?.attach(changing, config);
   const callers = new ForeignCallers();
   let taken: Address;
   try {
@@ -184,6 +236,7 @@ async function startWith(
   const { member } = opened;
   api.attach(member, recordedFounders(config, member));
   etcd.attach(member);
+  if (live !== undefined) changing.attach(member);
   becomeReady(member, config, { api, tls, users, log }, addresses);
   const access = { security: tls.calls, token: config.joinToken };
   const second = watchForSecondCluster(member, config, { api, tls, callers, access, log });
@@ -373,7 +426,7 @@ class Server implements RunningServer {
       http.destroyConnections();
       await drained;
     }
-    await users.audit?.close();
+    await users.audit.close();
     this.#log.info({ tookMs: Math.round(performance.now() - startedAtMs) }, 'stopped');
   }
 }

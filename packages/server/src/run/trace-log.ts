@@ -62,6 +62,8 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['file-check-failed', 'warn'],
   ['file-damaged', 'error'],
   ['file-replaced', 'warn'],
+  ['disk-hangs', 'error'],
+  ['disk-recovered', 'warn'],
   ['halted', 'error'],
 ]);
 

@@ -205,6 +205,7 @@ export class AuthModel {
       case 'delete-role':
         for (const granted of users.values()) if (roles.has(operation.role)) granted.delete(operation.role);
         return roles.delete(operation.role);
+      case 'grant-cluster-permission':
       case 'grant-permission': {
         const { role, type, key, rangeEnd } = operation;
         const before = roles.get(role);

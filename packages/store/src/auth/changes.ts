@@ -9,6 +9,7 @@ import {
   type Role,
   type User,
 } from '../model/auth-types.js';
+import { clusterPermissionOf } from './cluster-permissions.js';
 
 /** Returns the state after the change, or an error code. Returns the same object if the change has no effect. */
 export function changed(state: AuthState, change: AuthChange): AuthState | AuthErrorCode {
@@ -42,7 +43,9 @@ export function changed(state: AuthState, change: AuthChange): AuthState | AuthE
     case 'delete-role':
       return roleDeleted(state, change.role);
     case 'grant-permission':
-      return permissionGranted(state, change);
+      return isRange(change) ? permissionGranted(state, change) : 'auth-invalid';
+    case 'grant-cluster-permission':
+      return clusterPermissionOf(change) === undefined ? 'auth-invalid' : permissionGranted(state, change);
     case 'revoke-permission':
       return withRole(state, change.role, ({ permissions }) => {
         const left = permissions.filter((permission) => !isSameRange(permission, change));
@@ -122,8 +125,6 @@ function permissionGranted(
   state: AuthState,
   { role, type, key, rangeEnd }: Permission & { readonly role: string },
 ): AuthState | AuthErrorCode {
-  const isRange = key !== '' && (rangeEnd === undefined || rangeEnd === '\0' || key < rangeEnd);
-  if (!isRange) return 'auth-invalid';
   const granted: Permission = { type, key, rangeEnd };
   const before = state.roles.get(role)?.permissions.find((permission) => isSameRange(permission, granted));
   if (before?.type === type) return state;
@@ -145,6 +146,10 @@ function withRole(
 }
 
 type Bounds = Pick<Permission, 'key' | 'rangeEnd'>;
+
+function isRange({ key, rangeEnd }: Bounds): boolean {
+  return key !== '' && (rangeEnd === undefined || rangeEnd === '\0' || key < rangeEnd);
+}
 
 export function isSameRange(one: Bounds, other: Bounds): boolean {
   return one.key === other.key && one.rangeEnd === other.rangeEnd;

@@ -4,7 +4,7 @@
  * A role holds one as a permission on the empty range [quorate:NAME, quorate:NAME). Earlier versions refuse every empty range, so no
  * existing role gains anything by an upgrade. etcd's API and the stored formats carry such a permission like any other.
  */
-import type { Permission } from '../model/auth-types.js';
+import type { AuthChange, Permission } from '../model/auth-types.js';
 
 export const CLUSTER_PERMISSIONS = ['backup', 'monitor'] as const;
 
@@ -21,4 +21,10 @@ export function clusterPermissionOf({
   rangeEnd,
 }: Pick<Permission, 'key' | 'rangeEnd'>): ClusterPermission | undefined {
   return key === rangeEnd ? CLUSTER_PERMISSIONS.find((name) => clusterPermissionKey(name) === key) : undefined;
+}
+
+/** Returns the change that grants a permission of either kind. The kinds differ, so that an old log's refused grant stays refused. */
+export function grantOf(role: string, permission: Permission): AuthChange {
+  const change = clusterPermissionOf(permission) === undefined ? 'grant-permission' : 'grant-cluster-permission';
+  return { change, role, ...permission };
 }

@@ -42,6 +42,7 @@ const CHANGES: readonly AuthChange['change'][] = [
   'grant-permission',
   'revoke-permission',
   'rotate-key',
+  'grant-cluster-permission',
 ];
 
 const textBytes = (text: string | undefined): number => VARINT_BYTES_MAX + (text?.length ?? 0);
@@ -92,6 +93,7 @@ export function writeChange(writer: ByteWriter, change: AuthChange): void {
       writer.latin1(change.role);
       break;
     case 'grant-permission':
+    case 'grant-cluster-permission':
       writer.latin1(change.role);
       writePermission(writer, change);
       break;
@@ -126,6 +128,7 @@ export function readChange(reader: FieldReader): AuthOperation {
     case 'delete-role':
       return { kind, change, role: reader.latin1() };
     case 'grant-permission':
+    case 'grant-cluster-permission':
       return { kind, change, role: reader.latin1(), ...readPermission(reader) };
     case 'revoke-permission':
       return { kind, change, role: reader.latin1(), key: reader.latin1(), rangeEnd: readRangeEnd(reader) };

@@ -32,6 +32,7 @@ import {
   LIMITS,
   readControl,
   readTime,
+  SIXTH_VERSION,
   THIRD_VERSION,
   TIMED,
   writeControl,
@@ -65,6 +66,7 @@ const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 
 function versionOf({ operation, author }: Command): number {
   if (usesReserve(operation)) return FIFTH_VERSION;
+  if (operation.kind === 'auth' && operation.change === 'grant-cluster-permission') return SIXTH_VERSION;
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
   if (operation.kind === 'lease-expire' && operation.date !== undefined) return FIFTH_VERSION;
   if (takesSlot(operation)) return FIFTH_VERSION;
@@ -117,7 +119,8 @@ function readLimits(reader: FieldReader): WriteLimits {
 
 /** Returns the change of users or roles in an encoded command, if any. Other commands are recognized without being decoded. */
 export function authChangeIn(platform: Platform, data: Uint8Array): AuthChange | undefined {
-  if (data[0] !== THIRD_VERSION || data[COMMAND_HEAD_BYTES] !== KIND_AUTH) return undefined;
+  if ((data[0] !== THIRD_VERSION && data[0] !== SIXTH_VERSION) || data[COMMAND_HEAD_BYTES] !== KIND_AUTH)
+    return undefined;
   const operation = commandIn(platform, data)?.operation;
   return operation?.kind === 'auth' ? operation : undefined;
 }
@@ -188,7 +191,7 @@ function readOperation(reader: FieldReader): Command['operation'] {
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
-  if (version < COMMAND_FORMAT_VERSION || version > FIFTH_VERSION)
+  if (version < COMMAND_FORMAT_VERSION || version > SIXTH_VERSION)
     throw new StoreVersionError('a command of version', version);
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | RESERVE);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);

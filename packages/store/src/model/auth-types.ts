@@ -79,6 +79,8 @@ export type AuthChange =
   | { readonly change: 'add-role'; readonly role: string }
   | { readonly change: 'delete-role'; readonly role: string }
   | ({ readonly change: 'grant-permission'; readonly role: string } & Permission)
+  /** Grants a permission on the cluster, such as `backup`. Requires cluster version 6. */
+  | ({ readonly change: 'grant-cluster-permission'; readonly role: string } & Permission)
   | {
       readonly change: 'revoke-permission';
       readonly role: string;

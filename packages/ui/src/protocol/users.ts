@@ -2,10 +2,10 @@
 import type { BytesArgument, JsonBytes } from './common.js';
 import type { NamesRequest, Paged } from './work.js';
 
-/** Access to some keys. A `range` without `end` reaches to the last key. */
+/** Access to some keys. A `range` without `end` reaches to the last key. With the shape `cluster`, `key` is a name such as `backup`. */
 export interface Permission {
   readonly type: 'read' | 'write' | 'readwrite';
-  readonly shape: 'all' | 'key' | 'prefix' | 'range';
+  readonly shape: 'all' | 'key' | 'prefix' | 'range' | 'cluster';
   readonly key: JsonBytes;
   readonly end?: JsonBytes | undefined;
 }

@@ -25,6 +25,8 @@ import { FormerHolders } from './former-holder.js';
 import { toDiskError } from './to-disk-error.js';
 
 export interface DirectoryLock extends Ownership {
+  /** Name of the lock file, whose mtime changes with each renewal. */
+  readonly file: string;
   /** Releases the directory. A second call does nothing. */
   release(): void;
 }
@@ -127,6 +129,10 @@ class ClaimedDirectory implements DirectoryLock {
       throw toDiskError('lock', folder, error);
     }
     return new ClaimedDirectory(folder, name, claim, lock, options);
+  }
+
+  get file(): string {
+    return this.#name;
   }
 
   get isDoubtful(): boolean {

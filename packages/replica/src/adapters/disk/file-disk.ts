@@ -23,9 +23,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, DiskDone } from '../../seams/index.js';
+import { systemClock } from '../system/system.js';
 import { next, soon } from '../system/timers.js';
+import { beginBlockingWrite, endBlockingWrite } from './blocking-writes.js';
 import type { DirectoryLock } from './directory-lock.js';
 import { DiskPace, type Pace } from './disk-pace.js';
+import { DiskWatch } from './disk-watch.js';
 import { type FileCallback, fillWithZeros, writeAll } from './file-writing.js';
 import { GradualRemoval } from './gradual-removal.js';
 import { makeFolder } from './make-directory.js';
@@ -64,6 +67,7 @@ const SYNCED_WRITES: number | undefined =
   process.platform === 'linux' ? constants.O_RDWR | constants.O_DSYNC : undefined;
 
 export class FileDisk implements Disk {
+  readonly watch: DiskWatch = new DiskWatch(systemClock);
   readonly #root: string;
   readonly #order = new PathOrder();
   readonly #removal = new GradualRemoval();
@@ -217,13 +221,22 @@ export class FileDisk implements Disk {
   }
 
   syncDirectory(directory: string, done: DiskDone): void {
-    this.#run('sync directory', [directory], done, (finished) => {
+    this.#syncWhole('sync directory', directory, done);
+  }
+
+  /** Syncs a file with its metadata, to see whether the disk responds. A failure is left to the next operation that matters. */
+  probe(path: string): void {
+    if (!this.#closed && this.#closing === undefined) this.#syncWhole('sync', path, () => {});
+  }
+
+  #syncWhole(operation: string, path: string, done: DiskDone): void {
+    this.#run(operation, [path], done, (finished) => {
       // Skip the sync on Windows, which cannot open directories. Windows file systems make directory changes durable without a sync.
       if (process.platform === 'win32') {
         soon(finished, null);
         return;
       }
-      openPatiently(this.#path(directory), 'r', (openError, fd) => {
+      openPatiently(this.#path(path), 'r', (openError, fd) => {
         if (fd === undefined) {
           finished(openError);
           return;
@@ -243,7 +256,9 @@ export class FileDisk implements Disk {
   #run(operation: string, paths: readonly string[], done: DiskDone, start: (finished: FileCallback) => void): void {
     if (this.#closed) throw new Error(`assertion failed: ${operation} on a closed disk`);
     this.#order.run(paths, (leave) => {
+      const watched = this.watch.begin(operation, paths[0] ?? '');
       const finished: FileCallback = (error) => {
+        this.watch.end(watched);
         leave();
         const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.#root) : undefined;
         if (failure?.code === 'full') this.#removal.hasten();
@@ -336,13 +351,17 @@ export class FileDisk implements Disk {
       return;
     }
     let written = 0;
+    beginBlockingWrite();
     try {
       written = writeSync(fd, only, 0, only.length, offset);
     } catch (error) {
       next(() => finished(error as Error));
       return;
+    } finally {
+      endBlockingWrite();
     }
     const waitedMs = performance.now() - begunMs;
+    this.watch.blocked(waitedMs);
     this.awaitedWrites += 1;
     this.#pace.add(waitedMs);
     this.#waiting.waited(waitedMs);

@@ -28,6 +28,9 @@ export interface QuotaOptions {
   readonly userLeasesMax?: number | undefined;
 }
 
+/** The limits that can change while a member runs. */
+export type StoreLimits = QuotaOptions & Pick<HistoryOptions, 'historyBytesMax'>;
+
 export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   readonly clusterId: number;
   readonly memberId: MemberId;

@@ -19,13 +19,17 @@ const ITEM_BYTES = 100;
 
 export class AuthLimits {
   readonly #bytesMax: number;
-  readonly #leasesMax: number;
+  #leasesMax: number;
   /** The changes that this member has proposed as leader, and that may not be applied yet. */
   #proposed: { readonly index: number; readonly bytes: number }[] = [];
 
   constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY, userLeasesMax = Number.POSITIVE_INFINITY }: QuotaOptions) {
     this.#leasesMax = userLeasesMax;
     this.#bytesMax = Math.floor(Math.min(STATE_BYTES_MAX, heapQuotaBytes * HEAP_QUOTA_SHARE));
+  }
+
+  limitLeasesTo(userLeasesMax: number = Number.POSITIVE_INFINITY): void {
+    this.#leasesMax = userLeasesMax;
   }
 
   /** Refuses a change that would exceed a limit. Changes that add nothing are always allowed. */
@@ -73,7 +77,7 @@ function addedBytes({ users, roles }: AuthState, change: AuthChange): number {
   if (change.change === 'grant-role') {
     return users.get(change.user)?.roles.includes(change.role) === true ? 0 : itemBytes(change.role);
   }
-  if (change.change !== 'grant-permission') return 0;
+  if (change.change !== 'grant-permission' && change.change !== 'grant-cluster-permission') return 0;
   const exists = roles.get(change.role)?.permissions.some((one) => isSameRange(one, change));
   return exists === true ? 0 : itemBytes(change.key, change.rangeEnd);
 }

@@ -50,7 +50,7 @@ const WATCH_BUDGETS = 4;
 type KeeperOptions = HistoryOptions & Pick<QuotaOptions, 'heapQuotaBytes'>;
 
 export class HistoryKeeper {
-  readonly #options: KeeperOptions;
+  #options: KeeperOptions;
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
   /**
@@ -62,6 +62,10 @@ export class HistoryKeeper {
 
   constructor(options: KeeperOptions) {
     this.#options = options;
+  }
+
+  limitTo(historyBytesMax: number): void {
+    this.#options = { ...this.#options, historyBytesMax };
   }
 
   /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */

@@ -49,7 +49,7 @@ type Amounts = Readonly<Pick<Cost, 'bytes' | 'heapBytes' | 'workBytes'>>;
 export const NO_SPACE: ErrorResponse = { kind: 'error', code: 'no-space' };
 
 export class Quota {
-  readonly #options: QuotaOptions;
+  #options: QuotaOptions;
   #bytesMax = 0;
   #heapBytesMax = 0;
   /**
@@ -63,6 +63,12 @@ export class Quota {
   #isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
+    this.#options = options;
+    this.#makeWay(store);
+  }
+
+  /** Replaces the limits. review() then clears an alarm for which the store has become small enough. */
+  configure(options: QuotaOptions, store: Store): void {
     this.#options = options;
     this.#makeWay(store);
   }

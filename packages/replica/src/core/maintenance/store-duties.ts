@@ -18,7 +18,7 @@ import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
 import { COMMAND_BYTES_MAX } from '../common/limits.js';
-import { type HistoryOptions, type QuotaOptions } from '../common/options.js';
+import { type HistoryOptions, type QuotaOptions, type StoreLimits } from '../common/options.js';
 import type { AdminOperation } from '../requests/admin.js';
 import { type NeededRevisions } from '../requests/admin.js';
 import type { Requests } from '../requests/requests.js';
@@ -131,6 +131,12 @@ export class StoreDuties {
         owner.requestTurn();
       },
     });
+  }
+
+  configure(limits: StoreLimits): void {
+    this.#quota.configure(limits, this.#owner.store());
+    this.#history.limitTo(limits.historyBytesMax);
+    this.#authLimits.limitLeasesTo(limits.userLeasesMax);
   }
 
   /** Call this before the messages of the new role are sent. */

@@ -2,6 +2,7 @@
 
 import { type Check, isObject } from '@quorate/api/arguments/index';
 import type { PermissionType } from '@quorate/store';
+import { clusterPermissionOf } from '@quorate/store/auth/cluster-permissions';
 import type { Bytes } from '../interface/api.js';
 import { checks, invalidArgument } from './kinds.js';
 
@@ -66,7 +67,8 @@ const permission: Check<AuthRole['permissions'][number]> = (name, value) => {
     throw invalidArgument(`${name} needs exactly one of key, prefix and from`);
   }
   if (key?.length === 0) throw invalidArgument(`${name}.key is empty`);
-  if (to !== undefined && (from === undefined || from.compare(to) >= 0)) {
+  const isOfCluster = clusterPermissionOf({ key: from?.toString() ?? '', rangeEnd: to?.toString() }) !== undefined;
+  if (to !== undefined && !isOfCluster && (from === undefined || from.compare(to) >= 0)) {
     throw invalidArgument(`${name}.to needs a from that is smaller`);
   }
   return checked as AuthRole['permissions'][number];

@@ -16,7 +16,7 @@ import type { BackupOptions } from '../interface/backup.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
 import { backupOptions } from './backup-options.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls } from './kinds.js';
-import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
+import { LIVE_OPTIONS, type LiveOptions, storeLimitsOf } from './live-options.js';
 import { REPAIR_DEFAULTS, REPAIR_OPTIONS, type RepairTuning } from './repair-options.js';
 import { type StaticCluster, staticCluster } from './static-cluster.js';
 
@@ -128,6 +128,8 @@ export interface Tuning extends RepairTuning {
    * The default saves a thread switch, but lets a hung disk block the main thread.
    */
   readonly awaitDisk: 'brief' | 'never';
+  /** Milliseconds after which an operation on the data directory counts as hanging: `trace` gets `disk-hangs`. Default 10,000. */
+  readonly diskTimeoutMs: number;
   /**
    * Upper limit for the cluster version while this member is in the cluster. Default: the highest version that this release supports.
    *
@@ -225,6 +227,7 @@ const DEFAULTS: Omit<Tuning, 'historyBytesMax' | 'userLeasesMax'> = {
   checkAtStart: false,
   segmentBytes: SEGMENT_BYTES_DEFAULT,
   awaitDisk: 'brief',
+  diskTimeoutMs: 10_000,
   clusterVersionMax: VERSIONS.highest,
 };
 
@@ -236,6 +239,8 @@ const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */
 export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, Omit<QuotaOptions, keyof Tuning> {
+  /** The live options as they were given, without the defaults that depend on the quota. */
+  readonly live: LiveOptions;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
@@ -248,7 +253,7 @@ export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning,
  */
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
-  const { heartbeatMs, electionMs, requestTimeoutMs } = options;
+  const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
   if (options.restore === 'if-empty' && options.backup === undefined) {
     throw invalidArgument("restore: 'if-empty' needs the option backup, which names the bucket");
   }
@@ -257,12 +262,10 @@ export function memberSettings(given: OpenOptions): MemberSettings {
   // inaccurate.
   const tickMs = Math.floor(heartbeatMs / TICKS_PER_HEARTBEAT_MIN);
   checks.integer(tickMs, 3_600_000)('requestTimeoutMs', requestTimeoutMs);
-  const quota = quotaOptions(options.quotaBytes, memoryThere());
   return {
-    historyBytesMax: historyBytesWithin(quota.quotaBytes),
     ...options,
-    ...quota,
-    userLeasesMax: options.userLeasesMax ?? userLeasesWithin(quota),
+    ...storeLimitsOf(options),
+    live: { quotaBytes, userLeasesMax, historyBytesMax },
     tickMs,
     heartbeatTicks: Math.round(heartbeatMs / tickMs),
     electionTicks: Math.round(electionMs / tickMs),
@@ -354,18 +357,17 @@ const OPEN: Shape<OpenOptions> = {
   requestTimeoutMs: checks.optional(checks.integer(1, 3_600_000)),
   reads: checks.optional(checks.oneOf('safe', 'lease')),
   priority: checks.optional(checks.integer(0, 255)),
-  quotaBytes: checks.optional(checks.integer(Number.MIN_SAFE_INTEGER)),
-  userLeasesMax: checks.optional(checks.integer(0)),
+  ...LIVE_OPTIONS,
   historyMode: checks.optional(checks.oneOf('periodic', 'revision', 'off')),
   historyRetentionMs: checks.optional(checks.integer(1)),
   historyRetentionRevisions: checks.optional(checks.integer(0)),
-  historyBytesMax: checks.optional(checks.integer(0)),
   snapshotLogBytesMin: checks.optional(checks.integer(1)),
   snapshotBytesPerSecondMax: checks.optional(checks.integer(64 * KiB)),
   checkIntervalMs: checks.optional(checks.integer(0)),
   checkAtStart: checks.optional(checks.flag),
   segmentBytes: checks.optional(segmentBytes),
   awaitDisk: checks.optional(checks.oneOf('brief', 'never')),
+  diskTimeoutMs: checks.optional(checks.integer(100, 3_600_000)),
   clusterVersionMax: checks.optional(checks.integer(VERSIONS.lowest, VERSIONS.highest)),
   trace: checks.optional(
     checks.kind('an object with a function event', (value) => typeof (value as Trace | null)?.event === 'function'),

@@ -7,7 +7,9 @@ import type { Clock, Network } from '../../seams/index.js';
 import { encodeReportFrame, REPORT_VERSION, type ReportFrameKind } from '../../wire/reports.js';
 import type { MemberMetrics, MemberStatus } from '../interface/api.js';
 import type { Journal } from './journal.js';
+import type { LogProgress } from './log-progress.js';
 import {
+  type DiskHang,
   decodeReport,
   decodeReportRequest,
   type MemberReport,
@@ -32,6 +34,9 @@ export interface ReportSources {
   readonly watches: WatchHub;
   /** Undefined for a member that opens no port. */
   readonly network?: ReportNetwork | undefined;
+  /** Undefined for a member without a log. */
+  readonly progress?: Pick<LogProgress, 'phasesOf'>;
+  diskHang?(): DiskHang | undefined;
   status(): MemberStatus;
   metrics(): MemberMetrics;
   roundTripMs(): MemberReport['roundTripMs'];
@@ -43,7 +48,7 @@ export class Reports {
   /** Number of reads of either consistency. */
   reads = 0;
   /** Set by the server around this member. */
-  server: (() => ServerReport) | undefined;
+  server: ((request: ReportRequest) => ServerReport) | undefined;
   readonly #sources: ReportSources;
   readonly #run = Date.now();
   readonly #startedMs: number;
@@ -61,7 +66,16 @@ export class Reports {
     return this.#sources.status();
   }
 
-  own({ run, eventNumber, withWatchers }: ReportRequest): MemberReport {
+  get progress(): ReportSources['progress'] {
+    return this.#sources.progress;
+  }
+
+  get diskHang(): DiskHang | undefined {
+    return this.#sources.diskHang?.();
+  }
+
+  own(request: ReportRequest): MemberReport {
+    const { run, eventNumber, withWatchers } = request;
     const { clock, journal } = this.#sources;
     const { members: _members, reachedAt: _reachedAt, ...status } = this.status();
     const { walSyncSeconds, watchers, slowWatchers, work } = this.#sources.metrics();
@@ -74,6 +88,7 @@ export class Reports {
       readSeconds: this.readTimes.report(),
       writeSeconds: this.writeTimes.report(),
       syncSeconds: walSyncSeconds,
+      diskHang: this.diskHang,
       isReceivingSnapshot: work?.isReceivingSnapshot === true,
       roundTripMs: this.#sources.roundTripMs(),
       watchers,
@@ -81,7 +96,7 @@ export class Reports {
       worstWatchers: withWatchers ? this.#worstWatchers() : undefined,
       leaderships: journal.leaderships(),
       events: journal.eventsAfter(run === this.#run ? eventNumber : 0),
-      server: this.server?.(),
+      server: this.server?.(request),
     };
   }
 

@@ -3,14 +3,18 @@ import { isAbsolute, resolve } from 'node:path';
 import { DirectoryInUse, type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
+import { forget, repeatedly } from '../../adapters/system/timers.js';
 import type { Ownership } from '../../core/ownership/ownership.js';
+import type { Tracer } from '../../seams/index.js';
 import { unusable } from '../interface/data-directory.js';
 
 const IN_USE_ADVICE = '; stop the member that uses it, or choose another directory';
+const LOOKS_PER_TIMEOUT = 10;
 
 export class OpenDirectory {
   readonly disk: FileDisk;
   readonly #lock: DirectoryLock;
+  #looking: NodeJS.Timeout | undefined;
   /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the directory. */
   escaped: (error: unknown) => void = () => {};
 
@@ -40,6 +44,14 @@ export class OpenDirectory {
     }
   }
 
+  /** Reports operations that take longer than `timeoutMs`, until the directory is unlocked. */
+  watchDisk(dir: string, timeoutMs: number, trace: Tracer): void {
+    const { disk } = this;
+    // Syncing the lock file reaches the device without a new file, because each renewal changes the file's metadata.
+    disk.watch.start({ directory: absolute(dir), timeoutMs, trace, probe: () => disk.probe(this.#lock.file) });
+    this.#looking = repeatedly(() => disk.watch.look(), timeoutMs / LOOKS_PER_TIMEOUT).unref();
+  }
+
   /**
    * Waits for all disk operations to finish, and then unlocks the directory. This order keeps a write from landing after another process
    * has taken over the directory.
@@ -47,6 +59,7 @@ export class OpenDirectory {
   leave(): Promise<void> {
     return new Promise((resolve) => {
       this.disk.close(() => {
+        forget(this.#looking);
         this.#lock.release();
         resolve();
       });

@@ -14,7 +14,7 @@ const PUT = putOf('key', Uint8Array.of(1));
 
 function doorOf({ id, replica }: VirtualMember): ReplicaDoor {
   assert.ok(replica !== undefined);
-  return new ReplicaDoor(replica, { clusterId: 1, memberId: id, quotaBytes: -1, faulted: assert.ifError });
+  return new ReplicaDoor(replica, { clusterId: 1, memberId: id, faulted: assert.ifError });
 }
 
 /** Three members. The functions run the cluster until the call has ended, and return `ok` or the code of its error. */

@@ -1,6 +1,7 @@
 /** Implements etcd's Auth service: users, roles and logins [E39]. permissions.ts lists the permission that each method requires. */
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
 import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
+import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import { type Callers, nameOf, textOf } from '../../auth/callers.js';
 import { newTokenKey } from '../../auth/signed-tokens.js';
 import { etcdFailure, invalidArgument, memberFailure, storeFailure } from '../common/errors.js';
@@ -122,7 +123,7 @@ export class AuthService {
       unary(methods.RoleGrantPermission, ({ name, perm }, _call, reply) => {
         const type = perm && TYPES[perm.permType];
         if (perm === undefined || type === undefined) reply.fail(etcdFailure('PermissionNotGiven'));
-        else this.#change({ change: 'grant-permission', role: nameOf(name), type, ...rangeOf(perm) }, reply);
+        else this.#change(grantOf(nameOf(name), { type, ...rangeOf(perm) }), reply);
       }),
       unary(methods.RoleRevokePermission, (request, _call, reply) =>
         this.#change({ change: 'revoke-permission', role: nameOf(request.role), ...rangeOf(request) }, reply),

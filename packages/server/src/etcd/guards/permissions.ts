@@ -32,6 +32,7 @@ export interface Right {
 
 const user = (): Demand => ({ kind: 'user' });
 const root = (): Demand => ({ kind: 'root' });
+const backup = (): Demand => ({ kind: 'backup' });
 
 const OPERATIONS: Right = {};
 /** A call that changes something is judged again where the change is decided. Its response must not turn into a refusal afterwards. */
@@ -71,7 +72,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.Maintenance/Defragment': ROOT,
   '/etcdserverpb.Maintenance/Hash': ROOT,
   '/etcdserverpb.Maintenance/HashKV': ROOT,
-  '/etcdserverpb.Maintenance/Snapshot': { ...ROOT_READS, purpose: 'backup' },
+  '/etcdserverpb.Maintenance/Snapshot': { before: backup, answer: backup, purpose: 'backup' },
   '/etcdserverpb.Maintenance/MoveLeader': ROOT,
   '/etcdserverpb.Maintenance/Downgrade': ROOT,
   // Anonymous callers are allowed, but an invalid token is rejected, as in etcd.

@@ -1,8 +1,10 @@
 /** Counts gRPC and JSON gateway calls by method and outcome, for metrics. The cost per call is a few additions and a clock read. */
 import { GRPC_CODES, type MethodKind } from '@quorate/proto';
+import type { Traffic } from '../../traffic/traffic.js';
 import { CallTimes } from '../common/call-times.js';
 import type { WatchTimes } from '../common/owner.js';
 import type { Served } from '../common/service.js';
+import { CallTraffic } from './call-traffic.js';
 
 export type CountedMethod = Pick<Served['method'], 'path' | 'service' | 'name' | 'kind'>;
 
@@ -10,6 +12,7 @@ export class CallCount {
   readonly service: string;
   readonly name: string;
   readonly kind: MethodKind;
+  readonly traffic: CallTraffic | undefined;
   readonly #versions: ClientVersions;
   started = 0;
   /** Number of ended calls by gRPC code. */
@@ -21,7 +24,8 @@ export class CallCount {
   streamedIn = 0;
   streamedOut = 0;
 
-  constructor({ service, name, kind }: CountedMethod, versions: ClientVersions) {
+  constructor({ service, name, kind }: CountedMethod, versions: ClientVersions, traffic?: Traffic) {
+    this.traffic = traffic && new CallTraffic(traffic, name);
     this.service = service;
     this.name = name;
     this.kind = kind;
@@ -34,11 +38,13 @@ export class CallCount {
     this.#versions.count(clientVersion, this.kind === 'unary');
   }
 
-  /** Records the end of a call. `begunMs` is the call's start time, from `performance.now()`. */
-  end(code: number, begunMs: number): void {
+  /** Records the end of a call, and returns its milliseconds. `begunMs` is the call's start time, from `performance.now()`. */
+  end(code: number, begunMs: number): number {
+    const milliseconds = performance.now() - begunMs;
     const known = code < this.ended.length ? code : GRPC_CODES.UNKNOWN;
     this.ended[known] = (this.ended[known] ?? 0) + 1;
-    (known === GRPC_CODES.OK ? this.succeeded : this.failed).observe((performance.now() - begunMs) / 1000);
+    (known === GRPC_CODES.OK ? this.succeeded : this.failed).observe(milliseconds / 1000);
+    return milliseconds;
   }
 
   /** Number of calls that have not ended. */
@@ -101,10 +107,15 @@ export class CallCounts {
   readonly watchTimes: WatchTimes = { control: new CallTimes(), progress: new CallTimes() };
   readonly versions: ClientVersions = new ClientVersions();
   readonly #counts = new Map<string, CallCount>();
+  readonly #traffic: Traffic | undefined;
+
+  constructor(traffic?: Traffic) {
+    this.#traffic = traffic;
+  }
 
   of(method: CountedMethod): CallCount {
     const { path } = method;
-    const count = this.#counts.get(path) ?? new CallCount(method, this.versions);
+    const count = this.#counts.get(path) ?? new CallCount(method, this.versions, this.#traffic);
     this.#counts.set(path, count);
     return count;
   }

@@ -10,6 +10,7 @@ import { directDoor, type Member, type StoreRights } from '@quorate/replica';
 import { readDirectly } from '@quorate/replica/adapters/tcp/direct-reads';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
 import { Peer } from '../../listen/peer.js';
+import type { Traffic } from '../../traffic/traffic.js';
 import { Headers } from '../common/header.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { Served } from '../common/service.js';
@@ -30,6 +31,7 @@ export interface EtcdEndpointOptions
     ServicesOptions {
   readonly settings: EtcdSettings;
   readonly connectionsMax: number;
+  readonly traffic?: Traffic | undefined;
   /** Authenticates callers. By default, the endpoint creates its own instance from this member's users and CALLER_DEFAULTS. */
   readonly callers?: Callers | undefined;
 }
@@ -51,14 +53,14 @@ function healthCounts(counts: CallCounts): HealthObserver {
   return (name, call) => {
     const count = counts.of(HEALTH_METHODS[name]);
     count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
-    return (status) => count.end(status, call.startedMs);
+    return (status) => void count.end(status, call.startedMs);
   };
 }
 
 export class EtcdEndpoint {
   /** Serves the API as JSON over HTTP/1.1. */
   readonly gateway: Gateway;
-  readonly counts: CallCounts = new CallCounts();
+  readonly counts: CallCounts;
   readonly #options: EtcdEndpointOptions;
   readonly #stopListeners = new Set<() => void>();
   #server: GrpcServer | undefined;
@@ -69,6 +71,7 @@ export class EtcdEndpoint {
 
   constructor(options: EtcdEndpointOptions) {
     this.#options = options;
+    this.counts = new CallCounts(options.traffic);
     const { requestBytesMax } = options.settings;
     this.gateway = new Gateway({
       ...options,

@@ -8,7 +8,15 @@
  * onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { type Codec, GRPC_CODES, type JsonPart, type Method, ProtoError, parseJson } from '@quorate/proto';
+import {
+  type Codec,
+  GRPC_CODES,
+  type JsonPart,
+  jsonPartLength,
+  type Method,
+  ProtoError,
+  parseJson,
+} from '@quorate/proto';
 import { encodingFailed } from '../common/errors.js';
 import type { Duplex, RpcFailure, SliceSender } from '../common/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
@@ -102,6 +110,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   /** Passes the single request of a server-streaming call to the handler. */
   deliver(message: unknown): void {
+    this.#options.count.traffic?.streamed(this.call, 1, this.call.requestBytes);
     this.#hasReceived = true;
     this.#run(() => this.#receive(message));
     this.#run(this.#halfClosed);
@@ -125,7 +134,14 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       encodingFailed(error, { fail: (failure) => this.stop(failure) });
       return true;
     }
-    this.#options.count.streamedOut += 1;
+    const { count } = this.#options;
+    count.streamedOut += 1;
+    if (count.traffic?.isMeasured === true)
+      count.traffic.streamed(
+        this.call,
+        0,
+        result.reduce((sum, part) => sum + jsonPartLength(part), 0),
+      );
     this.#writeHead(200);
     this.#sender.send(lineOf(result));
     return !this.#sender.isFull;
@@ -221,6 +237,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       }
       this.#hasReceived = true;
       this.#options.count.streamedIn += 1;
+      this.#options.count.traffic?.streamed(this.call, 1, text.length);
       this.#run(() => this.#receive(message));
     }
     if (this.#delivered < this.#inbox.length) return;

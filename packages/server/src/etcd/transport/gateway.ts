@@ -23,6 +23,7 @@ import { encodingFailed } from '../common/errors.js';
 import type { List, Reply, RpcFailure, Served } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
+import type { CallFacts } from './call-traffic.js';
 import { answer, answerFailure, HttpCall, readBody, timeoutOf, writeHead } from './gateway-http.js';
 import { GatewayStream } from './gateway-stream.js';
 import { sendJsonList } from './json-list.js';
@@ -66,6 +67,8 @@ const SLOW_BODY: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'th
 const STOPPED: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'etcdserver: server stopped' };
 
 export class Gateway {
+  /** See GatewayOptions. The limit may change while the gateway serves. */
+  callsMax: number;
   readonly #options: GatewayOptions;
   readonly #served = new Map<string, Served>();
   readonly #streams = new Set<GatewayStream>();
@@ -75,6 +78,7 @@ export class Gateway {
 
   constructor(options: GatewayOptions) {
     this.#options = options;
+    this.callsMax = options.callsMax;
     const { waitingBytesMax = WAITING_BYTES_MAX, unreadMs = UNREAD_MS } = options;
     this.#unread = new UnreadAnswers({ waitingBytesMax, unreadMs });
   }
@@ -133,7 +137,7 @@ export class Gateway {
   }
 
   #unary(served: Served & { kind: 'unary' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
-    if (this.#unaryCalls >= this.#options.callsMax) {
+    if (this.#unaryCalls >= this.callsMax) {
       this.#refuse(incoming, outgoing, BUSY);
       return;
     }
@@ -152,6 +156,7 @@ export class Gateway {
     });
     this.#receive(served.method.request, incoming, call, reply, (message) => {
       try {
+        count.traffic?.received(reply, message);
         served.handler(message, call, reply);
       } catch (error) {
         this.#fault(error, reply);
@@ -280,7 +285,10 @@ interface HttpReplyOptions<Response> {
   readonly unread: UnreadAnswers;
 }
 
-class HttpReply<Response> implements Reply<Response> {
+class HttpReply<Response> implements Reply<Response>, CallFacts {
+  key: string | undefined = undefined;
+  isReadOnly = false;
+  phases: CallFacts['phases'] = undefined;
   readonly #call: HttpCall;
   readonly #outgoing: ServerResponse;
   readonly #options: HttpReplyOptions<Response>;
@@ -294,8 +302,12 @@ class HttpReply<Response> implements Reply<Response> {
     this.#begunMs = performance.now();
     options.count.begin(call.metadata(CLIENT_VERSION_HEADER));
     outgoing.once('close', () => {
-      if (!this.#isAnswered) options.count.end(GRPC_CODES.CANCELED, this.#begunMs);
+      if (!this.#isAnswered) this.#count(GRPC_CODES.CANCELED, 0);
     });
+  }
+
+  get requestBytes(): number {
+    return this.#call.requestBytes;
   }
 
   ok(message: Response): void {
@@ -308,7 +320,8 @@ class HttpReply<Response> implements Reply<Response> {
       encodingFailed(error, this);
       return;
     }
-    this.#ends(GRPC_CODES.OK);
+    const bytes = parts.reduce((sum, part) => sum + jsonPartLength(part), 0);
+    this.#ends(GRPC_CODES.OK, bytes);
     const [only] = parts;
     if (only !== undefined && parts.length === 1) {
       // A single-part response can be written directly. The socket buffers any data that the client has not read yet.
@@ -316,7 +329,6 @@ class HttpReply<Response> implements Reply<Response> {
       this.#call.over();
       return;
     }
-    const bytes = parts.reduce((sum, part) => sum + jsonPartLength(part), 0);
     writeHead(this.#outgoing, 200, bytes, isLast());
     const sender = new JsonSender(this.#outgoing, unread, true);
     sender.send(parts);
@@ -330,6 +342,7 @@ class HttpReply<Response> implements Reply<Response> {
       list.release();
       return;
     }
+    this.#options.count.traffic?.listing(this, this.#begunMs);
     const walk = response.kind === 'range' ? walks.get(response) : undefined;
     let kvs: KeyValue[] = [];
     if (walk !== undefined) {
@@ -343,16 +356,18 @@ class HttpReply<Response> implements Reply<Response> {
     for (const each of walks.values()) each.keep();
     writeHead(this.#outgoing, 200, undefined, this.#options.isLast());
     const sender = new JsonSender(this.#outgoing, this.#options.unread, true);
+    const { socket } = this.#outgoing;
+    const bytesBefore = socket?.bytesWritten ?? 0;
     sendJsonList(list, kvs, this.#outgoing, sender, (isWhole) => {
       if (!isWhole) return;
-      this.#ends(GRPC_CODES.OK);
+      this.#ends(GRPC_CODES.OK, (socket?.bytesWritten ?? 0) - bytesBefore);
       this.#call.over();
     });
   }
 
   fail(failure: RpcFailure): void {
     if (this.#isOver) return;
-    this.#ends(failure.code);
+    this.#ends(failure.code, 0);
     // A list has sent its status already, so only a broken connection can tell the client that the response is incomplete.
     if (this.#outgoing.headersSent) this.#outgoing.destroy();
     else answerFailure(this.#outgoing, failure, this.#options.isLast());
@@ -369,8 +384,23 @@ class HttpReply<Response> implements Reply<Response> {
     return this.#isAnswered || this.#outgoing.destroyed;
   }
 
-  #ends(code: number): void {
+  #ends(code: number, responseBytes: number): void {
     this.#isAnswered = true;
-    this.#options.count.end(code, this.#begunMs);
+    this.#count(code, responseBytes);
+  }
+
+  #count(code: number, responseBytes: number): void {
+    const { count } = this.#options;
+    const begunMs = this.#begunMs;
+    const milliseconds = count.end(code, begunMs);
+    if (count.traffic?.wants(milliseconds) !== true) return;
+    count.traffic.ended(this.#call, this, {
+      protocol: 'gateway',
+      code,
+      ownCode: code,
+      begunMs,
+      milliseconds,
+      responseBytes,
+    });
   }
 }

@@ -14,6 +14,7 @@ import {
   type Served,
 } from '../common/service.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
+import { type CallFacts, encodedKeyOf } from './call-traffic.js';
 import { GrpcList } from './grpc-list.js';
 
 export function grpcServer(served: readonly Served[], counts: CallCounts, options: GrpcServerOptions): GrpcServer {
@@ -24,10 +25,15 @@ export function grpcServer(served: readonly Served[], counts: CallCounts, option
     if (one.kind === 'unary') {
       const { handler, direct } = one;
       server.unary(path, (call, bytes) => {
-        const reply = new GrpcReply(call, response, count);
-        if (direct?.(bytes, reply) === true) return;
+        const reply = new GrpcReply(call, response, count, bytes.length);
+        if (direct !== undefined) {
+          reply.key = encodedKeyOf(bytes);
+          if (direct(bytes, reply)) return;
+        }
         const message = decoded(request, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
-        if (message !== undefined) handler(message, new GrpcContext(call, bytes.length), reply);
+        if (message === undefined) return;
+        count.traffic?.received(reply, message);
+        handler(message, new GrpcContext(call, bytes.length), reply);
       });
     } else if (kind === 'server-stream') {
       server.serverStream(path, (call, bytes) => {
@@ -141,12 +147,17 @@ const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);
 let writer = newWriter();
 
-class GrpcReply<Response> implements Reply<Response>, DirectCall {
+class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
+  key: string | undefined = undefined;
+  isReadOnly = false;
+  readonly requestBytes: number;
+  phases: CallFacts['phases'] = undefined;
   readonly #call: UnaryCall;
   readonly #codec: Codec<Response>;
   readonly #count: CallCount;
 
-  constructor(call: UnaryCall, codec: Codec<Response>, count: CallCount) {
+  constructor(call: UnaryCall, codec: Codec<Response>, count: CallCount, requestBytes: number) {
+    this.requestBytes = requestBytes;
     this.#call = call;
     this.#codec = codec;
     this.#count = count;
@@ -166,18 +177,19 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall {
   }
 
   okEncoded(message: Uint8Array): void {
-    this.#ends(endOf(this.#call) ?? GrpcStatus.ok);
+    this.#ends(GrpcStatus.ok, message.length);
     if (!this.#call.isCancelled) this.#call.reply(message);
   }
 
   list(list: List): void {
-    new GrpcList(this.#call, list, (code) => this.#ends(endOf(this.#call) ?? code)).begin();
+    this.#count.traffic?.listing(this, this.#call.startedMs);
+    const sender: GrpcList = new GrpcList(this.#call, list, (code) => this.#ends(code, sender.bytes));
+    sender.begin();
   }
 
   ok(message: Response): void {
-    const ended = endOf(this.#call);
-    if (ended !== undefined) {
-      this.#ends(ended);
+    if (endOf(this.#call) !== undefined) {
+      this.#ends(GrpcStatus.ok, 0);
       return;
     }
     writer.clear();
@@ -188,8 +200,9 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall {
       encodingFailed(error, this);
       return;
     }
-    this.#ends(GrpcStatus.ok);
-    if (writer.hasReferences) this.#call.replyParts(writer.takeParts());
+    const parts = writer.hasReferences ? writer.takeParts() : undefined;
+    this.#ends(GrpcStatus.ok, parts === undefined ? writer.length : lengthOf(parts));
+    if (parts !== undefined) this.#call.replyParts(parts);
     else this.#call.reply(writer.view());
     if (writer.capacity > WRITER_BYTES_KEPT) writer = newWriter();
   }
@@ -198,17 +211,23 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall {
     this.#call.whenRoom(() => {
       const ended = endOf(this.#call);
       if (ended === undefined) then();
-      else this.#ends(ended);
+      else this.#ends(ended, 0);
     });
   }
 
   fail(failure: RpcFailure): void {
-    this.#ends(endOf(this.#call) ?? failure.code);
+    this.#ends(failure.code, 0);
     if (!this.#call.isCancelled) this.#call.fail(failure.code as GrpcStatus, failure.message, trailersOf(failure));
   }
 
-  #ends(code: number): void {
-    this.#count.end(code, this.#call.startedMs);
+  /** `ownCode` is the call's status unless the client has stopped waiting. */
+  #ends(ownCode: number, responseBytes: number): void {
+    const code = endOf(this.#call) ?? ownCode;
+    const begunMs = this.#call.startedMs;
+    const milliseconds = this.#count.end(code, begunMs);
+    const { traffic } = this.#count;
+    if (traffic?.wants(milliseconds) !== true) return;
+    traffic.ended(this, this, { protocol: 'grpc', code, ownCode, begunMs, milliseconds, responseBytes });
   }
 }
 
@@ -258,12 +277,15 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
       return true;
     }
     this.#count.streamedOut += 1;
+    this.#count.traffic?.streamed(this.#context, 0, encoded.length);
     return this.#call.send(encoded);
   }
 
   sendEncoded(parts: readonly Uint8Array[], head?: Uint8Array): boolean {
     if (this.#isEnded || this.#call.isCancelled) return true;
     this.#count.streamedOut += 1;
+    const { traffic } = this.#count;
+    if (traffic?.isMeasured === true) traffic.streamed(this.#context, 0, lengthOf(parts) + (head?.length ?? 0));
     const [only] = parts;
     return only !== undefined && parts.length === 1 ? this.#call.send(only, head) : this.#call.sendParts(parts, head);
   }
@@ -293,6 +315,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
 
   /** Passes the single request of a server-streaming call to the handler. */
   deliver(bytes: Uint8Array): void {
+    this.#count.traffic?.streamed(this.#context, 1, bytes.length);
     const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
     if (message === undefined || this.#isEnded) return;
     this.#receive(message);
@@ -302,6 +325,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   listen(): void {
     this.#call.onMessage((bytes) => {
       this.#count.streamedIn += 1;
+      this.#count.traffic?.streamed(this.#context, 1, bytes.length);
       const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
       if (message !== undefined && !this.#isEnded) this.#receive(message);
     });
@@ -312,6 +336,10 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     this.#context.refused();
     this.end(failure);
   }
+}
+
+function lengthOf(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, part) => sum + part.length, 0);
 }
 
 function trailersOf(failure: RpcFailure | undefined): readonly (readonly [string, string])[] | undefined {

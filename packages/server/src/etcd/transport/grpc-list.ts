@@ -38,6 +38,8 @@ export class GrpcList {
   #pieces: Piece[] = [];
   #part: Uint8Array = shared;
   #partBytes = 0;
+  /** Size of the encoded response, once it is known. */
+  bytes = 0;
 
   /** Calls `ended` once with the gRPC status, just before the call finishes. */
   constructor(call: UnaryCall, list: List, ended: (code: GrpcStatus) => void) {
@@ -73,8 +75,9 @@ export class GrpcList {
     const tail = RangeResponse.encode({ more: walk.more, count: walk.count });
     if (at + tail.length > SHORT_BYTES_MAX) return false;
     shared.set(tail, at);
+    this.bytes = at + tail.length;
     this.#ended(GrpcStatus.ok);
-    this.#call.reply(shared.subarray(0, at + tail.length));
+    this.#call.reply(shared.subarray(0, this.bytes));
     this.#list.release();
     return true;
   }
@@ -100,6 +103,7 @@ export class GrpcList {
     }
     for (const each of this.#walks) each.rewind();
     this.#part = nodePlatform.allocate(PART_BYTES);
+    this.bytes = length;
     this.#call.replyBegin(length);
     slicedWork.add(this.#write, this.#call.peer);
     return false;

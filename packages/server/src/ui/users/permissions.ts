@@ -1,5 +1,6 @@
 /** Describes permissions for people, and adds up those of several roles. */
 import type { Permission as Granted, PermissionType } from '@quorate/store';
+import { clusterPermissionOf } from '@quorate/store/auth/cluster-permissions';
 import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { Permission, Permissions } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
@@ -20,8 +21,16 @@ function permissionOf({ type, from, end }: Access): Permission {
     : { type, key, shape: 'range', end: jsonKey(end) };
 }
 
-function listOf(all: readonly Access[], shownMax: number): Permissions {
-  return { first: all.slice(0, shownMax).map(permissionOf), count: all.length };
+function isOfKeys(permission: Granted): boolean {
+  return clusterPermissionOf(permission) === undefined;
+}
+
+/** Lists the cluster permissions among `permissions`, and then the ranges. */
+function listOf(permissions: readonly Granted[], ranges: readonly Access[], shownMax: number): Permissions {
+  const names = [...new Set(permissions.flatMap((one) => clusterPermissionOf(one) ?? []))];
+  const ofCluster = names.map((name): Permission => ({ type: 'read', shape: 'cluster', key: jsonKey(name) }));
+  const first = [...ofCluster, ...ranges.slice(0, shownMax).map(permissionOf)].slice(0, shownMax);
+  return { first, count: names.length + ranges.length };
 }
 
 function byStart(one: Access, other: Access): number {
@@ -31,9 +40,10 @@ function byStart(one: Access, other: Access): number {
 /** Returns the permissions as they were granted. */
 export function granted(permissions: readonly Granted[], shownMax: number): Permissions {
   const first = permissions
+    .filter(isOfKeys)
     .slice(0, shownMax)
     .flatMap((one) => new KeyRanges([one]).within(EVERYTHING).map((keys) => ({ ...keys, type: one.type })));
-  return { ...listOf(first, shownMax), count: permissions.length };
+  return { ...listOf(permissions, first, shownMax), count: permissions.length };
 }
 
 /**
@@ -41,8 +51,9 @@ export function granted(permissions: readonly Granted[], shownMax: number): Perm
  * one, as `readwrite`: people read "all keys, and write jobs/" more easily than three ranges that do not overlap.
  */
 export function effective(permissions: readonly Granted[], shownMax: number): Permissions {
-  const read = new KeyRanges(permissions.filter(({ type }) => type !== 'write'));
-  const write = new KeyRanges(permissions.filter(({ type }) => type !== 'read'));
+  const ofKeys = permissions.filter(isOfKeys);
+  const read = new KeyRanges(ofKeys.filter(({ type }) => type !== 'write'));
+  const write = new KeyRanges(ofKeys.filter(({ type }) => type !== 'read'));
   const reads = read
     .within(EVERYTHING)
     .map((keys): Access => ({ ...keys, type: write.covers(keyRangeOf(keys)) ? 'readwrite' : 'read' }));
@@ -51,5 +62,5 @@ export function effective(permissions: readonly Granted[], shownMax: number): Pe
     .within(EVERYTHING)
     .filter((keys) => !both.covers(keyRangeOf(keys)))
     .map((keys): Access => ({ ...keys, type: read.covers(keyRangeOf(keys)) ? 'readwrite' : 'write' }));
-  return listOf([...reads, ...writes].toSorted(byStart), shownMax);
+  return listOf(permissions, [...reads, ...writes].toSorted(byStart), shownMax);
 }

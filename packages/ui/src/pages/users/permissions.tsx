@@ -9,6 +9,7 @@ const TYPES: Readonly<Record<Permission['type'], string>> = {
   write: 'Write',
   readwrite: 'Read and write',
 };
+const SHAPES = { key: 'key', prefix: 'prefix', range: 'from', cluster: 'as a permission on the cluster:' } as const;
 const EVERYTHING = 'Everything, including users and members';
 
 interface Props {
@@ -25,7 +26,7 @@ function Range({
   if (shape === 'all') return <span>all keys</span>;
   return (
     <>
-      <span class="muted">{shape === 'range' ? 'from' : shape}</span> <KeyText value={key} wrap={wrap} />{' '}
+      <span class="muted">{SHAPES[shape]}</span> <KeyText value={key} wrap={wrap} />{' '}
       {shape === 'range' && <span class="muted">{end ? 'to before' : 'on'}</span>}{' '}
       {end && <KeyText value={end} wrap={wrap} />}
     </>

@@ -1,0 +1,42 @@
+/** The definition of `quorate top`. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { CliIo } from '../common/io.js';
+import { type ClientOptions, clientCommand, contextOf, examples, parseDuration } from '../connection/client-command.js';
+import type { TopOptions } from './top.js';
+
+function countUpTo(most: number): (value: string) => number {
+  return (value) => {
+    if (!/^[1-9]\d*$/.test(value) || Number(value) > most)
+      throw new InvalidArgumentError(`A number from 1 to ${most}.`);
+    return Number(value);
+  };
+}
+
+function parseInterval(value: string): number {
+  const intervalMs = parseDuration(value);
+  if (intervalMs < 100 || intervalMs > 10_000) throw new InvalidArgumentError('A duration from 100ms to 10s.');
+  return intervalMs;
+}
+
+export function addTop(program: Command, io: CliIo): void {
+  const command = clientCommand(
+    program,
+    'top',
+    'Show the callers, methods and key prefixes that load the cluster. Refreshes in a terminal.',
+  )
+    .addOption(
+      new Option('--interval <duration>', 'length of a measurement, up to 10s')
+        .argParser(parseInterval)
+        .default(2000, '2s'),
+    )
+    .addOption(
+      new Option('--sort <measure>', 'order of the rows').choices(['requests', 'bytes', 'time']).default('requests'),
+    )
+    .option('--depth <number>', 'segments of a key prefix, each ending with / or :', countUpTo(16), 2)
+    .option('--limit <number>', 'rows of each table', countUpTo(50), 10)
+    .option('--once', 'print one measurement, as into a pipe')
+    .action(async (options: ClientOptions & TopOptions) =>
+      (await import('./top.js')).top(contextOf(io, options), options),
+    );
+  examples(command, 'quorate top', 'quorate top --sort bytes --depth 3', 'quorate top --interval 10s --json');
+}

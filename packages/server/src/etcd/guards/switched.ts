@@ -1,0 +1,28 @@
+/** Puts a guard, such as auditing, around the services only while the guard is on. Otherwise calls keep their fast paths. */
+import type { CallContext, Duplex, Served } from '../common/service.js';
+
+/** `guard` must return the methods in their order. A stream keeps the choice of its beginning. */
+export function switched(
+  served: readonly Served[],
+  state: { readonly isOff?: boolean },
+  guard: (served: readonly Served[]) => readonly Served[],
+): readonly Served[] {
+  const guarded = guard(served);
+  return served.map((plain, index): Served => {
+    if (plain.kind === 'stream') {
+      const other = guarded[index] as typeof plain;
+      return {
+        ...plain,
+        handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
+          (state.isOff === true ? plain : other).handler(duplex, call),
+      };
+    }
+    const other = guarded[index] as typeof plain;
+    const { direct } = plain;
+    return {
+      ...plain,
+      direct: direct && ((request, call) => state.isOff === true && direct(request, call)),
+      handler: (request, call, reply) => (state.isOff === true ? plain : other).handler(request, call, reply),
+    };
+  });
+}

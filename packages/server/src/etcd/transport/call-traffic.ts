@@ -1,0 +1,152 @@
+/** Describes the calls of gRPC and the JSON gateway for the log of slow requests and for `quorate top`. */
+import { readVarint, varintBytes } from '@quorate/common/integers';
+import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
+import { nodePlatform } from '@quorate/replica/adapters/system/platform';
+import type { RequestKind } from '@quorate/replica/member/reports/log-progress';
+import type { Phases } from '@quorate/replica/member/reports/traffic-report';
+import { NAME_BYTES_MAX, type Sender, type Traffic } from '../../traffic/traffic.js';
+import type { CallContext } from '../common/service.js';
+import { authorizationOf } from '../guards/services-by-caller.js';
+
+const KEY_TAG = 0x0a;
+const WAITING = /^(?:Lock|Campaign)$/;
+const WRITES =
+  /^(?:Put|DeleteRange|Txn|Compact|Lease(?:Grant|Revoke)|Unlock|Proclaim|Resign|Auth(?:En|Dis)able|(?:User|Role)(?:Add|Delete|Change|Grant|Revoke).*)$/;
+const READS = /^(?:Range|LeaseTimeToLive|LeaseLeases|Leader|(?:User|Role)(?:Get|List))$/;
+const CODE_NAMES: ReadonlyMap<number, string> = new Map(Object.entries(GRPC_CODES).map(([name, code]) => [code, name]));
+/** A call that fails with one of these codes has no result from the member. */
+const WITHOUT_RESULT: ReadonlySet<number> = new Set([
+  GRPC_CODES.CANCELED,
+  GRPC_CODES.UNKNOWN,
+  GRPC_CODES.DEADLINE_EXCEEDED,
+  GRPC_CODES.UNAVAILABLE,
+]);
+
+type Client = Pick<CallContext, 'metadata' | 'certificateName' | 'address'>;
+
+/** The facts that a transport keeps about a unary call, because the request's bytes are gone when the call ends. */
+export interface CallFacts {
+  key: string | undefined;
+  isReadOnly: boolean;
+  readonly requestBytes: number;
+  /** The phases until a list began. */
+  phases: Phases | undefined;
+}
+
+export interface CallEnd {
+  readonly protocol: 'grpc' | 'gateway';
+  readonly code: number;
+  /** The code that the member gave. It differs from `code` if the client had stopped waiting. */
+  readonly ownCode: number;
+  readonly begunMs: number;
+  readonly milliseconds: number;
+  readonly responseBytes: number;
+}
+
+/** Returns the start of the key of an encoded Range or Put request. */
+export function encodedKeyOf(request: Uint8Array): string | undefined {
+  const length = request[0] === KEY_TAG ? readVarint(request, 1, request.length) : -1;
+  if (length <= 0) return undefined;
+  const start = 1 + varintBytes(length);
+  return nodePlatform.latin1(request, start, Math.min(request.length, start + Math.min(length, NAME_BYTES_MAX)));
+}
+
+function hasWrites({ success, failure }: TxnRequest): boolean {
+  const writes = ({ requestRange, requestTxn }: RequestOp): boolean =>
+    requestTxn ? hasWrites(requestTxn) : !requestRange;
+  return success.some(writes) || failure.some(writes);
+}
+
+function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array | undefined {
+  const { requestRange, requestPut, requestDeleteRange, requestTxn } = success[0] ?? failure[0] ?? {};
+  return (
+    (compare[0] ?? requestRange ?? requestPut ?? requestDeleteRange)?.key ?? (requestTxn && firstKeyOf(requestTxn))
+  );
+}
+
+function senderOf(client: Client): Sender {
+  return {
+    authorization: authorizationOf(client),
+    certificateName: client.certificateName,
+    address: client.address ?? '',
+  };
+}
+
+/** The traffic of one method. */
+export class CallTraffic {
+  readonly #traffic: Traffic;
+  readonly #method: string;
+  readonly #kind: RequestKind | undefined;
+  /** The caller of each stream. Identifying the caller for each message would cost time, and would keep its token alive. */
+  readonly #callers = new WeakMap<Client, string>();
+
+  constructor(traffic: Traffic, method: string) {
+    this.#traffic = traffic;
+    this.#method = method;
+    this.#kind = WAITING.test(method)
+      ? undefined
+      : WRITES.test(method)
+        ? 'write'
+        : READS.test(method)
+          ? 'read'
+          : 'other';
+  }
+
+  /** Notes the facts of a decoded request. */
+  received(facts: CallFacts, request: unknown): void {
+    const isTxn = this.#method === 'Txn';
+    if (isTxn) facts.isReadOnly = !hasWrites(request as TxnRequest);
+    if (facts.key !== undefined) return;
+    // The `name` of a lock or an election has bytes. That of a user or role is a string, and no key.
+    const fields = request as { readonly key?: unknown; readonly name?: unknown };
+    const key = isTxn ? firstKeyOf(request as TxnRequest) : (fields.key ?? fields.name);
+    if (key instanceof Uint8Array && key.length > 0)
+      facts.key = nodePlatform.latin1(key, 0, Math.min(key.length, NAME_BYTES_MAX));
+  }
+
+  /** Call this when the member hands over a list, whose sending may take many turns. */
+  listing(facts: CallFacts, begunMs: number): void {
+    facts.phases = this.#traffic.phasesOf(this.#kindOf(facts) ?? 'other', begunMs, true);
+  }
+
+  wants(milliseconds: number): boolean {
+    return this.#traffic.wants(milliseconds);
+  }
+
+  ended(
+    client: Client,
+    facts: CallFacts,
+    { protocol, code, ownCode, begunMs, milliseconds, responseBytes }: CallEnd,
+  ): void {
+    this.#traffic.ended({
+      protocol,
+      method: this.#method,
+      kind: this.#kindOf(facts),
+      sender: senderOf(client),
+      key: facts.key,
+      outcome: CODE_NAMES.get(code) ?? String(code),
+      hasResult: !WITHOUT_RESULT.has(ownCode),
+      begunMs,
+      milliseconds,
+      phases: facts.phases,
+      requestBytes: facts.requestBytes,
+      responseBytes,
+    });
+  }
+
+  get isMeasured(): boolean {
+    return this.#traffic.measurements.isRunning;
+  }
+
+  /** Counts a message of a stream. A message from the client is one request. */
+  streamed(client: Client, requests: 0 | 1, bytes: number): void {
+    if (!this.isMeasured) return;
+    const caller = this.#callers.get(client) ?? this.#traffic.callerOf(senderOf(client));
+    this.#callers.set(client, caller);
+    this.#traffic.measurements.count(caller, this.#method, undefined, { requests, bytes, milliseconds: 0 });
+  }
+
+  #kindOf({ isReadOnly }: CallFacts): RequestKind | undefined {
+    return isReadOnly ? 'read' : this.#kind;
+  }
+}

@@ -1,0 +1,23 @@
+/** Serves `GET /cluster/top`, which responds when its measurement is over. */
+import * as answers from '../listen/responses.js';
+import type { HttpResponse } from '../listen/types.js';
+import { type LoadSource, measureCluster } from '../traffic/cluster-load.js';
+import { MEASUREMENT_MS_MAX } from '../traffic/measurements.js';
+
+const SECONDS_MIN = 0.1;
+const DEPTH_MAX = 16;
+
+export async function top(reports: LoadSource | undefined, query: string): Promise<HttpResponse> {
+  if (reports === undefined) return answers.jsonError(501, 'unsupported', 'this member gives no reports');
+  const parameters = new URLSearchParams(query);
+  const seconds = Number(parameters.get('seconds') ?? 2);
+  const depth = Number(parameters.get('depth') ?? 2);
+  const secondsMax = MEASUREMENT_MS_MAX / 1000;
+  if (!(seconds >= SECONDS_MIN && seconds <= secondsMax)) {
+    return answers.jsonError(400, 'invalid-argument', `seconds is not a number from ${SECONDS_MIN} to ${secondsMax}`);
+  }
+  if (!(Number.isInteger(depth) && depth >= 1 && depth <= DEPTH_MAX)) {
+    return answers.jsonError(400, 'invalid-argument', `depth is not a whole number from 1 to ${DEPTH_MAX}`);
+  }
+  return answers.json(200, await measureCluster(reports, seconds * 1000, depth));
+}

@@ -1,0 +1,43 @@
+/**
+ * Logs a disk that hangs under a write of the main thread (QUORATE_AWAIT_DISK=brief). That thread can log nothing until the write ends, so
+ * a small worker thread writes the line. The worker starts at the first such write, and so never on a slow disk.
+ */
+import { Worker } from 'node:worker_threads';
+import { observeBlockingWrites } from '@quorate/replica/adapters/disk/blocking-writes';
+
+/** Stands for the duration in the prepared line. */
+export const DURATION_MARK = 987_654_321_012;
+const REPEAT_MS = 60_000;
+
+/** The worker's program. It is text, so that it needs no file of its own in a bundle. */
+const PROGRAM = String.raw`
+const { workerData: { counter, timeoutMs, line } } = require('node:worker_threads');
+const { writeSync } = require('node:fs');
+const idle = new Int32Array(new SharedArrayBuffer(4));
+const stepMs = timeoutMs / 10;
+for (let seen = 0, waitedMs = 0, dueMs = timeoutMs; ; waitedMs += stepMs) {
+  Atomics.wait(idle, 0, 0, stepMs);
+  const count = Atomics.load(counter, 0);
+  if (count !== seen || count % 2 === 0) [seen, waitedMs, dueMs] = [count, 0, timeoutMs];
+  if (waitedMs < dueMs) continue;
+  dueMs += ${REPEAT_MS};
+  const now = new Date().toISOString();
+  const timed = line.replace(/(\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d\.\d{3}/, (_, date) => now.slice(date ? 0 : 11, 23));
+  try {
+    writeSync(2, timed.replace('${DURATION_MARK}', Math.round(waitedMs)));
+  } catch {
+    // A full standard error loses this line like any other.
+  }
+}`;
+
+/** `line` is the complete line of the log, with DURATION_MARK as its duration. */
+export function logBlockedThread(timeoutMs: number, line: string, failed: (error: unknown) => void): void {
+  observeBlockingWrites((counter) => {
+    try {
+      const options = { eval: true, workerData: { counter, timeoutMs, line }, execArgv: [], env: {} };
+      new Worker(PROGRAM, { ...options, resourceLimits: { maxYoungGenerationSizeMb: 1 } }).on('error', failed).unref();
+    } catch (error) {
+      failed(error);
+    }
+  });
+}

@@ -1,0 +1,108 @@
+/**
+ * Reads the settings again while a server runs, and applies those that need no restart. A reload is all or nothing: one wrong value
+ * leaves every setting as it is.
+ */
+import type { Logger } from 'pino';
+import type { ConfigResult } from '../config/parse.js';
+import { type Config, LIVE_KEYS, type Setting, type SettingKey, settingKeys, settings } from '../config/settings.js';
+
+/** The old and the new value of each changed setting, by its name. Null means that the setting is not set. */
+export type Changes = Readonly<Record<string, { readonly from: string | null; readonly to: string | null }>>;
+
+export interface Reconfigurable {
+  /** Throws without changing anything if it cannot use `config`. */
+  reconfigure(config: Config, changes: Changes): void;
+}
+
+export class LiveSettings {
+  /** Whether the last reload was refused. */
+  hasFailed = false;
+  /** Names of the changed settings that take effect only after a restart. */
+  restartNeeded: readonly string[] = [];
+  #server: Reconfigurable | undefined;
+  readonly #read: () => ConfigResult;
+  readonly #log: Logger;
+  /** The settings in effect. */
+  #config: Config;
+  /** The problems of the last reload. A file that is merely checked again must not repeat them. */
+  #problems = '';
+
+  constructor(config: Config, read: () => ConfigResult, log: Logger) {
+    this.#config = config;
+    this.#read = read;
+    this.#log = log;
+  }
+
+  /** Returns `config` with the present values of the settings that can change. */
+  over(config: Config): Config {
+    return withLiveValues(config, this.#config);
+  }
+
+  /** Makes `server` the receiver of changes, and passes on those since it read `config`. One process may run several servers in turn. */
+  attach(server: Reconfigurable, config: Config): void {
+    this.#server = server;
+    const missed = changesOf(config, this.#config);
+    if (Object.keys(missed).length > 0) server.reconfigure(this.over(config), missed);
+  }
+
+  /** With `isAsked`, the outcome is logged even if it is that of the last reload. */
+  reload(isAsked: boolean): void {
+    const result = this.#read();
+    if (!result.ok) {
+      this.#refuse(result.errors, isAsked);
+      return;
+    }
+    const changed = settingKeys.filter((key) => textOf(key, result.config) !== textOf(key, this.#config));
+    const live = changed.filter((key) => LIVE_KEYS.includes(key));
+    try {
+      if (live.length > 0) this.#apply(withLiveValues(this.#config, result.config));
+    } catch (error) {
+      this.#refuse([error instanceof Error ? error.message : String(error)], isAsked);
+      return;
+    }
+    const { hasFailed } = this;
+    this.hasFailed = false;
+    this.restartNeeded = changed.filter((key) => !live.includes(key)).map((key) => settings[key].name);
+    if (!this.#isNews([...result.warnings, ...this.restartNeeded]) && !isAsked && !hasFailed) return;
+    for (const warning of result.warnings) this.#log.warn(warning);
+    if (this.restartNeeded.length > 0)
+      this.#log.warn({ settings: this.restartNeeded }, 'changed settings need a restart');
+    else if (live.length === 0 && (isAsked || hasFailed)) this.#log.info('settings read again: nothing has changed');
+  }
+
+  #apply(config: Config): void {
+    const changes = changesOf(this.#config, config);
+    this.#server?.reconfigure(config, changes);
+    this.#config = config;
+    // The change is logged at every level, so that the log shows why it has become quiet.
+    this.#log.level = 'info';
+    this.#log.info({ changes }, 'settings changed');
+    this.#log.level = config.logLevel;
+  }
+
+  #refuse(errors: readonly string[], isAsked: boolean): void {
+    this.hasFailed = true;
+    if (this.#isNews(errors) || isAsked) this.#log.error({ errors }, 'the settings are wrong: nothing has changed');
+  }
+
+  #isNews(problems: readonly string[]): boolean {
+    const before = this.#problems;
+    this.#problems = problems.join('\n');
+    return this.#problems !== before;
+  }
+}
+
+function textOf(key: SettingKey, config: Config): string | null {
+  return config[key] === undefined ? null : (settings[key] as Setting<unknown>).kind.format(config[key]);
+}
+
+function changesOf(before: Config, after: Config): Changes {
+  const all = LIVE_KEYS.map(
+    (key) => [settings[key].name, { from: textOf(key, before), to: textOf(key, after) }] as const,
+  );
+  return Object.fromEntries(all.filter(([, { from, to }]) => from !== to));
+}
+
+function withLiveValues(config: Config, source: Config): Config {
+  return { ...config, ...Object.fromEntries(LIVE_KEYS.map((key) => [key, source[key]])) };
+}

@@ -1,0 +1,36 @@
+/** Metrics of slow requests, the disk's watch and the settings. */
+import type { DiskHang } from '@quorate/replica/member/reports/report';
+import type { MetricRow } from './scraped.js';
+
+export interface Diagnosis {
+  readonly slow: { readonly total: number };
+  diskHang(): DiskHang | undefined;
+  readonly settings: { readonly hasFailed: boolean; readonly restartNeeded: readonly string[] } | undefined;
+}
+
+export const DIAGNOSIS_ROWS: readonly MetricRow<Diagnosis>[] = [
+  [
+    'quorate_slow_requests_total',
+    'counter',
+    'Requests beyond QUORATE_SLOW_REQUEST or QUORATE_SLOW_APPLY, logged or not.',
+    ({ slow }) => slow.total,
+  ],
+  [
+    'quorate_disk_hang_seconds',
+    'gauge',
+    'Age of an operation on the data directory that has exceeded QUORATE_DISK_TIMEOUT; 0 if there is none.',
+    (source) => (source.diskHang()?.milliseconds ?? 0) / 1000,
+  ],
+  [
+    'quorate_settings_reload_failed',
+    'gauge',
+    '1 if the settings were wrong at their last reload.',
+    ({ settings }) => Number(settings?.hasFailed === true),
+  ],
+  [
+    'quorate_settings_restart_needed',
+    'gauge',
+    'Changed settings that take effect only after a restart.',
+    ({ settings }) => settings?.restartNeeded.length ?? 0,
+  ],
+];

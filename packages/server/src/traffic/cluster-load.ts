@@ -1,0 +1,105 @@
+/** Measures the load of all members at the same time, and adds it up. The members exchange reports, so no leader is needed. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Reports } from '@quorate/replica/member/reports/reports';
+import type { Load, LoadAmounts, LoadRequest, LoadRow } from '@quorate/replica/member/reports/traffic-report';
+import { SIXTH_VERSION } from '@quorate/store';
+import { addTo, LoadTable, noLoad } from './load-table.js';
+import { MEASUREMENTS_MAX, ROWS_REPORTED } from './measurements.js';
+
+/** Milliseconds that the other members have for their results. */
+const RESULT_MS = 3000;
+
+export interface MemberLoad extends Partial<LoadAmounts> {
+  readonly name: string;
+  /** The reason why the member's requests are missing from the sums, if they are. */
+  readonly problem?: string;
+}
+
+/** The body of `GET /cluster/top`. Amounts are sums over `seconds`. */
+export interface ClusterLoad {
+  readonly seconds: number;
+  readonly total: LoadAmounts;
+  readonly members: readonly MemberLoad[];
+  readonly callers: readonly (LoadAmounts & { readonly address: string; readonly user?: string })[];
+  readonly methods: readonly (LoadAmounts & { readonly method: string })[];
+  readonly prefixes: readonly (LoadAmounts & { readonly prefix: string })[];
+}
+
+export type LoadSource = Pick<Reports, 'status' | 'own' | 'ask' | 'onReport' | 'versionWith'>;
+
+export async function measureCluster(reports: LoadSource, milliseconds: number, depth: number): Promise<ClusterLoad> {
+  const id = randomUUID();
+  const { id: self, members } = reports.status();
+  const others = members
+    .map((one) => one.id)
+    .filter((one) => (reports.versionWith(one) ?? 0) >= SIXTH_VERSION && one !== self);
+  const results = new Map<number, Load | undefined>();
+  /** Returns the other members that were asked. */
+  const askAll = (load: LoadRequest): readonly number[] => {
+    const request = { run: 0, eventNumber: 0, withWatchers: false, load };
+    results.set(self, reports.own(request).server?.load);
+    return others.filter((other) => reports.ask(other, request));
+  };
+  const begunMs = performance.now();
+  askAll({ id, depth });
+  await delay(milliseconds, undefined, { ref: false });
+  const seconds = Math.round(performance.now() - begunMs) / 1000;
+  await collect(reports, id, askAll({ id }), results);
+  const loads = [...results.values()].filter((load) => load !== undefined);
+  const total = noLoad();
+  for (const load of loads) addTo(total, load.total);
+  const merged = (rowsOf: (load: Load) => readonly LoadRow[]): readonly LoadRow[] => {
+    const table = new LoadTable();
+    for (const row of loads.flatMap(rowsOf)) table.add(row.name, row);
+    return table.largest(ROWS_REPORTED).map(rounded);
+  };
+  return {
+    seconds,
+    total: rounded(total),
+    members: members.map(({ id: member, name }) => {
+      const load = results.get(member);
+      const version = member === self ? SIXTH_VERSION : reports.versionWith(member);
+      return load === undefined ? { name, problem: problemOf(version) } : { name, ...rounded(load.total) };
+    }),
+    callers: merged(({ callers }) => callers).map(({ name, ...amounts }) => {
+      const [address = '', ...user] = name.split(' ');
+      return { address, ...(user.length > 0 && { user: user.join(' ') }), ...amounts };
+    }),
+    methods: merged(({ methods }) => methods).map(({ name, ...amounts }) => ({ method: name, ...amounts })),
+    prefixes: merged(({ prefixes }) => prefixes).map(({ name, ...amounts }) => ({ prefix: name, ...amounts })),
+  };
+}
+
+/** Adds the results of the `asked` members, and resolves when all have arrived or RESULT_MS is over. */
+function collect(
+  reports: LoadSource,
+  id: string,
+  asked: readonly number[],
+  results: Map<number, Load | undefined>,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      stop();
+      resolve();
+    };
+    const timer = setTimeout(end, asked.length === 0 ? 0 : RESULT_MS);
+    const stop = reports.onReport((from, { server }) => {
+      if (server?.load?.id !== id) return;
+      results.set(from, server.load);
+      if (asked.every((member) => results.has(member))) end();
+    });
+  });
+}
+
+function problemOf(version: number | undefined): string {
+  if (version === undefined) return 'is not connected';
+  if (version < SIXTH_VERSION)
+    return `needs cluster version ${SIXTH_VERSION}: upgrade it, and remove QUORATE_CLUSTER_VERSION_MAX`;
+  return `gave no result: it hangs, is embedded in an application, or runs ${MEASUREMENTS_MAX} measurements already`;
+}
+
+function rounded<Amounts extends LoadAmounts>(amounts: Amounts): Amounts {
+  return { ...amounts, milliseconds: Math.round(amounts.milliseconds * 1000) / 1000 };
+}
