@@ -103,6 +103,15 @@ test('a child that died before its first full is passed over, unless it had gone
   assert.deepEqual((await restore(archive)).span, [120, 140]);
 });
 
+test('a child with log files but no full is not passed over, and the error names its parent', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
+  const full = await child.full(100, false);
+  await child.log(101, 102);
+  await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /parent timeline, 1+$/ });
+});
+
 test('timelines are kin if they share an ancestor, even a pruned one', () => {
   const records = [childOf('1', '2', 0, 0), childOf('1', '3', 0, 0), childOf('2', '4', 0, 0), timelineOf('9')];
   assert.deepEqual(kinOf(records, childOf('1', '2', 0, 0)), { unrelated: [id('9')], children: [id('4')] });

@@ -106,7 +106,10 @@ export class DirectoryBucket implements Bucket {
       const path = join(this.#root, name);
       const found = await ifExists(stat(path));
       // Reading a pipe would wait for ever.
-      if (found?.isFile() !== true) return void (await this.#checkRoot());
+      if (found?.isFile() !== true) {
+        await this.#checkRoot();
+        return undefined;
+      }
       if (found.size > bytesMax) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
       return ifExists(readFile(path));
     });

@@ -44,11 +44,17 @@ export function hasData({ fulls, runs }: Timeline): boolean {
 }
 
 /** Explains why a timeline has no usable full. */
-export function noFullError({ id, fulls }: Timeline): ArchiveError {
+export function noFullError({ id, fulls, record }: Timeline): ArchiveError {
   const newest = fulls.at(-1);
   const problem = fulls.findLast(isFinished)?.problem;
   const file = newest === undefined ? fullsFolder(id) : doneName(newest);
-  return (problem ?? fileError('missing', file, `is missing, so timeline ${id} has no full`)).after(undefined);
+  if (problem !== undefined) return problem.after(undefined);
+  const error = (advice: string): ArchiveError =>
+    fileError('missing', file, `is missing, so timeline ${id} has no full${advice}`);
+  const parent = record?.parent?.timeline;
+  return parent === undefined
+    ? error('').after(undefined)
+    : error(`; to do without its writes, choose its parent timeline, ${parent}`);
 }
 
 function ambiguous(problem: string, timelines: readonly Timeline[]): ArchiveError {
