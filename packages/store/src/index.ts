@@ -1,6 +1,6 @@
 /** @quorate/store: the key-value state machine and its watches. Commands go in; responses and events come out. */
 
-export { isSameRange } from './auth/changes.js';
+export { comparePermissions, isSameRange } from './auth/changes.js';
 export type { Demand, OtherDemand } from './auth/judge.js';
 export { StoreCodecError, StoreVersionError } from './bytes/bytes.js';
 export {
@@ -36,6 +36,8 @@ export type { StoreLoader } from './snapshot/loader.js';
 export type { FrozenStore, SnapshotChunks, StateHeader, StoreHash } from './snapshot/snapshot.js';
 export { StateCopy, StateSummary } from './snapshot/state-copy.js';
 export { StateReader, type StateSink } from './snapshot/state-reader.js';
+export { StateWriter, type WrittenVersion } from './snapshot/state-writer.js';
+export type { OrderedVersions } from './snapshot/version-order.js';
 export { REVISION_MAX, Store } from './store.js';
 export { ConvertedEvents } from './watch/converted-events.js';
 export { WatchHub } from './watch/hub.js';

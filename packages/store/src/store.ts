@@ -64,8 +64,9 @@ import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-response
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './read/range.js';
 import { RangeWalk } from './read/range-walk.js';
 import type { ReadView } from './read/read-view.js';
+import type { FrozenState } from './snapshot/frozen-state.js';
 import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js';
-import { type FrozenState, FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
+import { FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
 import type { Applied } from './write/applied.js';
 import { Control } from './write/control.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';

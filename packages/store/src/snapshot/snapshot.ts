@@ -38,14 +38,16 @@ import {
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import type { Reader } from '../keyspace/readers.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from '../keyspace/record.js';
-import type { Node } from '../keyspace/tree.js';
-import { isTombstone, NO_VERSION, type Version, type Versions } from '../keyspace/versions.js';
+import { Node } from '../keyspace/tree.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { type AuthState, NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
 import { readRange } from '../read/range.js';
 import { type ControlState, LEASE_USER_VERSION } from '../write/control.js';
 import { type DateEntries, encodeDates } from '../write/revision-dates.js';
+import type { FrozenState } from './frozen-state.js';
+import { type OrderedVersions, orderVersions } from './version-order.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
 /** Snapshot format for the initial cluster version. Release 0.1.0 reads no other format. */
@@ -80,16 +82,6 @@ const HASH_SLICE_BYTES = 256 * 1024;
  * then takes one to two milliseconds.
  */
 const SLICE_STEPS_MAX = 8192;
-
-/** A point-in-time state of the store, as read by a frozen view or by a hash computation. */
-export interface FrozenState {
-  readonly root: Node;
-  readonly versions: Versions;
-  readonly revision: number;
-  readonly compactRevision: number;
-  /** Whether the view has been released. Reading a released view is an error, because its version handles may have been reused. */
-  readonly isReleased: () => boolean;
-}
 
 export interface SnapshotState extends FrozenState {
   readonly control: ControlState;
@@ -500,6 +492,19 @@ export class FrozenStore {
   /** Returns a snapshot stream of the whole state. Several streams can be read concurrently. */
   chunks(): SnapshotChunks {
     return new SnapshotChunks(this.#platform, this.#state());
+  }
+
+  /** Returns a snapshot stream of the state without its keys. */
+  chunksWithoutKeys(): SnapshotChunks {
+    return new SnapshotChunks(this.#platform, { ...this.#state(), root: Node.leaf(0, 0, []) });
+  }
+
+  get control(): ControlState {
+    return this.#state().control;
+  }
+
+  orderVersions(): Generator<void, OrderedVersions> {
+    return orderVersions(this.#state());
   }
 
   range(operation: RangeOperation): RangeResponse | ErrorResponse {

@@ -1,0 +1,115 @@
+/**
+ * Lists the versions of a frozen store in the order in which they were written: by revision, then by operation, then by key. The store's
+ * own index of changes does not serve, because it is not frozen and lacks the versions from before the last compaction.
+ */
+import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
+import { RecordReader } from '../keyspace/record.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import type { FrozenState } from './frozen-state.js';
+
+/** Number of versions that are handled between two pauses: one to two milliseconds of work. */
+const SLICE_STEPS = 8192;
+/** Number of values that one digit of the radix sort can have. */
+const RADIX = 2 ** 12;
+
+/** The sorted versions. read() overwrites the fields, and allocates nothing. */
+export class OrderedVersions {
+  readonly count: number;
+  readonly record: RecordReader;
+  isDelete = false;
+  keyBytes = 0;
+  readonly #state: FrozenState;
+  readonly #versions: Int32Array;
+  readonly #places: Uint32Array;
+  #version: Version = NO_VERSION;
+
+  constructor(state: FrozenState, versions: Int32Array, places: Uint32Array) {
+    this.count = versions.length;
+    this.record = new RecordReader(state.versions);
+    this.#state = state;
+    this.#versions = versions;
+    this.#places = places;
+  }
+
+  /** The fields stay valid only until the store changes, because the sweep moves records. */
+  read(at: number): void {
+    const { versions } = this.#state;
+    const version = this.#versions[this.#places[at] as number] as Version;
+    this.#version = version;
+    this.record.read(version);
+    this.isDelete = isTombstone(version);
+    this.keyBytes = versions.keys.length(versions.keyHandle(version));
+  }
+
+  copyKey(into: Uint8Array, offset: number): void {
+    const { versions } = this.#state;
+    versions.keys.copy(versions.keyHandle(this.#version), into, offset);
+  }
+}
+
+/** Sorts the visible versions, and pauses after each slice of work. The view must not be released before the last use of the result. */
+export function* orderVersions(state: FrozenState): Generator<void, OrderedVersions> {
+  // The first walk only counts, because growing the arrays would copy them within one slice.
+  let count = 0;
+  yield* walk(state, () => void count++);
+  const versions = new Int32Array(count);
+  const revisions = new Float64Array(count);
+  const orders = new Uint32Array(count);
+  const record = new RecordReader(state.versions);
+  let places: Uint32Array = new Uint32Array(count);
+  let [at, orderMax] = [0, 0];
+  yield* walk(state, (version) => {
+    record.read(version);
+    versions[at] = version;
+    revisions[at] = record.modRevision;
+    orders[at] = record.order;
+    orderMax = Math.max(orderMax, record.order);
+    places[at] = at++;
+  });
+  // The walk is in the order of keys, and each pass is stable.
+  let spare: Uint32Array = new Uint32Array(count);
+  for (const [values, max] of [
+    [orders, orderMax],
+    [revisions, state.revision],
+  ] as const) {
+    for (let unit = 1; unit <= max; unit *= RADIX) {
+      yield* sortByDigit(places, spare, values, unit);
+      [places, spare] = [spare, places];
+    }
+  }
+  return new OrderedVersions(state, versions, places);
+}
+
+function* walk(state: FrozenState, visit: (version: Version) => void): Generator<void, void> {
+  const { versions, revision, compactRevision } = state;
+  let steps = 0;
+  for (const cursor = new Cursor(state.root, versions, EVERY_KEY); cursor.version !== NO_VERSION; cursor.next()) {
+    let version = versions.visible(versions.at(cursor.version, revision), compactRevision);
+    do {
+      if (++steps % SLICE_STEPS === 0) yield;
+      if (version === NO_VERSION) break;
+      visit(version);
+      version = versions.visibleBelow(version, compactRevision);
+    } while (version !== NO_VERSION);
+  }
+}
+
+function* sortByDigit(
+  from: Uint32Array,
+  to: Uint32Array,
+  values: Uint32Array | Float64Array,
+  unit: number,
+): Generator<void, void> {
+  const digitAt = (place: number): number => Math.floor((values[place] as number) / unit) % RADIX;
+  const starts = new Uint32Array(RADIX + 1);
+  for (let place = 0; place < from.length; place++) {
+    if (place % SLICE_STEPS === 0) yield;
+    (starts[digitAt(place) + 1] as number)++;
+  }
+  for (let digit = 1; digit < RADIX; digit++) (starts[digit] as number) += starts[digit - 1] as number;
+  for (let at = 0; at < from.length; at++) {
+    if (at % SLICE_STEPS === 0) yield;
+    const place = from[at] as number;
+    to[(starts[digitAt(place)] as number)++] = place;
+  }
+}
