@@ -3,7 +3,7 @@
 #
 #     install-test-tools.sh               etcd, etcdctl, nghttp and h2load from Debian's packages, unless they are on the PATH
 #     CI=true install-test-tools.sh       also helm, docker-compose, actionlint, shellcheck, Node.js 24 and SeaweedFS (needs micromamba),
-#                                         hadolint (needs Python), etcd and etcdctl 3.7 (needs Go), and Debian's Chromium
+#                                         hadolint (needs Python), etcd 3.7 and its tools (needs Go), and Debian's Chromium
 #     install-test-tools.sh chromium      Debian's programs, and Chromium with two fonts, unless it is on the PATH
 #     install-test-tools.sh s3            Debian's programs, and SeaweedFS as an S3 server (needs micromamba)
 #     install-test-tools.sh benchmarks    Debian's programs, and an optimized etcd 3.7 in .tools/benchmarks (needs Go)
@@ -161,10 +161,11 @@ build_etcd() {
   if has timeout; then limit="timeout $BUILD_TIMEOUT_SECONDS"; fi
   mkdir -p "$scratch/go" "$folder" && cd "$scratch/go" &&
     go mod init etcd-for-tests &&
-    go mod edit "-require=go.etcd.io/etcd/server/v3@$ETCD_VERSION" "-require=go.etcd.io/etcd/etcdctl/v3@$ETCD_VERSION" &&
+    go mod edit "-require=go.etcd.io/etcd/server/v3@$ETCD_VERSION" "-require=go.etcd.io/etcd/etcdctl/v3@$ETCD_VERSION" \
+      "-require=go.etcd.io/etcd/etcdutl/v3@$ETCD_VERSION" &&
     $limit go build -mod=mod -modcacherw -buildvcs=false -ldflags='-s -w' "$@" -o built/ \
-      go.etcd.io/etcd/server/v3 go.etcd.io/etcd/etcdctl/v3 &&
-    mv built/etcdctl "$folder/etcdctl" && mv built/server "$folder/etcd"
+      go.etcd.io/etcd/server/v3 go.etcd.io/etcd/etcdctl/v3 go.etcd.io/etcd/etcdutl/v3 &&
+    mv built/etcdctl built/etcdutl "$folder/" && mv built/server "$folder/etcd"
 }
 
 # Skips optimization, as the tests' Go client does: the build is faster, and both share compiled packages.
@@ -177,7 +178,7 @@ etcd_for_benchmarks() {
 }
 
 has_new_etcd() {
-  "$tools/$1/etcd" --version 2>/dev/null | grep -qxF "etcd Version: ${ETCD_VERSION#v}"
+  [ -x "$tools/$1/etcdutl" ] && "$tools/$1/etcd" --version 2>/dev/null | grep -qxF "etcd Version: ${ETCD_VERSION#v}"
 }
 
 missing=

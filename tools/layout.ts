@@ -24,7 +24,7 @@ const ORDER: Readonly<Record<string, string>> = {
   api: 'common arguments store recipes recipes/queue recipes/schedule .',
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/checks core/boot core
-    adapters/system adapters/disk adapters/tcp adapters/tls
+    adapters/system adapters/disk adapters/tcp adapters/tls etcd
     member/interface member/arguments member/start rebuild member/repair member member/lasting embedded virtual .`,
   integrations: '.',
   ui: 'protocol common kit pages frame .',

@@ -9,6 +9,7 @@ import { endpointOption } from './connection/endpoint-option.js';
 import { endpointsFrom } from './connection/endpoints.js';
 import { addTlsOptions, commandTls, type TlsFlags } from './connection/tls-options.js';
 
+const SOURCE_HELP = 'a backup, a snapshot of etcd, or the data directory of a stopped etcd';
 const SAVE_TIMEOUT_MS = 3_600_000;
 /** Time limit for each gRPC call of a migration. */
 const MIGRATE_TIMEOUT_MS = 10_000;
@@ -24,10 +25,12 @@ interface SaveFlags extends ClientOptions {
 
 interface StatusFlags extends JsonOption {
   readonly skipHashCheck?: boolean;
+  readonly writeOut?: string;
 }
 
 interface RestoreFlags extends StatusFlags {
-  readonly dataDir: string;
+  readonly dataDir?: string;
+  readonly walDir?: string;
   readonly name: string;
   readonly initialCluster?: string;
   readonly initialClusterToken: string;
@@ -37,10 +40,11 @@ interface RestoreFlags extends StatusFlags {
 }
 
 export function addBackups(program: Command, io: CliIo): void {
-  const snapshot = program.command('snapshot').description('Save, verify and restore a backup in one file.');
+  const snapshot = program.command('snapshot').description('Save, verify, restore and convert a backup in one file.');
   addSave(snapshot, io);
   addStatus(snapshot, io);
   addRestore(snapshot, io);
+  addConvert(snapshot, io);
   addBucketCommands(program, io);
   addMigrate(program, io);
 }
@@ -133,12 +137,16 @@ function addSave(snapshot: Command, io: CliIo): void {
 
 function addStatus(snapshot: Command, io: CliIo): void {
   skipOption(snapshot.command('status').description('Verify a whole backup and show what it contains.'))
-    .argument('<file>')
+    .argument('<file>', SOURCE_HELP)
     .option('--json', 'print JSON')
+    .addOption(writeOutOption())
     .addHelpText('after', '\nExample:\n  quorate snapshot status backup.db')
-    .action(async (file: string, { skipHashCheck, json }: StatusFlags) => {
+    .action(async (file: string, { skipHashCheck, json, writeOut }: StatusFlags) => {
       const { snapshotStatus } = await import('./backup/snapshot.js');
-      await snapshotStatus(io, file, { skipHashCheck: skipHashCheck === true, json: json === true });
+      await snapshotStatus(io, file, {
+        skipHashCheck: skipHashCheck === true,
+        json: json === true || writeOut === 'json',
+      });
     });
 }
 
@@ -146,8 +154,11 @@ function addRestore(snapshot: Command, io: CliIo): void {
   skipOption(
     snapshot.command('restore').description('Create the data directory of one member of a new cluster from a backup.'),
   )
-    .argument('<file>')
-    .requiredOption('--data-dir <directory>', 'directory to create; an existing one must be empty')
+    .argument('<file>', SOURCE_HELP)
+    .option('--data-dir <directory>', 'directory to create; an existing one must be empty (default: NAME.etcd)')
+    .option('--wal-dir <directory>', 'ignored with a warning, because the log is in the data directory')
+    .option('--initial-memory-map-size <bytes>', 'ignored, because no file is mapped')
+    .addOption(writeOutOption())
     .option('--name <name>', 'name of the member, which must start under this name', 'default')
     .option(
       '--initial-cluster <list>',
@@ -176,15 +187,39 @@ function addRestore(snapshot: Command, io: CliIo): void {
     .action(async (file: string, flags: RestoreFlags) => {
       const { snapshotRestore } = await import('./backup/snapshot.js');
       const { initialCluster, initialAdvertisePeerUrls, skipHashCheck, markCompacted, json, ...given } = flags;
+      if (given.walDir) io.err('quorate: warning: --wal-dir is ignored: the log is in the data directory\n');
       await snapshotRestore(io, file, {
         ...given,
+        dataDir: given.dataDir ?? `${given.name}.etcd`,
         initialCluster,
         initialAdvertisePeerUrls,
         skipHashCheck: skipHashCheck === true,
         markCompacted: markCompacted === true,
-        json: json === true,
+        json: json === true || given.writeOut === 'json',
       });
     });
+}
+
+function addConvert(snapshot: Command, io: CliIo): void {
+  skipOption(snapshot.command('convert'))
+    .description('Write a backup as a snapshot that etcd restores, and name what etcd cannot keep.')
+    .argument('<file>', SOURCE_HELP)
+    .argument('<output>', 'the snapshot to write')
+    .option('--overwrite', 'replace an existing file')
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      '\nThe command loads the whole state into memory.\n\nExample:\n  quorate snapshot convert backup.db for-etcd.db',
+    )
+    .action(async (file: string, output: string, flags: StatusFlags & { readonly overwrite?: boolean }) => {
+      const { snapshotConvert } = await import('./backup/convert.js');
+      const { skipHashCheck = false, overwrite = false, json = false } = flags;
+      await snapshotConvert(io, file, output, { skipHashCheck, overwrite, json });
+    });
+}
+
+function writeOutOption(): Option {
+  return new Option('-w, --write-out <format>', "etcdutl's flag; json is --json").choices(['simple', 'table', 'json']);
 }
 
 function skipOption(command: Command): Command {

@@ -8,46 +8,13 @@ import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { WalError } from '@quorate/replica/wal/format/errors';
-import { SnapshotUnframer } from '@quorate/replica/wal/format/snapshot-stream';
+import { EtcdFileError, isBolt } from '@quorate/replica/etcd/bolt-format';
+import { openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
 import { CliFailure, EXIT } from '../common/io.js';
-import type { SavedPosition } from './restore-plan.js';
 
 const DIGEST_BYTES = 32;
 /** Bytes per file read or write. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
 const TRANSFER_BYTES = 1024 * 1024;
-/** Offset and value of the magic number in an etcd database (bbolt's `meta` page, after the page header). */
-const BOLT_MARK_AT = 16;
-const BOLT_MARK = 0xed0cdaed;
-const HEAD_BYTES = BOLT_MARK_AT + 4;
-
-/** Reads and checks the whole file. Rejects with a CliFailure that says what is wrong. */
-export async function inspectFile(file: string, skipHashCheck: boolean): Promise<SnapshotSummary> {
-  await refuseForeign(file);
-  const summary = await understood(file, inspectSnapshot(readFileStream(file)));
-  if (!summary.hasDigest && !skipHashCheck) {
-    const message = `${file}: the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (--skip-hash-check accepts that)`;
-    throw new CliFailure(EXIT.failed, message);
-  }
-  return summary;
-}
-
-/** Reads only the beginning of the file, without verifying the rest. */
-export async function readPosition(file: string): Promise<SavedPosition> {
-  const reader = new SnapshotUnframer(nodePlatform, 'the snapshot', () => undefined);
-  try {
-    for await (const piece of readFileStream(file)) {
-      reader.push(piece);
-      if (reader.header !== undefined) break;
-    }
-    const { ids, metadata } = reader.header ?? reader.finish();
-    return { ...ids, index: metadata.index, term: metadata.term };
-  } catch (error) {
-    if (!(error instanceof WalError)) throw error;
-    throw new QuorateError('invalid-argument', 'invalid', `the snapshot cannot be used: ${error.message}`);
-  }
-}
 
 /**
  * Reads a file, one piece ahead of the caller. Each piece is valid only until the caller asks for the next. Two buffers take turns, because
@@ -72,12 +39,23 @@ export async function* readFileStream(file: string): AsyncGenerator<Buffer> {
   }
 }
 
+/** Whether the file is a database of etcd. */
+export async function startsAsBolt(file: string): Promise<boolean> {
+  const pieces = readFileStream(file);
+  try {
+    const first = await pieces.next();
+    return first.done !== true && isBolt(first.value);
+  } finally {
+    await pieces.return(undefined);
+  }
+}
+
 /** Converts read and restore errors into CLI failures that include the file name. */
 export async function understood<T>(file: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (error instanceof QuorateError || isSystemError(error)) {
+    if (error instanceof QuorateError || error instanceof EtcdFileError || isSystemError(error)) {
       const message = error.message.replace('requireDigest: false', '--skip-hash-check');
       throw new CliFailure(EXIT.failed, `${file}: ${message}`, { cause: error });
     }
@@ -89,37 +67,6 @@ function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && 'code' in error && 'syscall' in error;
 }
 
-/** Rejects unless the path is a regular file. Also rejects a backup taken from etcd instead of Quorate. */
-export async function refuseForeign(file: string): Promise<void> {
-  if (!(await understood(file, stat(file))).isFile()) {
-    throw new CliFailure(
-      EXIT.failed,
-      `${file} is not a regular file: save the backup to one first, because it is read twice`,
-    );
-  }
-  const head = Buffer.alloc(HEAD_BYTES);
-  await understood(
-    file,
-    (async () => {
-      const handle = await open(file, 'r');
-      try {
-        await handle.read(head, 0, HEAD_BYTES, 0);
-      } finally {
-        await handle.close();
-      }
-    })(),
-  );
-  if (isBolt(head)) throw new CliFailure(EXIT.failed, `${file} is a database of etcd (a bolt file), ${BOLT_ADVICE}`);
-}
-
-export const BOLT_ADVICE =
-  'which Quorate cannot read: restore it with etcdctl into an etcd, and copy that with `quorate migrate --from <etcd endpoint> --to <quorate endpoint>`';
-
-export function isBolt(head: Uint8Array): boolean {
-  if (head.length < HEAD_BYTES) return false;
-  return new DataView(head.buffer, head.byteOffset, head.byteLength).getUint32(BOLT_MARK_AT, true) === BOLT_MARK;
-}
-
 /** Throws if a complete backup must not be kept. */
 type Check = (summary: SnapshotSummary) => void;
 
@@ -128,7 +75,7 @@ type Check = (summary: SnapshotSummary) => void;
  * durable, and is deleted on failure. If the destination is a device or a pipe, the stream is written to it directly.
  */
 export async function saveStream(
-  pieces: AsyncIterable<Buffer>,
+  pieces: AsyncIterable<Uint8Array>,
   given: string,
   options: { readonly overwrite: boolean; readonly check: Check },
 ): Promise<SnapshotSummary> {
@@ -143,7 +90,7 @@ export async function saveStream(
   const temporary = path.join(folder, `.${path.basename(file)}.${process.pid}.part`);
   try {
     await understood(file, writeDurably(pieces, temporary));
-    const summary = await inspectFile(temporary, false);
+    const summary = await understood(file, inspectSaved(temporary));
     options.check(summary);
     await understood(file, rename(temporary, file));
     await syncFolder(folder);
@@ -153,7 +100,17 @@ export async function saveStream(
   }
 }
 
-async function writeToDevice(pieces: AsyncIterable<Buffer>, file: string, check: Check): Promise<SnapshotSummary> {
+async function inspectSaved(file: string): Promise<SnapshotSummary> {
+  if (!(await startsAsBolt(file))) return await inspectSnapshot(readFileStream(file));
+  const backup = await openEtcdBackup(file);
+  try {
+    return await inspectSnapshot(backup.pieces());
+  } finally {
+    await backup.close();
+  }
+}
+
+async function writeToDevice(pieces: AsyncIterable<Uint8Array>, file: string, check: Check): Promise<SnapshotSummary> {
   const handle = await understood(file, open(file, 'w'));
   try {
     return await passOn(pieces, file, (piece) => handle.writeFile(piece), check);
@@ -167,16 +124,15 @@ async function writeToDevice(pieces: AsyncIterable<Buffer>, file: string, check:
  * piece waits for the checks, so that a refused backup lacks its checksum and cannot be restored by mistake.
  */
 export async function passOn(
-  pieces: AsyncIterable<Buffer>,
+  pieces: AsyncIterable<Uint8Array>,
   name: string,
-  write: (piece: Buffer) => Promise<void>,
+  write: (piece: Uint8Array) => Promise<void>,
   check: Check,
 ): Promise<SnapshotSummary> {
-  let last: Buffer | undefined;
-  async function* written(): AsyncGenerator<Buffer> {
+  let last: Uint8Array | undefined;
+  async function* written(): AsyncGenerator<Uint8Array> {
     for await (const piece of pieces) {
-      if (last === undefined) refuseBolt(piece);
-      else await write(last);
+      if (last !== undefined) await write(last);
       last = piece;
       yield piece;
     }
@@ -188,12 +144,6 @@ export async function passOn(
   check(summary);
   if (last !== undefined) await understood(name, write(last));
   return summary;
-}
-
-function refuseBolt(piece: Buffer): void {
-  if (isBolt(piece)) {
-    throw new CliFailure(EXIT.failed, `the endpoint is an etcd: its snapshot is a bolt file, ${BOLT_ADVICE}`);
-  }
 }
 
 /** Fails if the directory does not exist. Creating the directory could hide a mistyped path or an unmounted disk. */
@@ -217,17 +167,14 @@ function requireReplaceable(file: string, present: Stats | undefined, overwrite:
   }
 }
 
-async function writeDurably(pieces: AsyncIterable<Buffer>, file: string): Promise<void> {
+async function writeDurably(pieces: AsyncIterable<Uint8Array>, file: string): Promise<void> {
   const digest = createHash('sha256');
   let tail: Buffer = Buffer.alloc(0);
-  let bytes = 0;
   // Let only the owner read the backup file, because it contains all of the store's data.
   const handle = await open(file, 'wx', 0o600);
   try {
     for await (const piece of gathered(pieces)) {
-      if (bytes === 0) refuseBolt(piece);
       await handle.writeFile(piece);
-      bytes += piece.length;
       const unhashed = Buffer.concat([tail, piece]);
       const end = Math.max(0, unhashed.length - DIGEST_BYTES);
       digest.update(unhashed.subarray(0, end));
@@ -243,8 +190,8 @@ async function writeDurably(pieces: AsyncIterable<Buffer>, file: string): Promis
 }
 
 /** Joins small pieces into pieces of about TRANSFER_BYTES. */
-async function* gathered(pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const waiting: Buffer[] = [];
+async function* gathered(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+  const waiting: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of pieces) {
     waiting.push(piece);

@@ -3,26 +3,19 @@ import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { SnapshotPiece } from '@quorate/client';
 import { restore, type SnapshotSummary } from '@quorate/replica';
+import { isBolt } from '@quorate/replica/etcd/bolt-format';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
 import { askStatus } from '../cluster/status.js';
 import { backupWarning } from '../cluster/survivor.js';
-import { sizeOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
 import { type Progress, withProgress } from '../common/progress.js';
 import { clientFailure } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
 import { chooseSource, isNoLeader, type Proof, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
+import { inspected, withBackup } from './opened-backup.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
-import {
-  inspectFile,
-  passOn,
-  readFileStream,
-  readPosition,
-  refuseForeign,
-  saveStream,
-  understood,
-} from './snapshot-file.js';
+import { passOn, saveStream } from './snapshot-file.js';
 
 export interface SaveOptions extends SourceOptions {
   readonly overwrite: boolean;
@@ -63,6 +56,12 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
 async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress): AsyncGenerator<Buffer> {
   let done = 0;
   for await (const { bytes, remainingBytes } of pieces) {
+    if (done === 0 && isBolt(bytes)) {
+      throw new CliFailure(
+        EXIT.failed,
+        "the endpoint sends etcd's format, as etcd or a proxy does: run `etcdctl snapshot save`, whose file Quorate restores",
+      );
+    }
     done += bytes.length;
     progress.set(done, done + remainingBytes);
     yield bytes;
@@ -105,8 +104,13 @@ export async function snapshotStatus(
   file: string,
   options: { readonly skipHashCheck: boolean; readonly json: boolean },
 ): Promise<void> {
-  const summary = await inspectFile(file, options.skipHashCheck);
-  io.out(options.json ? `${JSON.stringify({ path: file, ...summary })}\n` : summaryTable(summary));
+  const { format, summary } = await withBackup(io, file, 'checking', async (backup) => ({
+    format: backup.format,
+    summary: await inspected(backup, file, options.skipHashCheck),
+  }));
+  // The last two names are those of `etcdutl snapshot status`, whose output scripts read.
+  const fields = { path: file, format, ...summary, totalKey: summary.keys, totalSize: summary.bytes };
+  io.out(options.json ? `${JSON.stringify(fields)}\n` : summaryTable(summary, format));
 }
 
 export interface RestoreOptions extends RestoreFlags {
@@ -116,19 +120,17 @@ export interface RestoreOptions extends RestoreFlags {
 }
 
 export async function snapshotRestore(io: CliIo, file: string, options: RestoreOptions): Promise<void> {
-  await refuseForeign(file);
-  const plan = planRestore(options, await understood(file, readPosition(file)));
   const { dataDir: dir, skipHashCheck } = options;
-  const result = await withProgress(io, { label: 'restoring', unit: 'bytes', total: sizeOfFile(file) }, (progress) => {
-    const source = progress.counting(readFileStream(file));
-    return understood(file, restore({ source, dir, requireDigest: !skipHashCheck, ...plan }));
+  const { plan, result } = await withBackup(io, file, 'restoring', async ({ header: { ids, metadata }, pieces }) => {
+    const planned = planRestore(options, { ...ids, index: metadata.index, term: metadata.term });
+    return { plan: planned, result: await restore({ source: pieces, dir, requireDigest: !skipHashCheck, ...planned }) };
   });
   const { clusterId, memberId, revision, keys } = result;
   const text = `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
   io.out(options.json ? `${JSON.stringify({ dataDir: dir, name: plan.name, ...result })}\n` : text);
 }
 
-function summaryTable(summary: SnapshotSummary): string {
+function summaryTable(summary: SnapshotSummary, format?: string): string {
   const { clusterId, memberId, revision, compactRevision, keys, leases, hash, bytes, hasDigest } = summary;
   return table([
     ['revision', String(revision)],
@@ -137,8 +139,13 @@ function summaryTable(summary: SnapshotSummary): string {
     ['leases', String(leases)],
     ['hash', hash.toString(16).padStart(8, '0')],
     ['bytes', String(bytes)],
-    ['cluster', memberIdText(clusterId)],
-    ['member', memberIdText(memberId)],
+    // etcd's files name neither their cluster nor their member.
+    ...(format === 'etcd'
+      ? [['format', format]]
+      : [
+          ['cluster', memberIdText(clusterId)],
+          ['member', memberIdText(memberId)],
+        ]),
     ['sha-256', hasDigest ? 'matches' : 'missing'],
   ]);
 }

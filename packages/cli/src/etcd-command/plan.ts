@@ -1,6 +1,7 @@
 /** Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where they exist. */
 
 import type { OpenOptions } from '@quorate/replica';
+import { BCRYPT_COSTS } from '@quorate/replica/adapters/system/passwords';
 import { printable } from '@quorate/server/common/printable';
 import { parseAddress } from '@quorate/server/config/address';
 import type { DiagnosisConfig } from '@quorate/server/config/diagnosis-settings';
@@ -88,12 +89,9 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
   }
   const limits = readLimits(reader);
   const origins = readOrigins(reader);
-  const authToken = readTokens(reader);
+  const { authToken, bcryptCost } = readLogins(reader);
   const variables = readFeatures(reader, env);
-  const level = LOG_LEVELS.get(reader.text('log-level'));
-  if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
-  const format = reader.text('log-format');
-  if (format !== 'json' && format !== 'console') reader.errors.push(`unknown log format ${JSON.stringify(format)}`);
+  const logging = readLogging(reader);
   const { errors, warnings } = reader;
   const [client, ...moreClients] = addressesOf(urls.clients);
   const [peer, ...morePeers] = addressesOf(urls.peers);
@@ -113,16 +111,16 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     hosts: readHosts(reader),
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
-    // Accept short passwords, as etcd does.
-    passwordBytesMin: 1,
-    logLevel: level ?? 'info',
-    logFormat: format === 'json' ? 'json' : 'text',
+    // Accept short and empty passwords, as etcd does.
+    passwordBytesMin: 0,
+    ...logging,
   };
   const etcdOptions: EtcdOptions = {
     clientAddresses: moreClients,
     metricsAddresses: addressesOf(urls.metrics),
     peerAddresses: morePeers,
     tls,
+    bcryptCost,
     settings: limits,
     member,
   };
@@ -143,16 +141,29 @@ function readFeatures(reader: Reader, env: Environment): Partial<Config> {
   };
 }
 
+function readLogging(reader: Reader): Pick<Config, 'logLevel' | 'logFormat'> {
+  const level = LOG_LEVELS.get(reader.text('log-level'));
+  if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
+  const format = reader.text('log-format');
+  if (format !== 'json' && format !== 'console') reader.errors.push(`unknown log format ${JSON.stringify(format)}`);
+  return { logLevel: level ?? 'info', logFormat: format === 'json' ? 'json' : 'text' };
+}
+
 /** Deduplicates addresses, so that an address with both an http and an https URL gets one listener. */
 function addressesOf(urls: readonly Url[]): readonly string[] {
   return [...new Set(urls.map(({ address }) => address))];
 }
 
-function readTokens(reader: Reader): string {
+function readLogins(reader: Reader): { readonly authToken: string; readonly bcryptCost: number } {
   const text = reader.text('auth-token');
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined) reader.errors.push(`--auth-token=${text}: allowed is ${kind.allowed}`);
-  return text;
+  const { min, max } = BCRYPT_COSTS;
+  const bcryptCost = Math.min(Math.max(min, reader.number('bcrypt-cost')), max);
+  if (bcryptCost !== reader.number('bcrypt-cost')) {
+    reader.warnings.push(`--bcrypt-cost is taken as ${bcryptCost}: allowed is ${min} to ${max}`);
+  }
+  return { authToken: text, bcryptCost };
 }
 
 function readMember(
@@ -418,6 +429,7 @@ function readLimits(reader: Reader): EtcdOptions['settings'] {
   return {
     txnOperationsMax,
     requestBytesMax,
+    hasEtcdSnapshots: true,
     isStrict: reader.boolean('strict-reconfig-check'),
     progressIntervalMs: progressIntervalMs > 0 ? progressIntervalMs : ETCD_DEFAULTS.progressIntervalMs,
   };

@@ -117,8 +117,8 @@ test('a backup that fails its check stays incomplete in a pipe, so that it canno
   const { address } = await runPlain(t);
   const client = new Client({ endpoints: [address] });
   t.after(() => client.close());
-  const written: Buffer[] = [];
-  const write = (piece: Buffer): Promise<void> => Promise.resolve(void written.push(piece));
+  const written: Uint8Array[] = [];
+  const write = (piece: Uint8Array): Promise<void> => Promise.resolve(void written.push(piece));
   await assert.rejects(
     passOn(client.maintenance.snapshot(), 'the pipe', write, () => assert.fail('too old')),
     /too old/,

@@ -20,7 +20,7 @@ import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
-import { EtcdServers, skipWithoutEtcd } from '@quorate/testkit';
+import type { EtcdServers } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import type { Ran } from '@quorate/testkit/servers/command-line';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
@@ -130,27 +130,6 @@ function suite(mode: Mode): void {
     assert.match(await status(new Uint8Array(0)), /ends early/);
     assert.match((await quorate('snapshot', 'status', path.join(folder, 'nowhere'))).err, /no such file/);
     assert.equal(existsSync(path.join(folder, 'never')), false);
-  });
-
-  test('recognizes a file of etcd, and points to migrate', { skip: skipWithoutEtcd() }, async () => {
-    const etcd = await EtcdServers.start({ command: ['etcd'] });
-    try {
-      const file = path.join(folder, 'etcd.db');
-      const saved = await quorate('snapshot', 'save', file, '-e', `http://${etcd.endpoints[0]}`);
-      assert.equal(saved.code, 1);
-      assert.match(saved.err, /is an etcd: its snapshot is a bolt file.*quorate migrate/);
-      const source = new Client({ endpoints: etcd.endpoints });
-      const pieces: Buffer[] = [];
-      for await (const piece of source.maintenance.snapshot()) pieces.push(Buffer.from(piece));
-      await source.close();
-      writeFileSync(file, Buffer.concat(pieces));
-      assert.match(
-        (await quorate('snapshot', 'status', file)).err,
-        /database of etcd \(a bolt file\).*quorate migrate/,
-      );
-    } finally {
-      await etcd.stop();
-    }
   });
 
   test('takes the file that etcdctl saved', { skip: skipWithout('etcdctl') }, async () => {

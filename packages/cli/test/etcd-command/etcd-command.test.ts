@@ -109,6 +109,7 @@ describe('the server that they make', () => {
       txnOperationsMax: 128,
       requestBytesMax: 1_572_864,
       isStrict: true,
+      hasEtcdSnapshots: true,
       progressIntervalMs: 600_000,
     });
     assert.deepEqual(etcdOptions.member, {
@@ -146,6 +147,7 @@ describe('the server that they make', () => {
       txnOperationsMax: 1024,
       requestBytesMax: 1_572_864,
       isStrict: true,
+      hasEtcdSnapshots: true,
       progressIntervalMs: 5000,
     });
     assert.equal(etcdOptions.member.quotaBytes, 8_589_934_592);

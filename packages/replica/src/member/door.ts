@@ -13,14 +13,13 @@ import {
 } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { type Result, stopping, success } from '../core/common/failure.js';
-import { SNAPSHOT_SLICE_BYTES } from '../core/common/limits.js';
 import type { Replica } from '../core/replica.js';
 import { type Behind, behindOf } from '../core/requests/client-gate.js';
 import type { ReadDone } from '../core/requests/reads.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
-import { FrozenState, type StateChunks, type StateMachine } from '../core/state/state-machine.js';
+import { framedState, type StateEncoder } from '../core/state/framed-state.js';
+import { FrozenState, type StateMachine } from '../core/state/state-machine.js';
 import type { DirectoryIds } from '../wal/format/snapshot-header.js';
-import { SnapshotFramer } from '../wal/format/snapshot-stream.js';
 import { type LiveOptions, storeLimitsOf } from './arguments/live-options.js';
 import {
   type Consistency,
@@ -227,6 +226,10 @@ export class ReplicaDoor implements ServedDoor {
     return backupOf(this.#options, this.#replica.state);
   }
 
+  snapshotAs(encode: StateEncoder): StateSnapshot {
+    return backupOf(this.#options, this.#replica.state, encode);
+  }
+
   leaderChanged(leaderId: number): void {
     for (const listener of this.#leaderListeners) this.#notify(() => listener(leaderId));
   }
@@ -275,43 +278,42 @@ function rethrow(error: unknown): never {
 export function backupOf(
   ids: DirectoryIds,
   { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
+  encode: StateEncoder = encodeBackup,
 ): StateSnapshot {
   const view = store.freeze();
   const { tokenKey } = store.auth;
   const derived = createHash('sha256').update(`backup at ${position.index}:`).update(tokenKey).digest();
   // An empty key stays empty, because it shows that authentication has never been enabled.
   if (tokenKey.length > 0) view.replaceTokenKey(derived);
-  return streamState(ids, new FrozenState(position, directory.encode(), view), store.revision);
+  const state = new FrozenState(position, directory.encode(), view);
+  return streamState(state, encode(ids, state));
+}
+
+function encodeBackup(ids: DirectoryIds, state: FrozenState): Iterator<Uint8Array, void> {
+  return framedState(nodePlatform, ids, state.metadata, state.chunks());
 }
 
 /** Releases the view when done. */
-function streamState(ids: DirectoryIds, state: FrozenState, revision: number): StateSnapshot {
-  const framer = new SnapshotFramer(nodePlatform, ids, state.metadata);
-  let source: StateChunks | undefined = state.chunks();
+function streamState(state: FrozenState, pieces: Iterator<Uint8Array, void>): StateSnapshot {
+  let stage: 'open' | 'aborted' | 'over' = 'open';
   state.allowAbort(() => {
-    source = undefined;
+    stage = 'aborted';
   });
-  let stage: 'header' | 'state' | 'over' = 'header';
   const release = (): void => {
     if (stage === 'over') return;
     stage = 'over';
     state.release();
   };
   return {
-    revision,
+    revision: state.store.revision,
     bytesEstimate: state.bytesEstimate,
     release,
     next: () => {
       if (stage === 'over') return undefined;
-      if (stage === 'header') {
-        stage = 'state';
-        return framer.header;
-      }
-      if (source === undefined) throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
-      const chunk = source.next(SNAPSHOT_SLICE_BYTES);
-      if (chunk !== undefined) return Buffer.concat(framer.blocks(chunk));
-      release();
-      return framer.end();
+      if (stage === 'aborted') throw new QuorateError('busy', 'rejected', 'the snapshot was read too slowly');
+      const { value } = pieces.next();
+      if (value === undefined) release();
+      return value ?? undefined;
     },
   };
 }

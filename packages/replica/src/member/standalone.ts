@@ -247,11 +247,14 @@ export class Standalone implements BareMember {
         else this.#stopListeners.add(listener);
         return () => this.#stopListeners.delete(listener);
       },
-      snapshot: () => {
-        const position = { index: this.#applied, term: 0, config: { ...EMPTY_CONFIG, voters: [MEMBER_ID] } };
-        return backupOf(IDS, { position, directory: new Directory(), store });
-      },
+      snapshot: () => backupOf(IDS, this.#savedState(store)),
+      snapshotAs: (encode) => backupOf(IDS, this.#savedState(store), encode),
     };
+  }
+
+  #savedState(store: Store): Parameters<typeof backupOf>[1] {
+    const position = { index: this.#applied, term: 0, config: { ...EMPTY_CONFIG, voters: [MEMBER_ID] } };
+    return { position, directory: new Directory(), store };
   }
 
   #status(name: string, clientAddress: string): MemberStatus {

@@ -280,6 +280,10 @@ export class UserDoor implements ServedDoor {
   snapshot(): ReturnType<MemberDoor['snapshot']> {
     return this.#door.snapshot();
   }
+
+  snapshotAs(encode: Parameters<MemberDoor['snapshotAs']>[0]): ReturnType<MemberDoor['snapshot']> {
+    return this.#door.snapshotAs(encode);
+  }
 }
 
 function forbidden(): never {

@@ -20,6 +20,8 @@ export interface CallerOptions extends ClientGateOptions {
   readonly jwt?: JwtOptions | undefined;
   /** Minimum length of a new password, in bytes. */
   readonly passwordBytesMin: number;
+  /** Returns the cost with which a new password is hashed by bcrypt, for etcd's sake, or undefined for scrypt. */
+  readonly bcryptCost?: (() => number | undefined) | undefined;
 }
 
 export const CALLER_DEFAULTS: CallerOptions = { tokenTtlMs: 60 * 60_000, passwordBytesMin: 8 };
@@ -212,7 +214,7 @@ export class Callers {
     if (Buffer.byteLength(password) < passwordBytesMin) {
       return { refusal: `the password is too short: it needs ${passwordBytesMin} bytes` };
     }
-    return { hash: await hashPassword(password) };
+    return { hash: await hashPassword(password, this.#options.bcryptCost?.()) };
   }
 
   /** Hashes the header, so that the cache contains no plaintext passwords. */

@@ -11,6 +11,8 @@ export interface EtcdOptions {
   /** Peer listen addresses (host:port) in addition to SERVICE_RAFT_ADDR. */
   readonly peerAddresses: readonly string[];
   readonly settings: Omit<EtcdSettings, 'electionMs'>;
+  /** If set, new passwords are hashed by bcrypt with this cost, so that etcd can check them. */
+  readonly bcryptCost?: number | undefined;
   /** TLS settings to use instead of those in Config. */
   readonly tls?: TlsPlan | undefined;
   /** Options passed to the member unchanged. */

@@ -1,5 +1,6 @@
 /** Sets up a server's authentication, rate limits and audit log. */
 import type { Member } from '@quorate/replica';
+import { SIXTH_VERSION } from '@quorate/store';
 import { AuditLog } from '../auth/audit.js';
 import { callerOptions } from '../auth/caller-options.js';
 import { Callers, NO_RIGHTS } from '../auth/callers.js';
@@ -17,8 +18,16 @@ export interface ServerUsers {
 }
 
 /** The `member` callback returns the server's member, or undefined while the member is not open yet. */
-export async function openUsers(config: AuthConfig, log: Log, member: () => Member | undefined): Promise<ServerUsers> {
-  const options = { ...(await callerOptions(config)), isAuthRequired: declaresRoot(config) };
+export async function openUsers(
+  config: AuthConfig,
+  log: Log,
+  member: () => Member | undefined,
+  cost?: number,
+): Promise<ServerUsers> {
+  // Members of releases before cluster version 6 cannot check a bcrypt hash.
+  const bcryptCost = (): number | undefined =>
+    (member()?.cluster.status().clusterVersion ?? 0) >= SIXTH_VERSION ? cost : undefined;
+  const options = { ...(await callerOptions(config)), isAuthRequired: declaresRoot(config), bcryptCost };
   const callers = new Callers(
     () => member()?.door.rights() ?? NO_RIGHTS,
     options,

@@ -124,7 +124,7 @@ export async function startServer(
 ): Promise<RunningServer> {
   const { log } = modules;
   const opened: Opened = {};
-  const users = await openUsers(config, log, () => opened.member);
+  const users = await openUsers(config, log, () => opened.member, etcdOptions?.bcryptCost);
   const tls = await openTls(config, log, etcdOptions, users.audit);
   try {
     return await startWith({ tls, users, opened }, config, modules, etcdOptions);

@@ -11,11 +11,11 @@ import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { ClientStore } from '@quorate/client';
 import { type Issued, waitUntil } from '@quorate/testkit';
+import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { Etcd3 } from 'etcd3';
 import { type Guarded, guarded, PASSWORD } from './support/guarded.js';
 import { ClientProgram, GO, JAVA, type Language, PYTHON } from './support/languages.js';
-import { newEtcdTool } from './support/tools.js';
 
 /** The calls that every client makes, each with its expected response. */
 const SCRIPT: readonly (readonly [call: string, answer: string])[] = [

@@ -12,11 +12,11 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { Client } from '@quorate/client';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
+import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
 import { optionalTool } from '@quorate/testkit/common/tools';
 import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/guarded-server';
 import { ROWS, type Row } from '@quorate/testkit/servers/permission-table';
 import { Etcd3 } from 'etcd3';
-import { newEtcdTool } from './support/tools.js';
 
 function etcdctl(address: string, line: string): string {
   const args = ['--endpoints', address, '--dial-timeout=30s', '--command-timeout=30s', ...line.split(' ')];

@@ -5,6 +5,7 @@
  * syncs by seconds and cost a leader its leadership. Hashes are stored as:
  *
  *     scrypt$LOG2_N$R$P$SALT$HASH, with salt and hash in base64
+ *     $2a$COST$SALTHASH, which is bcrypt, for the passwords that come from etcd or may go there
  */
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { PasswordQueue } from './password-queue.js';
@@ -35,7 +36,23 @@ function derive(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
 /** All jobs of the process share one queue, because they share one thread pool. */
 const queue = new PasswordQueue();
 
-export async function hashPassword(password: string): Promise<string> {
+/** The costs of bcrypt that are computed. Each step doubles the time, and a login at the highest cost holds the queue for about 5 s. */
+export const BCRYPT_COSTS = { min: 4, max: 16 } as const;
+/** bcrypt ignores the rest of a longer password. */
+const BCRYPT_PASSWORD_BYTES_MAX = 72;
+const BCRYPT_HASH = /^(\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{22})[./A-Za-z0-9]{31}$/;
+const BCRYPT_DIGITS = './ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
+
+async function bcrypt(password: string, salt: string): Promise<string> {
+  return await (await import('./bcrypt.js')).bcrypt(password, salt);
+}
+
+/** With `bcryptCost`, the hash is one that etcd can check, unless the password is too long for bcrypt. */
+export async function hashPassword(password: string, bcryptCost?: number): Promise<string> {
+  if (bcryptCost !== undefined && Buffer.byteLength(password) <= BCRYPT_PASSWORD_BYTES_MAX) {
+    const digits = [...randomBytes(22)].map((byte) => BCRYPT_DIGITS[byte % BCRYPT_DIGITS.length]).join('');
+    return await queue.run(() => bcrypt(password, `$2a$${String(bcryptCost).padStart(2, '0')}$${digits}`));
+  }
   const salt = randomBytes(SALT_BYTES);
   const hash = await queue.run(() => derive(password, salt, { log2N: LOG2_N, r: R, p: P }));
   return ['scrypt', LOG2_N, R, P, salt.toString('base64'), hash.toString('base64')].join('$');
@@ -56,6 +73,12 @@ export async function isPassword(
   isWanted?: () => boolean,
   source?: string,
 ): Promise<boolean> {
+  const [whole, setting, costText] = BCRYPT_HASH.exec(passwordHash ?? '') ?? [];
+  if (whole !== undefined && setting !== undefined) {
+    if (Number(costText) < BCRYPT_COSTS.min || Number(costText) > BCRYPT_COSTS.max) return false;
+    const computed = await queue.run(() => bcrypt(password, setting), source, isWanted);
+    return timingSafeEqual(Buffer.from(computed.slice(setting.length)), Buffer.from(whole.slice(setting.length)));
+  }
   const [kind, log2N, r, p, salt = '', hash = ''] = (passwordHash || NO_HASH).split('$');
   if (kind !== 'scrypt') return false;
   const cost = { log2N: Number(log2N), r: Number(r), p: Number(p) };

@@ -213,21 +213,21 @@ export interface StateChunks {
 export class FrozenState {
   readonly metadata: SnapshotMetadata;
   readonly bytesEstimate: number;
+  readonly store: FrozenStore;
   readonly #directory: Uint8Array;
-  readonly #store: FrozenStore;
 
   constructor(metadata: SnapshotMetadata, directory: Uint8Array, store: FrozenStore) {
     this.metadata = metadata;
     this.#directory = directory;
-    this.#store = store;
+    this.store = store;
     this.bytesEstimate = directory.length + store.bytes;
   }
 
   /** Starts serialising the state from the beginning. Every call produces the same bytes. */
-  chunks(): StateChunks {
+  chunks({ hasKeys = true }: { readonly hasKeys?: boolean } = {}): StateChunks {
     const head = encodeHead(this.#directory);
     let headOffset = 0;
-    const body = this.#store.chunks();
+    const body = hasKeys ? this.store.chunks() : this.store.chunksWithoutKeys();
     return {
       next: (maxBytes, into) => {
         if (headOffset === head.length) return body.next(maxBytes, into);
@@ -240,19 +240,19 @@ export class FrozenState {
 
   /** Whether the view holds more memory than the store's readers may. */
   get isOverLimit(): boolean {
-    return this.#store.reader.isOverLimit;
+    return this.store.reader.isOverLimit;
   }
 
   /** Allows the store to release the view if it holds too much memory. The store then calls `aborted`. */
   allowAbort(aborted: () => void): void {
-    this.#store.reader.onAbort = () => {
+    this.store.reader.onAbort = () => {
       this.release();
       aborted();
     };
   }
 
   release(): void {
-    this.#store.release();
+    this.store.release();
   }
 }
 

@@ -17,6 +17,7 @@ import type {
 } from '@quorate/store';
 import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
 import type { CheckResult, CheckStatus } from '../../core/members/check-record.js';
+import type { StateEncoder } from '../../core/state/framed-state.js';
 import type { BackupStatus } from './backup.js';
 import type { FileMetrics } from './files.js';
 
@@ -418,6 +419,8 @@ export interface MemberDoor {
    */
   onStop(listener: () => void): () => void;
   snapshot(): StateSnapshot;
+  /** Like snapshot(), in another format. @internal */
+  snapshotAs(encode: StateEncoder): StateSnapshot;
 }
 
 export interface Member {

@@ -135,6 +135,11 @@ export class LastingDoor implements ServedDoor {
     return this.#door.snapshot();
   }
 
+  snapshotAs(encode: Parameters<ServedDoor['snapshotAs']>[0]): StateSnapshot {
+    if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', LATE.message);
+    return this.#door.snapshotAs(encode);
+  }
+
   get behind(): Behind | undefined {
     return this.#waiting === undefined ? this.#door.behind : 'joining';
   }

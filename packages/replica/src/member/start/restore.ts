@@ -29,6 +29,7 @@ import {
 } from '../arguments/restore-options.js';
 import { QuorateError } from '../interface/api.js';
 import { done, unusable } from '../interface/data-directory.js';
+import { PIECE_BYTES, piecesOf } from './backup-pieces.js';
 import { SavedStateReader } from './saved-state.js';
 
 export interface SnapshotSummary {
@@ -62,12 +63,10 @@ const DIGEST_MISSING =
 /** Names of the files and directories that restore() creates. */
 const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 const DIGEST_DIGITS = 8;
-/** Bytes read or written at a time. */
-const PIECE_BYTES = 1024 * 1024;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
 const WRITES_MAX = 16;
 
-/** Reads and checks a saved state. Rejects with `invalid-argument` if it is damaged. */
+/** Reads and checks a backup of Quorate or a snapshot of etcd. Rejects with `invalid-argument` if it is damaged. */
 export async function inspectSnapshot(source: SavedState): Promise<SnapshotSummary> {
   const state = new StateSummary(nodePlatform);
   const reader = new SavedStateReader(state);
@@ -81,7 +80,7 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
 }
 
 /**
- * Restores a backup into a new data directory. If the restore is interrupted, the directory's files are safe to delete, because no member
+ * Restores a backup, or a snapshot of etcd, into a new data directory. If the restore is interrupted, the directory's files are safe to delete, because no member
  * owns the directory yet.
  */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
@@ -315,13 +314,6 @@ async function written(operation: Parameters<typeof done>[0]): Promise<void> {
     await done(operation);
   } catch (error) {
     throw asDiskError(error);
-  }
-}
-
-/** Splits the backup into chunks of at most PIECE_BYTES. Small chunks limit how much data is buffered for the disk. */
-async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> {
-  for await (const piece of source instanceof Uint8Array ? [source] : source) {
-    for (let at = 0; at < piece.length; at += PIECE_BYTES) yield piece.subarray(at, at + PIECE_BYTES);
   }
 }
 

@@ -14,12 +14,14 @@ import {
   SERVICES,
   type StatusResponse,
 } from '@quorate/proto';
+import type { StateSnapshot } from '@quorate/replica';
+import { etcdDatabaseOf } from '@quorate/replica/etcd/to-etcd';
 import type { Alarm, AlarmKind, StoreHash } from '@quorate/store';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';
 import { errorFailure, etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
-import { type Reply, type Served, stream, unary } from '../common/service.js';
+import { type CallContext, type Reply, type Served, stream, unary } from '../common/service.js';
 import { streamSnapshot } from './snapshot-stream.js';
 
 const ALARM_TYPES: Readonly<Record<AlarmKind, AlarmType>> = { 'no-space': 'NOSPACE', corrupt: 'CORRUPT' };
@@ -51,9 +53,16 @@ export class MaintenanceService {
       unary(methods.MoveLeader, (request, _call, reply) => this.#moveLeader(request, reply)),
       unary(methods.Downgrade, (request, _call, reply) => this.#downgrade(request, reply)),
       stream(methods.Snapshot, (blobs, call) => {
-        blobs.onMessage(() => streamSnapshot(this.#owner.door.snapshot(), blobs, call, ETCD_VERSION));
+        blobs.onMessage(() => streamSnapshot(this.#snapshot(call), blobs, call, ETCD_VERSION));
       }),
     ];
+  }
+
+  /** Quorate's own client names no user agent, unlike etcd's. Its releases before 0.6.0 read only Quorate's format. */
+  #snapshot(call: CallContext): StateSnapshot {
+    const { door, settings } = this.#owner;
+    const isForEtcd = settings.hasEtcdSnapshots === true && call.metadata('user-agent') !== undefined;
+    return isForEtcd ? door.snapshotAs(etcdDatabaseOf) : door.snapshot();
   }
 
   #status(): StatusResponse {

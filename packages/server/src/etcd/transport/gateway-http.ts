@@ -71,10 +71,12 @@ export class HttpCall implements CallContext {
     return this.#isOver || this.#isCancelled;
   }
 
-  /** Like etcd's gateway, exposes only the `Authorization` and `Grpc-Metadata-*` headers as metadata. */
+  /** Like etcd's gateway, exposes only the `Authorization`, `User-Agent` and `Grpc-Metadata-*` headers as metadata. */
   metadata(name: string): string | undefined {
     const { headers } = this.#incoming;
-    const value = headers[`grpc-metadata-${name}`] ?? (name === 'authorization' ? headers.authorization : undefined);
+    const value =
+      headers[`grpc-metadata-${name}`] ??
+      (name === 'authorization' || name === 'user-agent' ? headers[name] : undefined);
     return Array.isArray(value) ? value[0] : value;
   }
 

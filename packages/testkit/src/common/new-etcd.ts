@@ -2,15 +2,15 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { TOOLS } from '@quorate/testkit/common/tools';
+import { TOOLS } from './tools.js';
 
 /**
- * Returns the path of etcd or etcdctl 3.7. The path comes from the environment variable `ETCD` or `ETCDCTL`, and defaults to the directory
+ * Returns the path of a program of etcd 3.7. The path comes from the variable `ETCD`, `ETCDCTL` or `ETCDUTL`, and defaults to the directory
  * where CI builds these programs.
  *
  * If the program is missing, skips the test and returns undefined. Unlike optionalTool(), this function does not fail in CI.
  */
-export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl'): string | undefined {
+export function newEtcdTool(t: TestContext, name: 'etcd' | 'etcdctl' | 'etcdutl'): string | undefined {
   const variable = name.toUpperCase();
   const built = path.join(TOOLS, 'etcd-3.7', name);
   const file = process.env[variable] || (existsSync(built) ? built : undefined);

@@ -1,0 +1,89 @@
+/** Opens what `quorate snapshot` reads: a backup of Quorate, a snapshot of etcd, or the data directory of a stopped etcd. */
+import { stat } from 'node:fs/promises';
+import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
+import { nodePlatform } from '@quorate/replica/adapters/system/platform';
+import { etcdDatabaseIn, openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
+import { WalError } from '@quorate/replica/wal/format/errors';
+import type { SnapshotHeader } from '@quorate/replica/wal/format/snapshot-header';
+import { SnapshotUnframer } from '@quorate/replica/wal/format/snapshot-stream';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { type Progress, withProgress } from '../common/progress.js';
+import { readFileStream, startsAsBolt, understood } from './snapshot-file.js';
+
+export interface OpenedBackup {
+  readonly format: 'quorate' | 'etcd';
+  readonly header: SnapshotHeader;
+  /** Size of the file. */
+  readonly bytes: number;
+  /** Yields the content as a Quorate backup, once. */
+  readonly pieces: AsyncIterable<Uint8Array>;
+}
+
+/** Runs `use` under a display of progress. Rejects with a CliFailure that names the file and says what is wrong. */
+export function withBackup<T>(
+  io: CliIo,
+  source: string,
+  label: string,
+  use: (backup: OpenedBackup, progress: Progress) => Promise<T>,
+): Promise<T> {
+  const work = withProgress(io, { label: 'checking the backup' }, async (progress) => {
+    const file = etcdDatabaseIn(source) ?? source;
+    const bytes = await sizeOf(file);
+    if (!(await startsAsBolt(file))) {
+      const header = await readHeader(file);
+      progress.begin({ label, unit: 'bytes', total: bytes });
+      return await use({ format: 'quorate', header, bytes, pieces: progress.counting(readFileStream(file)) }, progress);
+    }
+    const backup = await openEtcdBackup(source);
+    try {
+      progress.begin({ label, unit: 'bytes' });
+      const pieces = progress.counting(backup.pieces());
+      const result = await use({ format: 'etcd', header: backup.header, bytes, pieces }, progress);
+      const orphans = backup.orphans();
+      if (orphans > 0)
+        io.err(`quorate: warning: ${orphans} keys name a lease that etcd does not have; they get none\n`);
+      return result;
+    } finally {
+      await backup.close();
+    }
+  });
+  return understood(source, work);
+}
+
+/** Reads and checks the whole backup. */
+export async function inspected(
+  backup: OpenedBackup,
+  source: string,
+  skipHashCheck: boolean,
+): Promise<SnapshotSummary> {
+  const summary = await inspectSnapshot(backup.pieces);
+  if (!summary.hasDigest && !skipHashCheck) {
+    const message = `${source}: the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (--skip-hash-check accepts that)`;
+    throw new CliFailure(EXIT.failed, message);
+  }
+  return { ...summary, bytes: backup.bytes };
+}
+
+async function sizeOf(file: string): Promise<number> {
+  const found = await stat(file);
+  if (found.isFile()) return found.size;
+  const why = found.isDirectory()
+    ? 'is a directory, and not a data directory of etcd, which holds member/snap/db'
+    : 'is not a regular file: save the backup to one first, because it is read twice';
+  throw new CliFailure(EXIT.failed, `${file} ${why}`);
+}
+
+/** Reads only the beginning of the file, without verifying the rest. */
+async function readHeader(file: string): Promise<SnapshotHeader> {
+  const reader = new SnapshotUnframer(nodePlatform, 'the snapshot', () => undefined);
+  try {
+    for await (const piece of readFileStream(file)) {
+      reader.push(piece);
+      if (reader.header !== undefined) break;
+    }
+    return reader.header ?? reader.finish();
+  } catch (error) {
+    if (!(error instanceof WalError)) throw error;
+    throw new QuorateError('invalid-argument', 'invalid', `the snapshot cannot be used: ${error.message}`);
+  }
+}

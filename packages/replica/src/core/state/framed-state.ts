@@ -1,0 +1,32 @@
+/** Streams a serialised state in the format of a snapshot file. */
+import type { SnapshotMetadata } from '@quorate/raft';
+import type { Platform } from '../../seams/index.js';
+import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
+import { SnapshotFramer } from '../../wal/format/snapshot-stream.js';
+import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
+import type { FrozenState, StateChunks } from './state-machine.js';
+
+/** Writes a state in some format of backups. Each step must do a bounded amount of work. */
+export type StateEncoder = (ids: DirectoryIds, state: FrozenState) => Iterator<Uint8Array, void>;
+
+/** Each step does a bounded amount of work, so a piece may be empty. */
+export function* framedState(
+  platform: Platform,
+  ids: DirectoryIds,
+  metadata: SnapshotMetadata,
+  source: StateChunks,
+): Generator<Uint8Array, void> {
+  const framer = new SnapshotFramer(platform, ids, metadata);
+  yield framer.header;
+  for (let chunk = source.next(SNAPSHOT_SLICE_BYTES); chunk !== undefined; chunk = source.next(SNAPSHOT_SLICE_BYTES)) {
+    const blocks = framer.blocks(chunk);
+    const piece = platform.allocate(blocks.reduce((sum, block) => sum + block.length, 0));
+    let end = 0;
+    for (const block of blocks) {
+      piece.set(block, end);
+      end += block.length;
+    }
+    yield piece;
+  }
+  yield framer.end();
+}

@@ -1,0 +1,76 @@
+/**
+ * The appendix of a snapshot that Quorate writes for etcd. It holds what etcd's buckets cannot, so that Quorate restores the file without
+ * loss. It lies behind the last page, where etcd does not look. etcd's own snapshots end with that page, so an appendix never describes
+ * data that etcd has changed since.
+ *
+ *     "QUORAPP1" | for each row of the bucket `key`: the version's order, varint
+ *                | a backup of the state without its keys, in pieces of: length u32 | bytes. The length 0 ends it.
+ */
+import { readVarint, VARINT_BYTES_MAX, varintBytes, writeVarint } from '@quorate/common/integers';
+import type { OrderedVersions } from '@quorate/store';
+import { type BoltMeta, damaged } from './bolt-reader.js';
+import { WRITTEN_TRANSACTION } from './bolt-writer.js';
+import type { FileWindow } from './file-window.js';
+
+const MARK = 'QUORAPP1';
+const SLICE_ROWS = 8192;
+const LENGTH_BYTES = 4;
+
+export function* writeAppendix(versions: OrderedVersions, backup: Iterable<Uint8Array>): Generator<Uint8Array, void> {
+  yield Buffer.from(MARK);
+  for (let at = 0; at < versions.count; ) {
+    const orders = Buffer.allocUnsafe(SLICE_ROWS * VARINT_BYTES_MAX);
+    let end = 0;
+    for (const to = Math.min(versions.count, at + SLICE_ROWS); at < to; at++) {
+      versions.read(at);
+      end = writeVarint(orders, end, versions.record.order);
+    }
+    yield orders.subarray(0, end);
+  }
+  for (const piece of backup) {
+    const length = Buffer.alloc(LENGTH_BYTES);
+    length.writeUInt32LE(piece.length);
+    yield piece.length === 0 ? piece : Buffer.concat([length, piece]);
+  }
+  yield Buffer.alloc(LENGTH_BYTES);
+}
+
+export class AppendixReader {
+  readonly #file: FileWindow;
+  #position: number;
+
+  private constructor(file: FileWindow, position: number) {
+    this.#file = file;
+    this.#position = position;
+  }
+
+  /** Returns undefined if etcd has written the file, or has changed it. */
+  static find(file: FileWindow, { pages, pageBytes, transaction }: BoltMeta): AppendixReader | undefined {
+    const position = pages * pageBytes;
+    if (transaction !== WRITTEN_TRANSACTION || position + MARK.length > file.bytes) return undefined;
+    const isMarked = file.read(position, MARK.length).toString('latin1') === MARK;
+    return isMarked ? new AppendixReader(file, position + MARK.length) : undefined;
+  }
+
+  /** Call this once for each row, before backup(). */
+  order(): number {
+    const bytes = this.#file.read(
+      this.#position,
+      Math.max(1, Math.min(VARINT_BYTES_MAX, this.#file.bytes - this.#position)),
+    );
+    const order = readVarint(bytes, 0, bytes.length);
+    if (order < 0 || order >= 2 ** 32) throw damaged(this.#position, 'the appendix is malformed');
+    this.#position += varintBytes(order);
+    return order;
+  }
+
+  /** Each piece is valid until the next one is taken. */
+  *backup(): Generator<Uint8Array, void> {
+    for (;;) {
+      const length = this.#file.read(this.#position, LENGTH_BYTES).readUInt32LE();
+      if (length === 0) return;
+      this.#position += LENGTH_BYTES + length;
+      yield this.#file.read(this.#position - length, length);
+    }
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * The rows of etcd's buckets for users and roles.
+ *
+ *     auth        authEnabled: one byte | authRevision: u64, big-endian
+ *     authUsers   1 name | 2 hash of the password | 3 role, repeated | 4 options: 1 has no password
+ *     authRoles   1 name | 2 permission, repeated: 1 type | 2 key | 3 end of the range
+ */
+import {
+  type AuthState,
+  comparePermissions,
+  EVERY_KEY_FROM,
+  FIRST_AUTH_REVISION,
+  type Permission,
+  type PermissionType,
+  type Role,
+  type User,
+} from '@quorate/store';
+import { type BoltReader, damaged } from './bolt-reader.js';
+import { rowOf, type WrittenBucket, type WrittenRow } from './bolt-writer.js';
+import { Fields, messageOf } from './fields.js';
+
+const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
+
+/** `tokenKey` signs the tokens of the restored cluster, because etcd's files have no such key. */
+export function readAuth(bolt: BoltReader, tokenKey: Uint8Array): AuthState {
+  let [isEnabled, revision] = [false, FIRST_AUTH_REVISION];
+  for (const row of bolt.rows('auth')) {
+    const value = bolt.valueOf(row);
+    if (row.key === 'authEnabled') {
+      if (value.length !== 1 || (value[0] as number) > 1) throw damaged(row.position, 'authEnabled is not 0 or 1');
+      isEnabled = value[0] === 1;
+    } else if (row.key === 'authRevision') {
+      revision = value.length === 8 ? Math.max(FIRST_AUTH_REVISION, Number(value.readBigUInt64BE())) : Number.NaN;
+      if (!Number.isSafeInteger(2 * revision)) throw damaged(row.position, 'authRevision is malformed');
+    }
+  }
+  const users = new Map<string, User>();
+  for (const row of bolt.rows('authUsers')) users.set(row.key, userOf(row.key, bolt.valueOf(row), revision));
+  const roles = new Map<string, Role>();
+  for (const row of bolt.rows('authRoles')) roles.set(row.key, roleOf(row.key, bolt.valueOf(row), row.position));
+  return { isEnabled, revision, tokenKey: isEnabled ? tokenKey : new Uint8Array(0), users, roles };
+}
+
+function userOf(name: string, message: Buffer, passwordRevision: number): User {
+  const roles = new Set<string>();
+  let [passwordHash, hasPassword] = ['', true];
+  for (const fields = new Fields(message); fields.next(); ) {
+    if (fields.field === 2) passwordHash = fields.text;
+    if (fields.field === 3) roles.add(fields.text);
+    if (fields.field !== 4) continue;
+    for (const options = new Fields(fields.bytes); options.next(); ) {
+      if (options.field === 1) hasPassword = options.number === 0;
+    }
+  }
+  return { name, passwordHash: hasPassword ? passwordHash : '', passwordRevision, roles: [...roles].toSorted() };
+}
+
+function roleOf(name: string, message: Buffer, position: number): Role {
+  const all: Permission[] = [];
+  for (const fields = new Fields(message); fields.next(); ) {
+    if (fields.field === 2) all.push(permissionOf(fields.bytes, position));
+  }
+  const permissions: Permission[] = [];
+  // etcd may list a range twice, and then allows what either entry allows.
+  for (const permission of all.filter(coversKeys).toSorted(comparePermissions)) {
+    const last = permissions.at(-1);
+    if (last === undefined || comparePermissions(last, permission) !== 0) permissions.push(permission);
+    else if (last.type !== permission.type) permissions.splice(-1, 1, { ...last, type: 'readwrite' });
+  }
+  return { name, permissions };
+}
+
+function permissionOf(message: Buffer, position: number): Permission {
+  let [code, key, rangeEnd] = [0, '', ''];
+  for (const fields = new Fields(message); fields.next(); ) {
+    if (fields.field === 1) code = fields.number;
+    else if (fields.field === 2) key = fields.text;
+    else if (fields.field === 3) rangeEnd = fields.text;
+  }
+  const type = TYPES[code];
+  if (type === undefined) throw damaged(position, `a permission has the unknown type ${code}`);
+  // Older releases of etcd took the empty key as the start of a range. No key lies below the byte 0.
+  return rangeEnd === '' ? { type, key, rangeEnd: undefined } : { type, key: key === '' ? '\0' : key, rangeEnd };
+}
+
+/** An empty range allows nothing at etcd. Here it may stand for a permission on the cluster, so it crosses in neither direction. */
+export function coversKeys({ key, rangeEnd }: Permission): boolean {
+  return key !== '' && (rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd);
+}
+
+/** Returns the buckets `auth`, `authRoles` and `authUsers`. */
+export function authBuckets({ isEnabled, revision, users, roles }: AuthState): readonly WrittenBucket[] {
+  const revisionBytes = Buffer.alloc(8);
+  revisionBytes.writeBigUInt64BE(BigInt(revision));
+  const settings = [
+    rowOf(Buffer.from('authEnabled'), Buffer.of(isEnabled ? 1 : 0)),
+    rowOf(Buffer.from('authRevision'), revisionBytes),
+  ];
+  return [
+    { name: 'auth', rows: () => settings.values() },
+    { name: 'authRoles', rows: () => namedRows(roles, encodeRole) },
+    { name: 'authUsers', rows: () => namedRows(users, encodeUser) },
+  ];
+}
+
+function* namedRows<T>(all: ReadonlyMap<string, T>, encode: (one: T) => Buffer): Generator<WrittenRow, void> {
+  for (const name of [...all.keys()].toSorted()) yield rowOf(Buffer.from(name, 'latin1'), encode(all.get(name) as T));
+}
+
+function encodeUser({ name, passwordHash, roles }: User): Buffer {
+  const options = messageOf(passwordHash === '' ? [[1, 1n]] : []);
+  return messageOf([[1, name], [2, passwordHash], ...roles.map((role) => [3, role] as const), [4, options]]);
+}
+
+function encodeRole({ name, permissions }: Role): Buffer {
+  const encoded = permissions.filter(coversKeys).map(({ type, key, rangeEnd = '' }) =>
+    messageOf([
+      [1, BigInt(TYPES.indexOf(type))],
+      [2, key],
+      [3, rangeEnd],
+    ]),
+  );
+  return messageOf([[1, name], ...encoded.map((permission) => [2, permission] as const)]);
+}

@@ -1,0 +1,148 @@
+/**
+ * Checks that the database in etcd's data directory has every change of its write-ahead log. etcd syncs the log before it acknowledges a
+ * write, and the database a little later. The log holds requests and not their results, so only etcd can replay it. Its commit index does
+ * not help, because etcd may acknowledge a write before it records that index.
+ *
+ *     frame    length u56 | padding u8 | record | padding to 8 bytes. Zeros end a file.
+ *     record   1 type | 2 CRC-32C, which runs on over the data of all records | 3 data
+ *     entry    1 type | 2 term | 3 index | 4 request
+ */
+import { closeSync, fstatSync, openSync, readdirSync } from 'node:fs';
+import path from 'node:path';
+import { EtcdFileError } from './bolt-format.js';
+import { Fields } from './fields.js';
+import { FileWindow } from './file-window.js';
+
+const RECORD = { entry: 2, checksum: 4, snapshot: 5 } as const;
+const REQUEST = { compaction: 7, grant: 8, revoke: 9 } as const;
+/** The fields of a request that change nothing that a restore takes: id, v2, range, alarm, checkpoint, header, reads of users, versions. */
+const HARMLESS: ReadonlySet<number> = new Set([
+  1, 2, 3, 10, 11, 100, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
+]);
+const FILE_NAME = /^[0-9a-f]{16}-([0-9a-f]{16})\.wal$/;
+const READ_AHEAD_BYTES = 1024 * 1024;
+
+export const LOG_ADVICE: string =
+  'start etcd on this directory again, run `etcdctl snapshot save`, and restore that file';
+
+/** The part of the database with which the log is compared. */
+export interface Applied {
+  readonly index: number;
+  readonly compactRevision: number;
+  readonly leases: ReadonlySet<bigint>;
+}
+
+/** An entry beyond the database's index. etcd 3.4 does not raise that index for requests that change no key. */
+type Effect =
+  | { readonly kind: 'none' | 'unknown' }
+  | { readonly kind: 'compaction'; readonly revision: number }
+  | { readonly kind: 'lease'; readonly lease: bigint; readonly exists: boolean };
+
+/** Throws unless the database has all that the log in `folder` has. */
+export function requireApplied(folder: string, applied: Applied): void {
+  const names = readdirSync(folder)
+    .filter((name) => FILE_NAME.test(name))
+    .toSorted();
+  const first = names.findLastIndex(
+    (name) => Number.parseInt(FILE_NAME.exec(name)?.[1] ?? '', 16) <= applied.index + 1,
+  );
+  if (first === -1)
+    throw new EtcdFileError(`${folder} lacks the log from index ${applied.index + 1} on: ${LOG_ADVICE}`);
+  const effects: Effect[] = [];
+  for (const name of names.slice(first)) {
+    for (const { type, data } of recordsOf(path.join(folder, name))) {
+      if (type === RECORD.entry) noteEntry(effects, data, applied.index);
+      else if (type === RECORD.snapshot && integerIn(data, 1) > applied.index) throw ahead(applied, integerIn(data, 1));
+    }
+  }
+  const leases = new Map<bigint, boolean>();
+  let isApplied = true;
+  for (const effect of effects) {
+    if (effect.kind === 'lease') leases.set(effect.lease, effect.exists);
+    else
+      isApplied &&= effect.kind === 'compaction' ? effect.revision <= applied.compactRevision : effect.kind === 'none';
+  }
+  for (const [lease, exists] of leases) isApplied &&= applied.leases.has(lease) === exists;
+  if (!isApplied) throw ahead(applied, applied.index + effects.length);
+}
+
+function ahead({ index }: Applied, last: number | bigint): EtcdFileError {
+  return new EtcdFileError(
+    `its log is ahead of its database (index ${last} and ${index}), so the database may lack acknowledged writes: ${LOG_ADVICE}`,
+  );
+}
+
+function noteEntry(effects: Effect[], entry: Buffer, appliedIndex: number): void {
+  let [type, index, request]: [number, number, Buffer] = [0, 0, Buffer.alloc(0)];
+  for (const fields = new Fields(entry); fields.next(); ) {
+    if (fields.field === 1) type = fields.number;
+    else if (fields.field === 3) index = fields.number;
+    else if (fields.field === 4) request = fields.bytes;
+  }
+  const at = index - appliedIndex - 1;
+  if (at > effects.length) throw new EtcdFileError(`its log has a gap before index ${index}: ${LOG_ADVICE}`);
+  // An entry replaces those from its index on.
+  effects.length = Math.max(0, at);
+  if (at >= 0) effects.push(type === 0 ? effectOf(request) : { kind: 'none' });
+}
+
+function effectOf(request: Buffer): Effect {
+  for (const fields = new Fields(request); fields.next(); ) {
+    const { field } = fields;
+    // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses so.
+    if (field === 2) break;
+    if (HARMLESS.has(field)) continue;
+    if (field === REQUEST.compaction) return { kind: 'compaction', revision: Number(integerIn(fields.bytes, 1)) };
+    if (field === REQUEST.grant) return { kind: 'lease', lease: integerIn(fields.bytes, 2), exists: true };
+    if (field === REQUEST.revoke) return { kind: 'lease', lease: integerIn(fields.bytes, 1), exists: false };
+    return { kind: 'unknown' };
+  }
+  return { kind: 'none' };
+}
+
+function integerIn(message: Buffer, field: number): bigint {
+  for (const fields = new Fields(message); fields.next(); ) if (fields.field === field) return fields.int64;
+  return 0n;
+}
+
+function* recordsOf(name: string): Generator<{ readonly type: number; readonly data: Buffer }> {
+  const descriptor = openSync(name, 'r');
+  let position = 0;
+  try {
+    const file = new FileWindow(descriptor, fstatSync(descriptor).size);
+    for (let checksum = 0; position < file.bytes; ) {
+      const head = file.read(position, 8, READ_AHEAD_BYTES);
+      const [length, last] = [head.readUIntLE(0, 6), head[7] as number];
+      if (length === 0 && position > 0) return;
+      let [type, expected, data]: [number, number, Buffer] = [0, -1, Buffer.alloc(0)];
+      for (const fields = new Fields(file.read(position + 8, length, READ_AHEAD_BYTES)); fields.next(); ) {
+        if (fields.field === 1) type = fields.number;
+        else if (fields.field === 2) expected = fields.number;
+        else if (fields.field === 3) data = fields.bytes;
+      }
+      checksum = type === RECORD.checksum ? Math.max(0, expected) : crc32c(data, checksum);
+      if (checksum !== Math.max(0, expected) || type === 0)
+        throw new EtcdFileError('the checksum of a record is wrong');
+      yield { type, data };
+      position += 8 + length + (last >= 0x80 ? last & 7 : 0);
+    }
+    if (position === 0) throw new EtcdFileError('it is empty');
+  } catch (error) {
+    if (!(error instanceof EtcdFileError)) throw error;
+    throw new EtcdFileError(`${name} is torn or damaged at byte ${position} (${error.message}): ${LOG_ADVICE}`);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
+  let value = byte;
+  for (let bit = 0; bit < 8; bit++) value = (value >>> 1) ^ (value & 1 ? 0x82f63b78 : 0);
+  return value;
+});
+
+function crc32c(bytes: Uint8Array, seed: number): number {
+  let value = ~seed;
+  for (const byte of bytes) value = (CRC_TABLE[(value ^ byte) & 0xff] as number) ^ (value >>> 8);
+  return ~value >>> 0;
+}

@@ -1,0 +1,150 @@
+/** Reads etcd's database, and writes its content as a Quorate backup. A StateReader checks the result like any other backup. */
+import { createHash } from 'node:crypto';
+import { EMPTY_CONFIG } from '@quorate/raft';
+import { LEASE_TTL_SECONDS_MAX, StateReader, type StateSink, StateWriter } from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { Directory } from '../core/members/directory.js';
+import { encodeHead, StateStream } from '../core/state/state-stream.js';
+import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
+import { SnapshotFramer, SnapshotUnframer } from '../wal/format/snapshot-stream.js';
+import { AppendixReader } from './appendix.js';
+import { readAuth } from './auth-rows.js';
+import { EtcdFileError } from './bolt-format.js';
+import { BoltReader, damaged } from './bolt-reader.js';
+import type { Applied } from './etcd-log.js';
+import { Fields } from './fields.js';
+import type { FileWindow } from './file-window.js';
+import { KeyHistory } from './key-history.js';
+import { revisionIn } from './key-rows.js';
+
+/** Number of rows that are read between two pauses. */
+const SLICE_ROWS = 1024;
+
+export class EtcdDatabase {
+  /** The position of the database in etcd's log, with what else the check of that log needs. */
+  readonly applied: Applied;
+  readonly #file: FileWindow;
+  readonly #bolt: BoltReader;
+  readonly #history: KeyHistory;
+  readonly #leases: ReadonlyMap<bigint, number>;
+  readonly #writer = new StateWriter(nodePlatform);
+  #header: SnapshotHeader | undefined;
+  #directory = new Directory();
+
+  constructor(file: FileWindow) {
+    const bolt = new BoltReader(file);
+    if (!bolt.has('key') || !bolt.has('meta'))
+      throw new EtcdFileError('it is a bbolt file, but not a database of etcd');
+    this.#file = file;
+    this.#bolt = bolt;
+    this.#history = new KeyHistory(file);
+    this.#leases = readLeases(bolt);
+    this.applied = { ...readMeta(bolt), leases: new Set(this.#leases.keys()) };
+  }
+
+  get usedBytes(): number {
+    return this.#bolt.meta.pages * this.#bolt.meta.pageBytes;
+  }
+
+  /** Number of keys that lose a lease which etcd does not have. It is known after pieces(). */
+  get orphans(): number {
+    return this.#history.orphans;
+  }
+
+  /**
+   * Reads all but the values, and pauses after each slice. etcd's files name no cluster, so the ids and the key for tokens come from the
+   * file's SHA-256: members that restore the same file agree on them, and those that restore another file do not.
+   */
+  *index(digest: Buffer): Generator<void, SnapshotHeader> {
+    const [bolt, history] = [this.#bolt, this.#history];
+    for (const row of bolt.rows('key')) {
+      history.add(row);
+      if (history.count % SLICE_ROWS === 0) yield;
+    }
+    const appendix = AppendixReader.find(this.#file, bolt.meta);
+    if (appendix !== undefined) {
+      history.reorder(() => appendix.order());
+      this.#header = this.#copy(appendix.backup());
+      return this.#header;
+    }
+    const { compactRevision, index } = this.applied;
+    const revision = Math.max(history.revision, compactRevision);
+    const auth = readAuth(bolt, createHash('sha256').update('key for tokens:').update(digest).digest());
+    this.#writer.header({ revision, compactRevision, leases: this.#leases.size }, auth);
+    for (const [lease, ttlSeconds] of this.#leases) this.#writer.lease(lease, ttlSeconds);
+    const ids = { clusterId: 1 + digest.readUIntBE(0, 6), memberId: 1 + digest.readUIntBE(6, 6) };
+    this.#header = { ids, metadata: { index, term: 1, config: EMPTY_CONFIG } };
+    return this.#header;
+  }
+
+  /** Yields the backup, without a SHA-256 at its end. Call this once, after index(). */
+  *pieces(): Generator<Uint8Array, void> {
+    const { ids, metadata } = this.#header as SnapshotHeader;
+    const framer = new SnapshotFramer(nodePlatform, ids, metadata);
+    const writer = this.#writer;
+    const finished = (): Uint8Array[] => writer.chunks.splice(0).flatMap((chunk) => framer.blocks(chunk));
+    yield framer.header;
+    yield* framer.blocks(encodeHead(this.#directory.encode()));
+    for (const _ of this.#history.write(writer, this.applied.compactRevision, this.applied.leases)) yield* finished();
+    writer.finish();
+    yield* finished();
+    yield framer.end();
+  }
+
+  /** Takes the header and the leases from a backup without keys. */
+  #copy(backup: Iterable<Uint8Array>): SnapshotHeader {
+    const copy = (source: Uint8Array, start: number, end: number): void =>
+      this.#writer.copy(source.subarray(start, end));
+    const sink: StateSink = {
+      header: (_header, _rights, ...place) => copy(...place),
+      lease: (_lease, ...place) => copy(...place),
+      hasLease: () => false,
+      version: refuse,
+      plain: refuse,
+      flush: () => {},
+      end: () => {},
+    };
+    const store = new StateReader(nodePlatform, sink);
+    const stream = new StateStream(store);
+    const unframer = new SnapshotUnframer(nodePlatform, 'the appendix', (block) => stream.push(block));
+    for (const piece of backup) unframer.push(piece);
+    const { ids, metadata } = unframer.finish();
+    store.finish();
+    this.#directory = stream.finish();
+    return { ids, metadata };
+  }
+}
+
+function refuse(): never {
+  throw new EtcdFileError('it is damaged: its appendix has keys');
+}
+
+/** A compaction that etcd has only scheduled counts, because etcd refuses reads below it already. */
+function readMeta(bolt: BoltReader): Omit<Applied, 'leases'> {
+  let [index, compactRevision] = [0, 0];
+  for (const row of bolt.rows('meta')) {
+    const value = bolt.valueOf(row);
+    if (row.key === 'consistent_index') {
+      index = value.length === 8 ? Number(value.readBigUInt64BE()) : Number.NaN;
+      if (!Number.isSafeInteger(index)) throw damaged(row.position, 'consistent_index is malformed');
+    } else if (row.key === 'finishedCompactRev' || row.key === 'scheduledCompactRev') {
+      compactRevision = Math.max(compactRevision, revisionIn(value.toString('latin1', 0, 32), row.position));
+    }
+  }
+  return { index, compactRevision };
+}
+
+/** Returns the TTL of each lease in seconds. It starts again, as it does when etcd restores a snapshot. */
+function readLeases(bolt: BoltReader): ReadonlyMap<bigint, number> {
+  const leases = new Map<bigint, number>();
+  for (const row of bolt.rows('lease')) {
+    let [lease, ttl] = [0n, 0n];
+    for (const fields = new Fields(bolt.valueOf(row)); fields.next(); ) {
+      if (fields.field === 1) lease = fields.int64;
+      else if (fields.field === 2) ttl = fields.int64;
+    }
+    if (lease === 0n || leases.has(lease)) throw damaged(row.position, `a lease has the id ${lease}`);
+    leases.set(lease, Math.min(Math.max(1, Number(ttl)), LEASE_TTL_SECONDS_MAX));
+  }
+  return leases;
+}

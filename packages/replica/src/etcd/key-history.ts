@@ -1,0 +1,98 @@
+/**
+ * Regroups etcd's changes, which are in the order of their revisions, by key. Memory holds the keys and 40 bytes for each change. The values
+ * stay in the file, and are read again when their key's turn comes.
+ */
+import { NO_LEASE, type StateWriter } from '@quorate/store';
+import { type BoltRow, damaged } from './bolt-reader.js';
+import type { FileWindow } from './file-window.js';
+import { decodeKeyRow, isDeletion, revisionIn } from './key-rows.js';
+
+/** A change's numbers, at these offsets. OLDER is the number of the key's previous change, or -1. */
+const [POSITION, LENGTH, REVISION, ORDER, OLDER, NUMBERS] = [0, 1, 2, 3, 4, 5];
+/** Changes are kept in blocks of this many, so that growing copies nothing. */
+const BLOCK_CHANGES = 4096;
+/** A Map holds 2^24 entries at most, so the keys are spread over several. */
+const MAP_KEYS_MAX = 2 ** 23;
+
+export class KeyHistory {
+  /** The highest revision of any row. */
+  revision = 1;
+  count = 0;
+  /** Number of keys whose lease is missing, and which therefore never expire at etcd either. */
+  orphans = 0;
+  readonly #file: FileWindow;
+  readonly #blocks: Float64Array[] = [];
+  readonly #newest: Map<string, number>[] = [new Map()];
+  #order = 0;
+
+  constructor(file: FileWindow) {
+    this.#file = file;
+  }
+
+  add({ key: rowKey, position, length }: BoltRow): void {
+    const revision = revisionIn(rowKey, position);
+    this.#order = revision === this.revision ? this.#order + 1 : 0;
+    this.revision = revision;
+    const row = decodeKeyRow(this.#file.read(position, length));
+    // `etcdutl snapshot restore --bump-revision` leaves a row without a key.
+    if (row.key.length === 0 && row.modRevision === 0) return;
+    const isWhole = row.modRevision === revision && row.createRevision <= revision && row.version > 0;
+    if (row.key.length === 0 || !(isDeletion(rowKey) || (isWhole && row.version <= revision))) {
+      throw damaged(position, `the change at revision ${revision} contradicts itself`);
+    }
+    const key = row.key.toString('latin1');
+    const map = this.#mapOf(key);
+    if (this.count % BLOCK_CHANGES === 0) this.#blocks.push(new Float64Array(BLOCK_CHANGES * NUMBERS));
+    const numbers = [position, isDeletion(rowKey) ? 0 : length, revision, this.#order, map.get(key) ?? -1];
+    this.#blocks.at(-1)?.set(numbers, (this.count % BLOCK_CHANGES) * NUMBERS);
+    map.set(key, this.count++);
+  }
+
+  /** Replaces the order of each change within its revision, from the first change to the last. */
+  reorder(next: () => number): void {
+    for (let change = 0; change < this.count; change++) {
+      (this.#blocks[Math.floor(change / BLOCK_CHANGES)] as Float64Array)[(change % BLOCK_CHANGES) * NUMBERS + ORDER] =
+        next();
+    }
+  }
+
+  /** Writes the versions that a finished compaction leaves, and pauses when there is output. etcd compacts in the background, so it may hold more. */
+  *write(writer: StateWriter, compactRevision: number, leases: ReadonlySet<bigint>): Generator<void, void> {
+    const isVisible = (change: number): boolean =>
+      change >= 0 && (this.#number(change, LENGTH) > 0 || this.#number(change, REVISION) >= compactRevision);
+    for (const key of this.#newest.flatMap((map) => [...map.keys()]).toSorted()) {
+      const newest = this.#mapOf(key).get(key) as number;
+      if (!isVisible(newest)) continue;
+      writer.key(key);
+      for (let change = newest, hasOlder = true; hasOlder; change = this.#number(change, OLDER)) {
+        const [modRevision, order] = [this.#number(change, REVISION), this.#number(change, ORDER)];
+        const row = decodeKeyRow(this.#file.read(this.#number(change, POSITION), this.#number(change, LENGTH), 0));
+        const isOrphan = change === newest && row.lease !== NO_LEASE && !leases.has(row.lease);
+        if (isOrphan) this.orphans++;
+        hasOlder = modRevision > compactRevision && isVisible(this.#number(change, OLDER));
+        const { createRevision, version, value } = row;
+        writer.version(
+          { createRevision, modRevision, version, value, order, lease: isOrphan ? NO_LEASE : row.lease },
+          hasOlder,
+        );
+        if (writer.chunks.length > 0) yield;
+      }
+    }
+  }
+
+  #mapOf(key: string): Map<string, number> {
+    const last = this.#newest.at(-1) as Map<string, number>;
+    if (this.#newest.length === 1 && last.size < MAP_KEYS_MAX) return last;
+    const holder = this.#newest.find((map) => map.has(key));
+    if (holder !== undefined || last.size < MAP_KEYS_MAX) return holder ?? last;
+    const fresh = new Map<string, number>();
+    this.#newest.push(fresh);
+    return fresh;
+  }
+
+  #number(change: number, offset: number): number {
+    return (this.#blocks[Math.floor(change / BLOCK_CHANGES)] as Float64Array)[
+      (change % BLOCK_CHANGES) * NUMBERS + offset
+    ] as number;
+  }
+}

@@ -1,0 +1,21 @@
+/** The end of a backup, as etcd's tools expect it: zeros up to a multiple of 512 bytes, and the SHA-256 of all that. */
+import { createHash } from 'node:crypto';
+
+export const DIGEST_BYTES = 32;
+const SECTOR_BYTES = 512;
+
+export function hasDigestSize(bytes: number): boolean {
+  return bytes % SECTOR_BYTES === DIGEST_BYTES;
+}
+
+export async function* sealed(pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const digest = createHash('sha256');
+  let bytes = 0;
+  for await (const piece of pieces) {
+    digest.update(piece);
+    bytes += piece.length;
+    yield piece;
+  }
+  const padding = Buffer.alloc((SECTOR_BYTES - (bytes % SECTOR_BYTES)) % SECTOR_BYTES);
+  yield Buffer.concat([padding, digest.update(padding).digest()]);
+}

@@ -1,0 +1,116 @@
+/** Turns a frozen state into a database that etcd restores, in slices of bounded work. */
+import type { FrozenStore, LeaseInfo } from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { framedState } from '../core/state/framed-state.js';
+import type { FrozenState } from '../core/state/state-machine.js';
+import type { DirectoryIds } from '../wal/format/snapshot-header.js';
+import { writeAppendix } from './appendix.js';
+import { authBuckets, coversKeys } from './auth-rows.js';
+import { PAUSE, rowOf, type WrittenBucket, type WrittenRow, writeBolt } from './bolt-writer.js';
+import { messageOf } from './fields.js';
+import { encodeRevision, keyRowsOf } from './key-rows.js';
+
+/** Number of leases that are handled between two pauses. */
+const SLICE_LEASES = 4096;
+const NAMES_SHOWN_MAX = 20;
+
+/**
+ * Yields the database and its appendix, without the padding and the SHA-256 that end a snapshot. A piece may be empty.
+ *
+ * The buckets of members are empty, because a restore fills them. The file names no version of etcd, so that 3.4 to 3.7 all take it.
+ */
+export function* etcdDatabaseOf(ids: DirectoryIds, state: FrozenState): Generator<Uint8Array, void> {
+  const { store } = state;
+  const versions = yield* paused(store.orderVersions());
+  const leases = yield* paused(sortLeases(store.control.leases));
+  const marks = store.compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
+  const meta = marks.map((name) => rowOf(Buffer.from(name), encodeRevision(store.compactRevision)));
+  yield* writeBolt([
+    empty('alarm'),
+    ...authBuckets(store.control.auth),
+    empty('cluster'),
+    { name: 'key', rows: () => keyRowsOf(versions) },
+    { name: 'lease', rows: () => leaseRows(leases) },
+    empty('members'),
+    empty('members_removed'),
+    { name: 'meta', rows: () => meta.values() },
+  ]);
+  yield* writeAppendix(versions, framedState(nodePlatform, ids, state.metadata, state.chunks({ hasKeys: false })));
+}
+
+function empty(name: string): WrittenBucket {
+  return { name, rows: () => [].values() };
+}
+
+function* paused<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
+  for (let step = work.next(); ; step = work.next()) {
+    if (step.done === true) return step.value;
+    yield PAUSE;
+  }
+}
+
+/** Sorts by the bytes of the id, as bbolt needs. A merge sort can pause, and the built-in sort of a million leases would take a second. */
+function* sortLeases(all: Iterable<LeaseInfo>): Generator<void, readonly LeaseInfo[]> {
+  let from: LeaseInfo[] = [];
+  for (const lease of all) if (from.push(lease) % SLICE_LEASES === 0) yield;
+  for (let width = 1; width < from.length; width *= 2) {
+    const to: LeaseInfo[] = [];
+    for (let start = 0; start < from.length; start += 2 * width) {
+      const [middle, end] = [Math.min(start + width, from.length), Math.min(start + 2 * width, from.length)];
+      for (let left = start, right = middle; left < middle || right < end; ) {
+        const isLeft = right === end || (left < middle && isBefore(from[left] as LeaseInfo, from[right] as LeaseInfo));
+        if (to.push(from[isLeft ? left++ : right++] as LeaseInfo) % SLICE_LEASES === 0) yield;
+      }
+    }
+    from = to;
+  }
+  return from;
+}
+
+/** Negative ids come last, because their bytes begin with a set bit. */
+function isBefore({ lease: one }: LeaseInfo, { lease: other }: LeaseInfo): boolean {
+  return one < 0n === other < 0n ? one < other : other < 0n;
+}
+
+/** The rows have no remaining time, because an etcd without lease checkpoints would renew the lease by that time for ever. */
+function* leaseRows(leases: readonly LeaseInfo[]): Generator<WrittenRow, void> {
+  for (const { lease, ttlSeconds } of leases) {
+    const key = Buffer.allocUnsafe(8);
+    key.writeBigInt64BE(lease);
+    yield rowOf(
+      key,
+      messageOf([
+        [1, lease],
+        [2, BigInt(ttlSeconds)],
+      ]),
+    );
+  }
+}
+
+/** Says, in a sentence each, what an etcd loses when it restores this state. */
+export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
+  const leases = [...control.leases];
+  const lockedOut = [...control.auth.users.values()].filter(({ passwordHash }) => !/^(?:$|\$2)/.test(passwordHash));
+  const roles = [...control.auth.roles.values()].filter(({ permissions }) => !permissions.every(coversKeys));
+  const losses: readonly (readonly [number, string])[] = [
+    [
+      lockedOut.length,
+      `these users need a new password at etcd, which checks only bcrypt hashes: ${namesOf(lockedOut)}`,
+    ],
+    [roles.length, `these roles lose the permissions backup and monitor: ${namesOf(roles)}`],
+    [leases.length, 'every lease gets its whole time to live again'],
+    [
+      leases.filter(({ ttlMs }) => ttlMs !== undefined).length,
+      'keys with ttlMs get that time again, rounded up to seconds',
+    ],
+    [leases.filter(({ user }) => user !== undefined).length, 'leases have no owner'],
+    [control.alarms.length, 'the alarms are cleared'],
+    [1, 'changes have no date and no author'],
+  ];
+  return losses.flatMap(([count, loss]) => (count > 0 ? [loss] : []));
+}
+
+function namesOf(all: readonly { readonly name: string }[]): string {
+  const names = all.slice(0, NAMES_SHOWN_MAX).map(({ name }) => Buffer.from(name, 'latin1').toString());
+  return `${names.join(', ')}${all.length > names.length ? ` and ${all.length - names.length} more` : ''}`;
+}

@@ -1,0 +1,139 @@
+/** Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.test.ts has the real programs. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { describe, it } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { Store } from '@quorate/store';
+import { ALL, apply, del, put, range, sweepAll } from '@quorate/testkit/common/store';
+import { nodePlatform } from '../../src/adapters/system/platform.js';
+import { framedState } from '../../src/core/state/framed-state.js';
+import { StateMachine } from '../../src/core/state/state-machine.js';
+import { KIND, META, metaChecksum } from '../../src/etcd/bolt-format.js';
+import { sealed } from '../../src/etcd/seal.js';
+import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd/to-etcd.js';
+import { inspectSnapshot } from '../../src/index.js';
+import { piecesOf } from '../../src/member/start/backup-pieces.js';
+import { SnapshotUnframer } from '../../src/wal/format/snapshot-stream.js';
+import { change, IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';
+
+async function loaded(file: Parameters<typeof piecesOf>[0]): Promise<StateMachine> {
+  const loader = StateMachine.loader(nodePlatform);
+  const unframer = new SnapshotUnframer(nodePlatform, 'the file', (block) => loader.push(block));
+  for await (const piece of piecesOf(file)) unframer.push(piece);
+  return loader.finish(unframer.finish().metadata);
+}
+
+function bytesOf(state: StateMachine): Buffer {
+  const frozen = state.freeze();
+  const bytes = Buffer.concat([...framedState(nodePlatform, IDS, frozen.metadata, frozen.chunks())]);
+  frozen.release();
+  return bytes;
+}
+
+/** The keys at the first, a middle and the last revision. */
+function pastOf(store: Store): unknown[] {
+  const first = Math.max(1, store.compactRevision);
+  const revisions = [first, Math.ceil((first + store.revision) / 2), store.revision];
+  return revisions.map((revision) => store.range(range('\0', '\0', { revision })));
+}
+
+describe("a state in etcd's format", () => {
+  it('comes back byte for byte, although the store changes while it is written', async () => {
+    for (let seed = 1; seed <= 25; seed++) {
+      const state = sampleState(seed, seed === 1 ? 0 : 20 * seed);
+      const { store } = state;
+      if (seed % 5 === 0) {
+        // A deletion of this size only marks subtrees.
+        for (let key = 0; key < 1500; key++) apply(store, put(`many/${key}`, 'x'));
+        apply(store, del('many/', 'many0'));
+      }
+      const expected = state.freeze();
+      const random = randomOf(seed);
+      const pieces: Uint8Array[] = [];
+      for (const piece of etcdDatabaseOf(IDS, state.freeze())) {
+        pieces.push(piece);
+        change(store, random);
+        apply(store, { kind: 'compact', revision: store.revision });
+        sweepAll(store);
+      }
+      const before = Buffer.concat([...framedState(nodePlatform, IDS, expected.metadata, expected.chunks())]);
+      assert.ok(bytesOf(await loaded(sealed(pieces))).equals(before), `seed ${seed}`);
+    }
+  });
+
+  it("keeps keys, their past, leases and users in etcd's own buckets", async () => {
+    for (let seed = 1; seed <= 15; seed++) {
+      const state = sampleState(seed, 30 * seed);
+      const file = plainDatabaseOf(state);
+      const back = await loaded(file);
+      assert.deepEqual(pastOf(back.store), pastOf(state.store));
+      assert.equal(back.store.compactRevision, state.store.compactRevision);
+      assert.deepEqual(back.store.auth.roles, state.store.auth.roles);
+      // The rows hold the order of events, the leases and the users.
+      assert.ok(plainDatabaseOf(back).equals(file), `seed ${seed}`);
+    }
+  });
+
+  it('gives no branch a single child, at which bbolt would panic', async () => {
+    const state = sampleState(1, 0);
+    for (let key = 0; key < 101; key++) apply(state.store, put(`${key}`, 'x'.repeat(20_000)));
+    for (const children of [[101], [100, 2, 2]]) {
+      const file = plainDatabaseOf(state);
+      const pages = [...Array(file.length / 4096).keys()].map((page) => [page, file.subarray(page * 4096)] as const);
+      const branches = pages.filter(([page, at]) => at.readUInt32LE(0) === page && at.readUInt16LE(8) === KIND.branch);
+      assert.deepEqual(
+        branches.map(([, at]) => at.readUInt16LE(10)),
+        children,
+      );
+      assert.deepEqual((await loaded(file)).store.range(ALL), state.store.range(ALL));
+      apply(state.store, put('one more', 'x'.repeat(20_000)));
+    }
+  });
+
+  it('loses its appendix once etcd has changed the file', async () => {
+    const state = sampleState(3, 50);
+    const file = Buffer.concat([...etcdDatabaseOf(IDS, state.freeze())]);
+    assert.equal((await inspectSnapshot(file)).clusterId, IDS.clusterId);
+    file.writeBigUInt64LE(2n, META.transaction);
+    file.writeBigUInt64LE(metaChecksum(file), META.checksum);
+    assert.notEqual((await inspectSnapshot(file)).clusterId, IDS.clusterId);
+  });
+
+  it('leaves out, and names, the permissions and passwords that etcd cannot keep', async () => {
+    const state = sampleState(1, 0);
+    const { store } = state;
+    apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: 'scrypt$15$8$1$a$b' });
+    const backup = { type: 'read', key: 'quorate:backup', rangeEnd: 'quorate:backup' } as const;
+    apply(store, { kind: 'auth', change: 'grant-cluster-permission', role: 'app', ...backup });
+    assert.deepEqual(lossesAtEtcd(store.freeze()).slice(0, 2), [
+      'these users need a new password at etcd, which checks only bcrypt hashes: anna',
+      'these roles lose the permissions backup and monitor: app',
+    ]);
+    const { roles } = (await loaded(plainDatabaseOf(state))).store.auth;
+    assert.deepEqual(roles.get('app')?.permissions, [{ type: 'read', key: 'k', rangeEnd: '\0' }]);
+  });
+});
+
+describe('a damaged file of etcd', () => {
+  it('is refused by its SHA-256, or if it is cut off', async () => {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of sealed([plainDatabaseOf(sampleState(2, 100))])) pieces.push(piece);
+    const file = Buffer.concat(pieces);
+    assert.equal((await inspectSnapshot(file)).hasDigest, true);
+    assert.equal((await inspectSnapshot(file.subarray(0, -32))).hasDigest, false);
+    await assert.rejects(inspectSnapshot(file.subarray(0, -5000)), /it is cut off: it has \d+ of \d+ bytes/);
+    (file[20_000] as number) ^= 1;
+    await assert.rejects(inspectSnapshot(file), /its SHA-256 does not match/);
+  });
+
+  it('is read or refused with its cause under a cap on memory, whatever is changed in it', async () => {
+    const program = fileURLToPath(new URL('mutate.js', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=48', program, '400']);
+    const { causes, mebibytes } = JSON.parse(stdout) as { causes: Record<string, number>; mebibytes: number };
+    assert.ok(mebibytes < 256, `${mebibytes} MiB`);
+    for (const cause of [/cut off/, /cycle/, /outside its place/, /meta page/, /unknown kind/, /appendix/]) {
+      assert.match(Object.keys(causes).join('\n'), cause);
+    }
+  });
+});
