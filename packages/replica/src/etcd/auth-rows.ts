@@ -21,8 +21,8 @@ import { Fields, messageOf } from './fields.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
-/** `tokenKey` signs the tokens of the restored cluster, because etcd's files have no such key. */
-export function readAuth(bolt: BoltReader, tokenKey: Uint8Array): AuthState {
+/** etcd's files have no key for tokens. */
+export function readAuth(bolt: BoltReader): Omit<AuthState, 'tokenKey'> {
   let [isEnabled, revision] = [false, FIRST_AUTH_REVISION];
   for (const row of bolt.rows('auth')) {
     const value = bolt.valueOf(row);
@@ -38,7 +38,7 @@ export function readAuth(bolt: BoltReader, tokenKey: Uint8Array): AuthState {
   for (const row of bolt.rows('authUsers')) users.set(row.key, userOf(row.key, bolt.valueOf(row), revision));
   const roles = new Map<string, Role>();
   for (const row of bolt.rows('authRoles')) roles.set(row.key, roleOf(row.key, bolt.valueOf(row), row.position));
-  return { isEnabled, revision, tokenKey: isEnabled ? tokenKey : new Uint8Array(0), users, roles };
+  return { isEnabled, revision, users, roles };
 }
 
 function userOf(name: string, message: Buffer, passwordRevision: number): User {

@@ -14,7 +14,7 @@ import { Fields } from './fields.js';
 import { FileWindow } from './file-window.js';
 
 const RECORD = { entry: 2, checksum: 4, snapshot: 5 } as const;
-const REQUEST = { compaction: 7, grant: 8, revoke: 9 } as const;
+const REQUEST = { compaction: 7, grant: 8, revoke: 9, enable: 1000, disable: 1011 } as const;
 /** The fields of a request that change nothing that a restore takes: id, v2, range, alarm, checkpoint, header, reads of users, versions. */
 const HARMLESS: ReadonlySet<number> = new Set([
   1, 2, 3, 10, 11, 100, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
@@ -30,12 +30,14 @@ export interface Applied {
   readonly index: number;
   readonly compactRevision: number;
   readonly leases: ReadonlySet<bigint>;
+  readonly isAuthEnabled: boolean;
 }
 
 /** An entry beyond the database's index. etcd 3.4 does not raise that index for requests that change no key. */
 type Effect =
   | { readonly kind: 'none' | 'unknown' }
   | { readonly kind: 'compaction'; readonly revision: number }
+  | { readonly kind: 'auth'; readonly isEnabled: boolean }
   | { readonly kind: 'lease'; readonly lease: bigint; readonly exists: boolean };
 
 /** Throws unless the database has all that the log in `folder` has. */
@@ -55,15 +57,24 @@ export function requireApplied(folder: string, applied: Applied): void {
       else if (type === RECORD.snapshot && integerIn(data, 1) > applied.index) throw ahead(applied, integerIn(data, 1));
     }
   }
+  if (!areIn(applied, effects)) throw ahead(applied, applied.index + effects.length);
+}
+
+function areIn(applied: Applied, effects: readonly Effect[]): boolean {
   const leases = new Map<bigint, boolean>();
-  let isApplied = true;
+  let { isAuthEnabled } = applied;
   for (const effect of effects) {
-    if (effect.kind === 'lease') leases.set(effect.lease, effect.exists);
-    else
-      isApplied &&= effect.kind === 'compaction' ? effect.revision <= applied.compactRevision : effect.kind === 'none';
+    if (effect.kind === 'unknown' || (effect.kind === 'compaction' && effect.revision > applied.compactRevision))
+      return false;
+    if (effect.kind === 'auth') isAuthEnabled = effect.isEnabled;
+    if (effect.kind !== 'lease') continue;
+    // The database cannot show whether it has a lease from before its revocation or from the next grant of its id.
+    if (effect.exists && leases.get(effect.lease) === false) return false;
+    leases.set(effect.lease, effect.exists);
   }
-  for (const [lease, exists] of leases) isApplied &&= applied.leases.has(lease) === exists;
-  if (!isApplied) throw ahead(applied, applied.index + effects.length);
+  return (
+    isAuthEnabled === applied.isAuthEnabled && [...leases].every(([id, exists]) => applied.leases.has(id) === exists)
+  );
 }
 
 function ahead({ index }: Applied, last: number | bigint): EtcdFileError {
@@ -95,6 +106,8 @@ function effectOf(request: Buffer): Effect {
     if (field === REQUEST.compaction) return { kind: 'compaction', revision: Number(integerIn(fields.bytes, 1)) };
     if (field === REQUEST.grant) return { kind: 'lease', lease: integerIn(fields.bytes, 2), exists: true };
     if (field === REQUEST.revoke) return { kind: 'lease', lease: integerIn(fields.bytes, 1), exists: false };
+    if (field === REQUEST.enable || field === REQUEST.disable)
+      return { kind: 'auth', isEnabled: field === REQUEST.enable };
     return { kind: 'unknown' };
   }
   return { kind: 'none' };

@@ -27,6 +27,7 @@ export class EtcdDatabase {
   readonly #bolt: BoltReader;
   readonly #history: KeyHistory;
   readonly #leases: ReadonlyMap<bigint, number>;
+  readonly #auth: ReturnType<typeof readAuth>;
   readonly #writer = new StateWriter(nodePlatform);
   #header: SnapshotHeader | undefined;
   #directory = new Directory();
@@ -39,7 +40,8 @@ export class EtcdDatabase {
     this.#bolt = bolt;
     this.#history = new KeyHistory(file);
     this.#leases = readLeases(bolt);
-    this.applied = { ...readMeta(bolt), leases: new Set(this.#leases.keys()) };
+    this.#auth = readAuth(bolt);
+    this.applied = { ...readMeta(bolt), isAuthEnabled: this.#auth.isEnabled, leases: new Set(this.#leases.keys()) };
   }
 
   get usedBytes(): number {
@@ -69,7 +71,8 @@ export class EtcdDatabase {
     }
     const { compactRevision, index } = this.applied;
     const revision = Math.max(history.revision, compactRevision);
-    const auth = readAuth(bolt, createHash('sha256').update('key for tokens:').update(digest).digest());
+    const derived = createHash('sha256').update('key for tokens:').update(digest).digest();
+    const auth = { ...this.#auth, tokenKey: this.#auth.isEnabled ? derived : new Uint8Array(0) };
     this.#writer.header({ revision, compactRevision, leases: this.#leases.size }, auth);
     for (const [lease, ttlSeconds] of this.#leases) this.#writer.lease(lease, ttlSeconds);
     const ids = { clusterId: 1 + digest.readUIntBE(0, 6), memberId: 1 + digest.readUIntBE(6, 6) };
@@ -120,7 +123,7 @@ function refuse(): never {
 }
 
 /** A compaction that etcd has only scheduled counts, because etcd refuses reads below it already. */
-function readMeta(bolt: BoltReader): Omit<Applied, 'leases'> {
+function readMeta(bolt: BoltReader): Pick<Applied, 'index' | 'compactRevision'> {
   let [index, compactRevision] = [0, 0];
   for (const row of bolt.rows('meta')) {
     const value = bolt.valueOf(row);
