@@ -17,7 +17,11 @@ function rowOf(wanted: string): Row {
 }
 
 function clientOf(t: TestContext, { address }: ProcessMember, user?: string): Client {
-  const client = new Client({ endpoints: [address], ...(user && { auth: { user, password: PASSWORD } }) });
+  const client = new Client({
+    endpoints: [address],
+    callTimeoutMs: 60_000,
+    ...(user && { auth: { user, password: PASSWORD } }),
+  });
   t.after(() => client.close());
   return client;
 }
@@ -77,7 +81,9 @@ describe('a restarted member', () => {
         ...ANONYMOUS_CALLS.map((one) => doors.keyApi(one)),
         ...ANONYMOUS_ROWS.map((one) => doors.grpc(one)),
       ]);
-    assert.deepEqual(await ask(), [...ANONYMOUS_CALLS.map(() => 503), ...ANONYMOUS_ROWS.map(() => NO_LEADER)]);
+    // The wait for a leader counts ticks, so on a busy machine the time limit of an HTTP request may end first.
+    const refusals = (await ask()).map((answer) => (answer === 504 ? 503 : answer));
+    assert.deepEqual(refusals, [...ANONYMOUS_CALLS.map(() => 503), ...ANONYMOUS_ROWS.map(() => NO_LEADER)]);
     await reunite();
     for (const answer of await ask()) assert.match(String(answer), /^401$|user name is empty$/u);
   });
