@@ -516,9 +516,9 @@ export class Store {
 
   /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
   readonly #walkNow: WalkNow = (operation, revision) => {
-    const { countAt, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
-    const hasCounts = revision === this.#revision && countAt !== undefined;
-    return this.#walk(hasCounts ? { ...view, countAt } : view, operation);
+    const { earlier, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
+    const hasCounts = revision === this.#revision && earlier !== undefined;
+    return this.#walk(hasCounts ? { ...view, earlier } : view, operation);
   };
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
@@ -537,11 +537,9 @@ export class Store {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       compare: this.#platform.compare,
-      countAt: this.#countAt,
+      earlier: this.#earlierCounts,
     };
   }
-
-  readonly #countAt = (operation: RangeOperation): number | undefined => this.#earlierCounts.count(operation);
 
   /** Runs a read-only transaction (see isReadOnly()), even if an alarm is active. */
   query(operation: TxnOperation): Response {

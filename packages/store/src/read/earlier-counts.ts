@@ -5,6 +5,9 @@
  * The tree only has counts for the latest revision. For each recently read revision, this cache tracks the keys that were created or
  * deleted since then. The earlier count is the latest count, corrected by those keys. Each change is processed once, and each read
  * processes a bounded number of changes.
+ *
+ * After a million changes, that would take a thousand reads, each of which visits all remaining keys. So a page also leaves the count for the
+ * page that follows it.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { ChangeCursor } from '../keyspace/revision-index.js';
@@ -21,6 +24,9 @@ const KEYS_MAX = 1_000_000;
 const CHANGES_PER_READ = 10_000;
 /** Processing a key's creation or deletion costs about as much as processing this many other changes. */
 const COMPARISON_CHANGES = 10;
+/** Maximum number of remembered pages, and the length of the keys that name one. */
+const PAGES_MAX = 256;
+const PAGE_NAME_MAX = 8192;
 
 export class EarlierCounts {
   readonly #keyspace: Keyspace;
@@ -28,6 +34,8 @@ export class EarlierCounts {
   readonly #differences: Map<number, Differences> = new Map();
   /** Total number of keys in #differences. */
   #keys = 0;
+  /** The counts of the pages that are likely to be read next, oldest first. */
+  readonly #pages: Map<string, number> = new Map();
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
@@ -38,6 +46,8 @@ export class EarlierCounts {
    * to process in one call.
    */
   count(operation: RangeOperation): number | undefined {
+    const known = this.#pages.get(pageName(operation, operation.key));
+    if (known !== undefined) return known;
     const { revision } = operation;
     const differences = this.#differences.get(revision) ?? new Differences(this.#keyspace, revision);
     this.#differences.delete(revision);
@@ -50,6 +60,14 @@ export class EarlierCounts {
       this.#forget(oldest);
     }
     return isComplete ? differences.count(operation) : undefined;
+  }
+
+  /** Notes that the range of `operation` has `remaining` keys after `lastKey`. */
+  pageEnded(operation: RangeOperation, lastKey: Key, remaining: number): void {
+    const name = pageName(operation, `${lastKey}\0`);
+    if (remaining === 0 || name.length > PAGE_NAME_MAX) return;
+    this.#pages.set(name, remaining);
+    if (this.#pages.size > PAGES_MAX) this.#pages.delete(this.#pages.keys().next().value as string);
   }
 
   /** Evicts compacted revisions from the cache and resets the remaining cursors. Call this after each compaction. */
@@ -126,6 +144,10 @@ class Differences {
     setMember(this.#created, key, exists(now) && !exists(then) ? now : NO_VERSION);
     setMember(this.#deleted, key, exists(then) && !exists(now) ? then : NO_VERSION);
   }
+}
+
+function pageName({ revision, rangeEnd }: RangeOperation, key: Key): string {
+  return `${revision} ${rangeEnd?.length} ${rangeEnd}${key}`;
 }
 
 function exists(version: Version): boolean {

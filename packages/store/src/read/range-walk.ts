@@ -58,6 +58,8 @@ export class RangeWalk {
   /** #visited counts the keys visited in the range. #passed counts the visited keys that passed the request's filters. */
   #visited = 0;
   #passed = 0;
+  /** The last key of a full page at an earlier revision. */
+  #lastKey: Key | undefined;
   #isAtEnd = false;
   /** Whether the last result has been found. */
   #isOver = false;
@@ -83,7 +85,7 @@ export class RangeWalk {
     this.#limit = countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilters = !countOnly && hasFilters(operation);
     this.#cursor = new Cursor(view.root, view.record.versions, operation, this.#isLatest);
-    if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.countAt?.(operation);
+    if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.earlier?.count(operation);
     this.#isSelecting = !countOnly && (sortTarget !== 'key' || sortOrder === 'descending');
     // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key order, and then sort
     // those keys by the target.
@@ -183,6 +185,7 @@ export class RangeWalk {
   #visitNext(): boolean {
     const hasPassed = this.#visit();
     if (this.#isAtEnd) this.#end();
+    if (hasPassed && this.#passed === this.#limit && !this.#isLatest && !this.#hasFilters) this.#lastKey = this.key;
     if (this.#passed <= this.#limit) return hasPassed;
     // The request's `limit` is reached, so the remaining keys are only counted.
     if (this.#canCount) this.#end();
@@ -259,6 +262,8 @@ export class RangeWalk {
     this.count =
       this.#knownCount ?? (this.#isLatest ? countLatest(root, record.versions, this.operation) : this.#visited);
     this.more = !this.operation.countOnly && this.#passed > this.#limit;
+    if (this.#lastKey !== undefined)
+      this.#view.earlier?.pageEnded(this.operation, this.#lastKey, this.count - this.#limit);
   }
 }
 

@@ -3,7 +3,7 @@ import { endOf } from '../keyspace/cursor.js';
 import type { RecordReader } from '../keyspace/record.js';
 import { type Node, rank } from '../keyspace/tree.js';
 import type { Versions } from '../keyspace/versions.js';
-import type { KeyRange, RangeOperation } from '../model/types.js';
+import type { Key, KeyRange, RangeOperation } from '../model/types.js';
 
 /** The state that a read sees: the current state, a frozen view, or the intermediate state of a transaction. */
 export interface ReadView {
@@ -14,11 +14,11 @@ export interface ReadView {
   readonly compactRevision: number;
   /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
-  /**
-   * Counts the keys in a range at a past revision, without a scan. Returns undefined if that is not possible; the caller must then scan the
-   * range.
-   */
-  readonly countAt?: (operation: RangeOperation) => number | undefined;
+  /** Counts keys at past revisions without a scan (EarlierCounts). A count of undefined means that the caller must scan the range. */
+  readonly earlier?: {
+    count(operation: RangeOperation): number | undefined;
+    pageEnded(operation: RangeOperation, lastKey: Key, remaining: number): void;
+  };
 }
 
 /** Number of live keys in the range at the latest revision. O(log n). */

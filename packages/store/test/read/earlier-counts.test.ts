@@ -57,3 +57,20 @@ test('pages at an earlier revision have the count of that revision, whatever is 
   }
   for (const view of views) view.release();
 });
+
+test('only the first page from before a large deletion visits all keys', () => {
+  const store = new Store(platform);
+  const keys = 20_000;
+  for (let i = 0; i < keys; i++) apply(store, put(`k${i}`, ''));
+  const { revision } = store;
+  apply(store, del('k', 'l'));
+  let [from, work] = ['k', 0];
+  for (let remaining = keys; remaining > 0; remaining -= 1000) {
+    const walk = store.walkRange(range(from, 'l', { revision, limit: 1000 }));
+    assert.ok(!('kind' in walk));
+    while (!walk.isDone) if (walk.step()) from = `${walk.key}\0`;
+    assert.deepEqual([walk.count, walk.more], [remaining, remaining > 1000]);
+    work += walk.work;
+  }
+  assert.ok(work < 5 * keys, `${work} steps`);
+});
