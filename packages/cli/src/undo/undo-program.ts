@@ -15,6 +15,7 @@ export function addUndo(program: Command, io: CliIo): void {
     .option('--only-missing', 'only bring back deleted keys; leave every key that exists now as it is')
     .option('--dry-run', 'list every difference, and change nothing')
     .option('-y, --yes', 'do not ask')
+    .option('--env-file <path>', "read the backup's settings from this file (default: .env, if it exists)")
     .action(async (options: UndoOptions, self: Command) => {
       if (options.at === undefined && options.revision === undefined) self.error('error: give --at or --revision');
       const { undo } = await import('./undo.js');
@@ -30,6 +31,7 @@ export function addUndo(program: Command, io: CliIo): void {
   command.addHelpText(
     'after',
     `
+The old state comes from the cluster's history, or else from the continuous backup that QUORATE_BACKUP_URL names.
 Keys with a lease are skipped. A key that somebody changes meanwhile keeps that change; the exit code is then 1.`,
   );
 }

@@ -8,7 +8,7 @@ import { onStopSignals } from '../common/signals.js';
 import { storeFailure, withStore } from '../connection/client.js';
 import { type ClientOptions, type Context, contextOf } from '../connection/client-command.js';
 import { printLines } from '../keys/listing.js';
-import { BeforeHistory, revisionOf } from '../keys/past.js';
+import { BeforeHistory, revisionOf, wholeSecond } from '../keys/past.js';
 import type { PastOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
 import { type Difference, isWrite, type Keys, type Kind, Plan } from './plan.js';
@@ -19,6 +19,7 @@ export interface UndoOptions extends ClientOptions, PastOptions {
   readonly onlyMissing?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
+  readonly envFile?: string;
 }
 
 /** Number of keys of each kind that are shown before the question. */
@@ -98,7 +99,13 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       shortfall = `revision ${revision} has been compacted`;
     else throw error;
   }
-  throw new CliFailure(EXIT.failed, shortfall);
+  const { readBackup } = await import('./from-backup.js');
+  const target =
+    revision === undefined
+      ? ({ kind: 'time', timeMs: wholeSecond(options.at ?? 0) } as const)
+      : ({ kind: 'revision', revision } as const);
+  const past = await readBackup(context, { flags: { envFile: options.envFile }, target, prefix, shortfall }, progress);
+  return await against('backup', past.revision, past.keys);
 }
 
 async function show(

@@ -1,0 +1,90 @@
+/** Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is rebuilt in memory. */
+import { setImmediate } from 'node:timers/promises';
+import { readCatalog, type Target } from '@quorate/archive';
+import type { MemberStatus } from '@quorate/replica';
+import { rebuild } from '@quorate/replica/rebuild/rebuild';
+import { memberIdText } from '@quorate/server/common/member-id';
+import { rangeOf, type Store } from '@quorate/store';
+import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import { type BucketFlags, bucketSettings, warn, withBucket } from '../backup/bucket.js';
+import { CliFailure, EXIT } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
+import type { Progress } from '../common/progress.js';
+import type { Context } from '../connection/client-command.js';
+import { request } from '../connection/http.js';
+import type { Keys } from './plan.js';
+
+/** Keys that are read between two turns of the event loop, in which the connection to the cluster stays alive. */
+const PAGE_KEYS = 1000;
+
+export interface BackupRequest {
+  readonly flags: BucketFlags;
+  readonly target: Exclude<Target, { kind: 'latest' }>;
+  readonly prefix: Buffer;
+  /** The reason why the history does not serve. */
+  readonly shortfall: string;
+}
+
+export async function readBackup(
+  context: Context,
+  { flags, target, prefix, shortfall }: BackupRequest,
+  progress: Progress,
+): Promise<{ readonly revision: number; readonly keys: Keys }> {
+  const { io } = context;
+  const live = await statusOf(context);
+  const timeline = live?.backup?.timeline;
+  if (live === undefined || timeline === undefined) {
+    throw new CliFailure(EXIT.failed, `${shortfall}, and this member has no continuous backup`);
+  }
+  const config = bucketSettings(io, flags);
+  if (config.backupUrl === undefined) {
+    throw new CliFailure(
+      EXIT.failed,
+      `${shortfall}; to read the backup, give a member's --env-file, or set QUORATE_BACKUP_URL`,
+    );
+  }
+  io.err(`${shortfall}; reading the backup\n`);
+  progress.begin({ label: 'reading the backup', unit: 'bytes' });
+  const { state, moment, isPastEnd, warnings } = await withBucket(io, config, async (archive) => {
+    const catalog = await readCatalog(archive);
+    // The timeline is a random id in the cluster's own state. Its ancestors hold the time before a restore.
+    if (!catalog.timelines.some(({ id, record }) => id === timeline && record?.clusterId === live.clusterId)) {
+      const cluster = `cluster ${memberIdText(live.clusterId)} writes timeline ${timeline}`;
+      throw new CliFailure(
+        EXIT.failed,
+        `${config.backupUrl} is not the backup of this cluster: ${cluster}, which is not there`,
+      );
+    }
+    return await rebuild(archive, target, { catalog, timeline, progress: (done, total) => progress.set(done, total) });
+  });
+  warn(io, warnings);
+  if (isPastEnd) {
+    // The backup may lack writes from before that time, which the undo would then take back too.
+    const end = `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
+    throw new CliFailure(
+      EXIT.failed,
+      `the backup ends before that time, at ${end}; to go back to its end, give that --revision`,
+    );
+  }
+  if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
+  return { revision: moment.revision, keys: keysOf(state.store, prefix) };
+}
+
+/** Returns undefined for a server that is not Quorate. */
+async function statusOf(context: Context): Promise<MemberStatus | undefined> {
+  const { status, body } = await request(context, { method: 'GET', path: '/cluster/status' });
+  return status === 200 ? (JSON.parse(body) as MemberStatus) : undefined;
+}
+
+async function* keysOf(store: Store, prefix: Buffer): Keys {
+  const { key, rangeEnd } = keyRangeOf(prefixInterval(prefix.toString('latin1')));
+  const walk = store.walkRange(rangeOf(key || '\0', rangeEnd));
+  if ('kind' in walk) throw new Error(`the backup's keys cannot be read: ${walk.code}`);
+  // Nothing writes to this store, so the walk stays valid.
+  for (let count = 1; !walk.isDone; count++) {
+    if (count % PAGE_KEYS === 0) await setImmediate();
+    if (!walk.step()) continue;
+    const found = walk.keyValue();
+    yield { ...found, key: Buffer.from(found.key, 'latin1'), value: Buffer.from(found.value) };
+  }
+}

@@ -1,0 +1,70 @@
+/** Tests an undo that goes further back than the history, with members that back up into directories. */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { open } from '@quorate/replica';
+import { createLog, parseConfig, startServer } from '@quorate/server';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { openWith } from '../../src/serve/open-member.js';
+
+/** Starts a cluster of one, and waits for its first full backup. */
+async function backedUp(t: TestContext) {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-undo-'));
+  mkdirSync(path.join(dir, 'bucket'));
+  const backup = { QUORATE_BACKUP_URL: pathToFileURL(path.join(dir, 'bucket')).href };
+  const env = {
+    ...backup,
+    SERVER_ADDRESS: '127.0.0.1:0',
+    SERVICE_RAFT_ADDR: `127.0.0.1:${(await freePorts(1))[0]}`,
+    SERVICE_RAFT_NODE_ID: 'one',
+    SERVICE_RAFT_LEADER: 'true',
+    SERVICE_RAFT_STORE_DIR: path.join(dir, 'data'),
+  };
+  const parsed = parseConfig({ flags: {}, readFile: () => undefined, env });
+  assert.ok(parsed.ok, JSON.stringify(parsed));
+  const server = await startServer(parsed.config, {
+    log: createLog({ level: 'silent', format: 'json' }),
+    openMember: openWith(open),
+    openStandalone: () => assert.fail('SERVICE_DEBUG is not set'),
+  });
+  t.after(async () => {
+    await server.close();
+    rmSync(dir, { recursive: true, force: true });
+  });
+  const { cluster } = server.member;
+  await waitUntil(() => cluster.status().backup?.lastFullMs !== undefined);
+  return { address: server.address, backup, cluster };
+}
+
+test("an undo reads the cluster's own backup once the history is compacted, and no other backup", async (t) => {
+  const [{ address, backup, cluster }, other] = await Promise.all([backedUp(t), backedUp(t)]);
+  const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<Ran> =>
+    quorate([...argv, '-e', address], env);
+  for (const key of ['a/1', 'a/\udcff', 'b']) await run({}, 'put', key, 'old');
+  const before = (await run({}, 'export', 'a/')).out;
+  const nextMs = 1000 * (Math.floor(Date.now() / 1000) + 1);
+  await waitUntil(() => Date.now() >= nextMs);
+  await run({}, 'del', '--prefix', 'a/');
+  await run({}, 'put', 'b', 'new');
+  await run({}, 'compact');
+  const { appliedIndex } = cluster.status();
+  await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
+  const undo = ['undo', '--prefix', 'a/', '--at', new Date(nextMs).toISOString(), '--yes'];
+  assert.match(
+    (await run({}, ...undo)).err,
+    /the history does not reach .*; to read the backup, give a member's --env-file/,
+  );
+  assert.match((await run(other.backup, ...undo)).err, /is not the backup of this cluster/);
+  assert.equal((await run({}, 'ls')).out, 'b\n');
+  const { code, out, err } = await run(backup, ...undo);
+  assert.equal(code, 0, err);
+  assert.match(out, /from revision 6 back to 4, read from the backup: 2 to bring back/);
+  assert.deepEqual([(await run({}, 'export', 'a/')).out, (await run({}, 'get', 'b')).out], [before, 'new\n']);
+  const whole = await run(backup, 'undo', '--prefix', '', '--revision', '2', '--dry-run');
+  assert.deepEqual(whole.out.match(/^. \S+/gm), ['- a/\\xff', '- b']);
+});
