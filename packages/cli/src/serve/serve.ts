@@ -115,7 +115,12 @@ export async function runServer(
     const run = (): Promise<Ending> => runMember(live.over(settings), modules, options);
     const { rejoin, raftStoreDir } = config;
     if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
-    let ending = await run();
+    let ending = await run().catch((error: Error): Ending => {
+      // A member with damaged files learns of its removal before it is open.
+      const refused = { error, wasReady: false };
+      if (rejoin && foundItselfRemoved(refused)) return refused;
+      throw error;
+    });
     if (rejoin && raftStoreDir !== undefined && foundItselfRemoved(ending)) {
       setAside(raftStoreDir, log);
       ending = await run();

@@ -70,7 +70,7 @@ describe('a flipped bit', () => {
     const commands = [FLIPPING];
     cluster = await ProcessCluster.create({ size: 1, command: () => commands.pop() ?? shortLivedCommand(), env });
     await cluster.addMember();
-    await cluster.addMember({ env: { QUORATE_FILE_CHECK_INTERVAL: '200ms' } });
+    await cluster.addMember({ env: { QUORATE_FILE_CHECK_INTERVAL: '1s' } });
     for (const member of cluster.members) member.start();
     await voters();
     await clientOf(...cluster.members).kv.put('flipped', VALUE);

@@ -33,7 +33,16 @@ export function createLog(options: LogOptions): Log {
 }
 
 /** Fields that contain the id of a member or cluster. */
-const IDS: ReadonlySet<string> = new Set(['clusterId', 'id', 'leader', 'leaderId', 'memberId', 'peer', 'replaces']);
+const IDS: ReadonlySet<string> = new Set([
+  'clusterId',
+  'formerId',
+  'id',
+  'leader',
+  'leaderId',
+  'memberId',
+  'peer',
+  'replaces',
+]);
 
 /** Formats ids in hexadecimal, to match the CLI output and the metrics. */
 function withIds(fields: Record<string, unknown>): Record<string, unknown> {

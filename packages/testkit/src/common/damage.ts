@@ -16,8 +16,11 @@ export function flipBitAt(file: string, offset: number): void {
 export function flipBitOf(text: string, dir: string, folder: 'wal' | 'snapshots'): string {
   const names = existsSync(path.join(dir, folder)) ? readdirSync(path.join(dir, folder)) : [];
   for (const name of names.filter((one) => !one.endsWith('.tmp')).toSorted()) {
-    const offset = readFileSync(path.join(dir, folder, name)).indexOf(text);
-    if (offset === -1) continue;
+    const bytes = readFileSync(path.join(dir, folder, name));
+    // The log puts a marker at the end of each sector, which may split one half of the text.
+    const halves = [text.slice(0, text.length / 2), text.slice(text.length / 2)];
+    const offset = halves.map((half) => bytes.indexOf(half)).find((found) => found !== -1);
+    if (offset === undefined) continue;
     flipBitAt(path.join(dir, folder, name), offset);
     return `${folder}/${name}`;
   }

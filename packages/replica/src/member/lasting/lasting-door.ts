@@ -18,6 +18,7 @@ import { forget, later } from '../../adapters/system/timers.js';
 import { type Failure, failure, type Result, stopping } from '../../core/common/failure.js';
 import type { Behind } from '../../core/requests/client-gate.js';
 import type { LongListener } from '../../core/requests/requests.js';
+import type { LiveOptions } from '../arguments/live-options.js';
 import {
   type Consistency,
   type DoorHeader,
@@ -40,7 +41,8 @@ export interface LastingDoorOptions {
   readonly faulted: (error: unknown) => void;
 }
 
-export class LastingDoor implements ServedDoor {
+/** `Required` makes the compiler ask for each new method of a member's door. */
+export class LastingDoor implements Required<Omit<ServedDoor, 'user' | 'awaitsRepair'>> {
   readonly header: DoorHeader;
   readonly #options: LastingDoorOptions;
   #door: ServedDoor;
@@ -48,6 +50,8 @@ export class LastingDoor implements ServedDoor {
   #waiting: Set<() => void> | undefined;
   /** The revision that the member had reached when the repair began. */
   #lastRevision = 0;
+  /** The changes of configure(), which the next member gets too. */
+  #configured: LiveOptions | undefined;
   readonly #watchers = new Set<LastingWatcher>();
   readonly #leaderListeners = new Set<(leaderId: number) => void>();
   /** Undefined once the member has stopped for good. */
@@ -75,6 +79,7 @@ export class LastingDoor implements ServedDoor {
   /** Turns to a new member. Requests go on waiting until resume(). */
   follow(door: ServedDoor): void {
     this.#door = door;
+    if (this.#configured !== undefined) door.configure?.(this.#configured);
     door.onLeaderChange((leaderId) => this.#announce(leaderId));
     door.onStop(() => (door.awaitsRepair === true ? this.#pause() : this.stop()));
   }
@@ -128,6 +133,11 @@ export class LastingDoor implements ServedDoor {
     else watcher.detach(this.#lastRevision);
     this.#watchers.add(watcher);
     return watcher;
+  }
+
+  configure(changes: LiveOptions): void {
+    this.#door.configure?.(changes);
+    this.#configured = { ...this.#configured, ...changes };
   }
 
   snapshot(): StateSnapshot {

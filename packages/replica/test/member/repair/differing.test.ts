@@ -30,6 +30,7 @@ describe('[D6] an embedded member that differs', () => {
     const members = await Members.start(t, 3, { locate, auth: { rootPassword: 'the password of root' } });
     const [sound, store] = [members.at(0), members.at(2)];
     const { id: formerId } = store.cluster.status();
+    store.configure({ quotaBytes: 2 ** 25 + 1 });
     const seen: string[] = [];
     const follow = async (startRevision: number): Promise<void> => {
       for await (const { keyValue } of store.watch({ prefix: 'w/', startRevision })) seen.push(String(keyValue.key));
@@ -55,6 +56,7 @@ describe('[D6] an embedded member that differs', () => {
     await ready;
     await members.returned(2, formerId);
     assert.equal(store.door.header.memberId, store.cluster.status().id);
+    assert.equal(store.cluster.status().quotaBytes, 2 ** 25 + 1);
     await (await waiter).release();
     assert.equal(held.signal.aborted, false);
     await assert.rejects(sound.lock('held', { waitMs: 0 }), { kind: 'conflict' });

@@ -85,12 +85,15 @@ describe('[D7] the check of the files of a single member', () => {
   });
 
   it('finds a bit after the last frame, which a start would take for a damaged frame', async (t) => {
-    const { dir, member, replaces } = await alone(t);
-    await checked(member);
+    const { dir, member, events, replaces } = await alone(t);
     const file = path.join(dir, SEGMENT);
-    const end = readFileSync(file).findLastIndex((byte) => byte !== 0) + 1;
-    // The last byte of a sector shows that the sector was written. A frame's header may lie in two sectors.
-    for (const sector of new Set([end >> 9, (end + 20) >> 9])) flipBitAt(file, 512 * sector + 511);
+    // A late write of the member may cover the bits, so they are flipped until the member reports them.
+    while (events.length === 0) {
+      const end = readFileSync(file).findLastIndex((byte) => byte !== 0) + 1;
+      // The last byte of a sector shows that the sector was written. A frame's header may lie in two sectors.
+      for (const sector of new Set([end >> 9, (end + 20) >> 9])) flipBitAt(file, 512 * sector + 511);
+      await checked(member);
+    }
     await replaces(SEGMENT);
   });
 

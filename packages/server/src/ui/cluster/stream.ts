@@ -20,10 +20,11 @@ export async function follow(
   { door, signal }: Pick<CallContext, 'door' | 'signal'>,
   send: Send<StreamMessage>,
 ): Promise<void> {
-  if (door.reports === undefined) throw new CallError(501, 'unsupported', 'this member gives no reports');
+  const { reports } = door;
+  if (reports === undefined) throw new CallError(501, 'unsupported', 'this member gives no reports');
   let unsent: Round | undefined;
   let wake: (() => void) | undefined;
-  const stop = Rounds.of(door.reports).listen({
+  const stop = Rounds.of(reports).listen({
     get wantsWatchers(): boolean {
       return watchers && door.stillMay(ROOT);
     },
@@ -35,6 +36,8 @@ export async function follow(
   signal.addEventListener('abort', () => wake?.(), { once: true });
   try {
     for (let position = 0; !signal.aborted; ) {
+      // The page connects again, and then gets the reports of the repaired member.
+      if (door.reports !== reports) throw new CallError(503, 'stopped', 'this member has been repaired');
       const round = unsent;
       unsent = undefined;
       if (round === undefined) {
