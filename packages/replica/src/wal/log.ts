@@ -222,7 +222,7 @@ export class Wal {
    * that a later segment is durable.
    */
   leave(sequence: number): boolean {
-    if (this.#segment().sequence > sequence) return this.#syncedBytes > SEGMENT_HEADER_BYTES;
+    if (this.#segment().sequence > sequence) return this.#hasDurableFrame();
     if (this.#closing !== undefined || this.#closed || this.#offset <= SEGMENT_HEADER_BYTES) return false;
     this.#isLeaving = true;
     if (this.#preparer.state === 'none') this.#prepare();
@@ -399,6 +399,11 @@ export class Wal {
       this.#syncedBytes = 0;
       then();
     });
+  }
+
+  /** Whether the current segment has a durable frame, and so a copy of the hard state. */
+  #hasDurableFrame(): boolean {
+    return this.#syncedBytes > SEGMENT_HEADER_BYTES;
   }
 
   /** The current segment. */
@@ -601,7 +606,7 @@ export class Wal {
     const oldest = this.#segments[0] as SegmentInfo;
     // Keep the second-to-last segment until the last segment's header and hard state are durable. Until then, the second-to-last segment
     // holds the only durable copy of the term and vote.
-    const isDurable = this.#starting === undefined && this.#syncedBytes > SEGMENT_HEADER_BYTES;
+    const isDurable = this.#starting === undefined && this.#hasDurableFrame();
     const removable = this.#segments.length - (isDurable ? 1 : 2);
     if (removable < 1 || oldest.maxIndex > index) {
       done(undefined);

@@ -4,6 +4,7 @@ import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { flipBitAt, flipBitOf } from '@quorate/testkit/common/damage';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { systemClock, systemRandom } from '../../../src/adapters/system/system.js';
@@ -105,7 +106,8 @@ describe('a member with damaged files', () => {
   it('waits while another member catches up', async (t) => {
     const members = await Members.start(t, 3);
     const { cluster } = members.at(0);
-    const other = await cluster.join({ name: 'other', peerAddress: '127.0.0.1:1', instance: 'abcdef01' });
+    const [port] = await freePorts(1);
+    const other = await cluster.join({ name: 'other', peerAddress: `127.0.0.1:${port}`, instance: 'abcdef01' });
     const formerId = await damage(members, 2);
     const opening = members.open(2);
     await members.traced(/^2 repair-waits members are repaired one at a time, and other has not caught up/);

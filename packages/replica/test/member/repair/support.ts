@@ -60,7 +60,7 @@ export class Members {
       peer: { listen: this.#addresses[position] as string, token: TOKEN },
       clientAddress: `node${position}:2379`,
       cluster: { token: 'a token', members, state: 'new' },
-      heartbeatMs: 20,
+      heartbeatMs: 50,
       electionMs: STEADY_ELECTION_MS,
       segmentBytes: 64 * 1024,
       trace: { event: (name, { reason = '' }) => void this.events.push(`${position} ${name} ${String(reason)}`) },
