@@ -48,5 +48,7 @@ export { MemoryDisk } from './virtual/memory-disk.js';
 export { MemoryEndpoint, MemoryNetwork } from './virtual/memory-network.js';
 export { type WaitingStep, walkBoot } from './virtual/walk-boot.js';
 export { WalError } from './wal/format/errors.js';
+export { SnapshotUnframer } from './wal/format/snapshot-stream.js';
 export { FORMER_IDENTITY_FILE, IDENTITY_FILE, type Identity } from './wal/identity.js';
 export { decodePeerMessage, FIRST_VERSION, VERSIONS, type Versions } from './wire/index.js';
+export { reportFrameKind } from './wire/reports.js';

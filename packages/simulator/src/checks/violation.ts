@@ -18,6 +18,7 @@
  *   answer              a response is of the wrong kind
  *   assertion           an assertion in the simulated code failed
  *   exception           the simulated code threw an error
+ *   backup              a bucket restores something else, or less, than the cluster had (backups/restores.ts)
  *   simulator           the simulator itself has a bug
  */
 export class Violation extends Error {

@@ -4,6 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { backupScenarioOf, runBackups } from '../backups/run.js';
 import { type JudgedHistory, judgeHistory, readHistory } from '../checks/history-file.js';
 import { RECIPE_NAMES, type RecipeName, recipeScenarioOf, runRecipe } from '../recipes/run.js';
 import { type RunOptions, type RunResult, run, scenarioOf, withoutFaultsOf } from '../swarm/run.js';
@@ -36,6 +37,7 @@ Options:
   --without a,b   without these faults: ${FAULT_NAMES.join(', ')}
   --recipe NAME   runs programs with that recipe on the cluster: ${RECIPE_NAMES.join(', ')},
                   or all, one after the other
+  --backups       lets the members back up to a faulty bucket, and restores every revision from it
   --set JSON      replaces parts of the scenario that the seed draws
   --lines L       lines of the timeline of a failing run (default 120)
   --no-shrink     shows a failing run as it is, without making it smaller first
@@ -59,6 +61,7 @@ const OPTIONS = {
   minutes: { type: 'string' },
   without: { type: 'string', default: '' },
   recipe: { type: 'string' },
+  backups: { type: 'boolean', default: false },
   set: { type: 'string', default: '{}' },
   lines: { type: 'string', default: '120' },
   'no-shrink': { type: 'boolean', default: false },
@@ -67,6 +70,9 @@ const OPTIONS = {
   'check-history': { type: 'string' },
   help: { type: 'boolean', short: 'h', default: false },
 } as const satisfies ParseArgsConfig['options'];
+
+/** The work beside the simulator's own clients. */
+type Workload = RecipeName | 'backups';
 
 const MINUTE_MS = 60_000;
 /** Minimum milliseconds between progress lines. In long runs, the interval grows to 1/30 of the elapsed time (PROGRESS_SHARE). */
@@ -97,7 +103,9 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
   let toldMs = 0;
   for (let seed = values.seed; isDue(values, totals); seed += 1) {
     const recipe = values.recipes[seed % values.recipes.length];
-    const drawn = recipe === undefined ? scenarioOf(seed) : recipeScenarioOf(seed);
+    const drawn = (recipe === undefined ? scenarioOf : recipe === 'backups' ? backupScenarioOf : recipeScenarioOf)(
+      seed,
+    );
     const change = withoutFaultsOf(drawn, values.without, values.change);
     const contradiction = contradictionIn({ ...drawn, ...change });
     if (contradiction !== undefined) {
@@ -128,7 +136,8 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
  * Runs the simulation for one seed. If a recipe (such as a lock or a queue) is given, the clients exercise that recipe. Otherwise only the
  * simulator's built-in clients run.
  */
-function runOne(recipe: RecipeName | undefined, options: RunOptions): RunResult | Promise<RunResult> {
+function runOne(recipe: Workload | undefined, options: RunOptions): RunResult | Promise<RunResult> {
+  if (recipe === 'backups') return runBackups(options);
   return recipe === undefined ? run(options) : runRecipe(recipe, options);
 }
 
@@ -158,7 +167,7 @@ interface Values {
   readonly minutes: number | undefined;
   readonly without: readonly string[];
   /** Client recipes to test, such as locks or queues. Each seed uses the next recipe in the list. Empty if no recipes are tested. */
-  readonly recipes: readonly RecipeName[];
+  readonly recipes: readonly Workload[];
   readonly change: Partial<Scenario>;
   readonly lines: number;
   readonly 'no-shrink': boolean;
@@ -176,13 +185,14 @@ function parse(args: readonly string[]): Values {
   if (values.runs !== undefined && values.minutes !== undefined) {
     throw new RangeError('--runs and --minutes: there can be only one limit');
   }
+  if (values.backups && values.recipe !== undefined) throw new RangeError('--backups and --recipe: choose one');
   return {
     ...values,
     seed: wholeNumber('seed', values.seed, 0),
     runs: values.runs === undefined ? 1 : wholeNumber('runs', values.runs, 1),
     minutes: values.minutes === undefined ? undefined : positive('minutes', values.minutes),
     without,
-    recipes: recipesOf(values.recipe),
+    recipes: values.backups ? ['backups'] : recipesOf(values.recipe),
     change: scenarioParts(values.set),
     lines: wholeNumber('lines', values.lines, 0),
     checkHistory: values['check-history'],
@@ -222,7 +232,7 @@ function isDue({ runs, minutes }: Values, totals: Totals): boolean {
   return minutes === undefined ? totals.runs < runs : totals.realMs < minutes * MINUTE_MS;
 }
 
-async function smaller(failed: RunResult, recipe: RecipeName | undefined, given: Partial<Scenario>): Promise<Shrunk> {
+async function smaller(failed: RunResult, recipe: Workload | undefined, given: Partial<Scenario>): Promise<Shrunk> {
   const search = simplerRuns(failed, given);
   for (let step = search.next(); ; ) {
     if (step.done === true) return step.value;
@@ -232,7 +242,7 @@ async function smaller(failed: RunResult, recipe: RecipeName | undefined, given:
 
 async function tellFailure(
   failed: RunResult,
-  recipe: RecipeName | undefined,
+  recipe: Workload | undefined,
   change: Partial<Scenario>,
   values: Values,
   io: SimulateIo,
@@ -244,7 +254,8 @@ async function tellFailure(
   for (const line of again.lines) write(line);
   write(again.failure?.stack ?? 'NOT REPEATED: the run is not deterministic');
   write(`scenario: ${JSON.stringify(again.scenario)}`);
-  const command = `${io.command}${recipe === undefined ? '' : ` --recipe ${recipe}`} --seed ${failed.seed}`;
+  const flag = recipe === 'backups' ? ' --backups' : ` --recipe ${recipe}`;
+  const command = `${io.command}${recipe === undefined ? '' : flag} --seed ${failed.seed}`;
   const replay = (settings: Partial<Scenario>): string =>
     Object.keys(settings).length === 0 ? command : `${command} --set '${JSON.stringify(settings)}'`;
   if (shrunk.tries > 0) write(`replay as it was: ${replay(change)}`);

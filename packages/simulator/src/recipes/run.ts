@@ -93,7 +93,12 @@ export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunRes
 export async function runCrew(makeCrew: (setting: Setting) => Crew, options: RunOptions): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
   await import('@quorate/api/recipes/times');
-  const steps = runInSteps(options, recipeScenarioOf(options.seed), (world) => new Processes(world, makeCrew));
+  return await runWithGuests(options, recipeScenarioOf(options.seed), (world) => new Processes(world, makeCrew));
+}
+
+/** Runs one simulation, and lets the promise callbacks of its guests run between events. */
+export async function runWithGuests(...given: Parameters<typeof runInSteps>): Promise<RunResult> {
+  const steps = runInSteps(...given);
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;

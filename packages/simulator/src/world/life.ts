@@ -3,10 +3,21 @@ import type { MemberId } from '@quorate/raft';
 import type { Driver, MemoryEndpoint, Replica } from '@quorate/replica/internal';
 import type { Inbox } from './inbox.js';
 
+/** A part of a member's process that runs beside its replica: the backup. */
+export interface Companion {
+  leaderChanged(leader: MemberId): void;
+  /** Takes a frame that bypasses the replica. */
+  receive(from: MemberId, frame: Uint8Array): void;
+  beginStop(): void;
+  finish(finished: () => void): void;
+  stop(): void;
+}
+
 export class Life {
   readonly number: number;
   memberId: MemberId = 0;
   driver: Driver | undefined;
+  companion: Companion | undefined;
   endpoint: MemoryEndpoint | undefined;
   inbox: Inbox | undefined;
   /** True once the process has ended. Its frames, disk operations and responses are then dropped. */

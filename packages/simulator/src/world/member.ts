@@ -22,6 +22,7 @@ import {
   type NetworkInput,
   type Replica,
   type Result,
+  reportFrameKind,
   type TraceEventName,
   type Tracer,
   type WalError,
@@ -292,7 +293,12 @@ export class Member implements Resident {
     const life = this.#life;
     if (life?.replica === undefined) return;
     this.#world.log.note('member', this.name, 'is asked to stop');
-    this.enter(life, () => life.replica?.drain(() => this.#close(life)));
+    const close = (): void => this.#close(life);
+    this.enter(life, () => {
+      const { companion, replica } = life;
+      companion?.beginStop();
+      replica?.drain(companion === undefined ? close : () => companion.finish(close));
+    });
     this.#killLater(life, 'could not stop in time');
   }
 
@@ -484,18 +490,17 @@ export class Member implements Resident {
     });
     life.endpoint = endpoint;
     const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: founding.lists(this), versions };
-    life.driver = new Driver(
-      replicaOptions(scenario, identity, peering),
-      { ...seams, network: gatedNetwork(life, endpoint, () => this.#isCrashPoint(life, 'a send')) },
-      recovered,
-      {
-        halted: (reason) => this.#halted(life, reason),
-        faulted: (error) => {
-          throw error;
-        },
+    const allSeams = { ...seams, network: gatedNetwork(life, endpoint, () => this.#isCrashPoint(life, 'a send')) };
+    life.driver = new Driver(replicaOptions(scenario, identity, peering), allSeams, recovered, {
+      halted: (reason) => this.#halted(life, reason),
+      leaderChanged: (leader) => life.companion?.leaderChanged(leader),
+      faulted: (error) => {
+        throw error;
       },
-    );
+    });
     if (life.over) return;
+    const process = { member: this, life, driver: life.driver, seams: allSeams, ids: { clusterId, memberId } };
+    if (!this.#isStray) life.companion = this.#world.accompany?.({ ...process, clusterVersionMax: versions.highest });
     const input = this.#input(life);
     endpoint.start(this.#world.tamper.input?.(input, memberId, this.#faults) ?? input);
     if (!this.#isStray) rules.watch(memberId, life.driver.replica);
@@ -515,7 +520,9 @@ export class Member implements Resident {
     const inbox = new Inbox((from, channel, frame) => {
       if (life.over) return;
       log.record('frame', this.name, frame.length, () => this.#world.describeFrame(from, life.memberId, frame));
-      this.#enterFrame(life, from, channel, frame);
+      const kept = reportFrameKind(frame) && frame.slice();
+      if (kept === undefined) this.#enterFrame(life, from, channel, frame);
+      else this.enter(life, () => life.companion?.receive(from, kept));
     });
     life.inbox = inbox;
     if (this.delaysAppends) inbox.delay((_from, channel) => channel === 'append');
@@ -631,6 +638,7 @@ export class Member implements Resident {
   #close(life: Life): void {
     if (life.over || life.closing) return;
     life.closing = true;
+    life.companion?.stop();
     const { schedule } = this.#world;
     const end = (): void => schedule.after(0, () => this.#endIf(life, 'has stopped'));
     schedule.after(0, () => {

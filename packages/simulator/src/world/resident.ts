@@ -5,6 +5,7 @@ import type {
   Beginning,
   BootAnswer,
   Caller,
+  Driver,
   MemoryDisk,
   MemoryNetwork,
   PeerAddress,
@@ -14,7 +15,7 @@ import type {
 import type { Platform } from '@quorate/store';
 import type { ClusterRules } from '../checks/cluster-rules.js';
 import type { EventLog } from './event-log.js';
-import type { Life } from './life.js';
+import type { Companion, Life } from './life.js';
 import type { SeededRandom, Stream } from './random.js';
 import type { Releases } from './releases.js';
 import type { FaultName, Scenario } from './scenario.js';
@@ -36,6 +37,16 @@ export interface Resident {
   /** Runs a callback in the given process of the member. The callback waits if that process is paused, and is dropped if it has ended. */
   enter(life: Life, run: () => void): void;
   crash(kind: CrashKind, why: string): void;
+}
+
+/** A process whose replica has just started. */
+export interface StartedProcess {
+  readonly member: Resident;
+  readonly life: Life;
+  readonly driver: Driver;
+  readonly seams: ConstructorParameters<typeof Driver>[1];
+  readonly ids: { readonly clusterId: number; readonly memberId: number };
+  readonly clusterVersionMax: number;
 }
 
 export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
@@ -74,6 +85,8 @@ export interface Surroundings {
   readonly releases: Releases;
   /** True while faults are being injected. This phase of a run is called the storm. */
   readonly isStorm: boolean;
+  /** Starts the companion of a process. Undefined in runs without backups. */
+  readonly accompany: ((process: StartedProcess) => Companion) | undefined;
   isOn(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;
   newDisk(random: SeededRandom): MemoryDisk;

@@ -10,6 +10,7 @@ import {
   MemoryNetwork,
   nodePlatform,
   type PeerAddress,
+  reportFrameKind,
 } from '@quorate/replica/internal';
 import type { Platform } from '@quorate/store';
 import { ClusterRules } from '../checks/cluster-rules.js';
@@ -65,6 +66,7 @@ export class World implements Surroundings {
   onEnd: (member: Member) => void = () => {};
   /** Called when a member learns its id, which may differ from its id before the restart. */
   onIdentified: () => void = () => {};
+  accompany: Surroundings['accompany'];
   #clusterId = 0;
 
   constructor(options: WorldOptions) {
@@ -257,6 +259,7 @@ export class World implements Surroundings {
 
   describeFrame(from: number, to: number, frame: Uint8Array): string {
     const sender = this.members.find((member) => member.memberId === from)?.name ?? `${from}`;
+    if (reportFrameKind(frame) !== undefined) return `<- ${sender} ${reportFrameKind(frame)}`;
     const message = decodePeerMessage(this.platform, frame, { from, to });
     if (message.kind === 'raft') return `<- ${sender} ${this.shortIds(describeMessage(message.message))}`;
     if (message.kind === 'snapshot-begin') return `<- ${sender} snapshot-begin of ${message.metadata.index}`;

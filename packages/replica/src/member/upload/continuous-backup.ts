@@ -124,6 +124,11 @@ export class ContinuousBackup {
     return { url, state, problem, warning, timeline: this.#timeline, uploadedIndex, pendingMs, ...dates, ...counts };
   }
 
+  /** See Uploader.confirmedIndex. */
+  get confirmedIndex(): number {
+    return this.#uploader?.confirmedIndex ?? 0;
+  }
+
   /** Call this before the member hands over its leadership, so that it still uploads the entries of its own term. */
   beginStop(): void {
     this.#isStopping = true;

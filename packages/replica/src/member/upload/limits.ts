@@ -30,6 +30,8 @@ export interface UploadLimits {
   readonly retryMsMax: number;
   /** Milliseconds after which a small request counts as failed. */
   readonly timeoutMs: number;
+  /** Further milliseconds for a listing that may have hundreds of pages. */
+  readonly listingMs: number;
   /** Longest silence in milliseconds of a leader that uploads. Followers wait three times as long before they complain. */
   readonly progressMs: number;
 }
@@ -47,5 +49,6 @@ export const UPLOAD_LIMITS: UploadLimits = {
   refusedMs: 60_000,
   retryMsMax: 4_000,
   timeoutMs: 30_000,
+  listingMs: 600_000,
   progressMs: 5_000,
 };

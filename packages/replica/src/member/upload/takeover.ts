@@ -7,9 +7,6 @@ import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
-/** Extra milliseconds for a listing that may have hundreds of pages. */
-export const LONG_LISTING_MS = 600_000;
-
 export type Claim =
   | { readonly kind: 'owned'; readonly record: TimelineRecord }
   | { readonly kind: 'refused'; readonly problem: string }
@@ -42,7 +39,7 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
     return { kind: 'proposed' };
   }
   const lastIndex =
-    branch && (await attempts.repeated((signal) => lastIndexOf(archive, branch, signal), LONG_LISTING_MS));
+    branch && (await attempts.repeated((signal) => lastIndexOf(archive, branch, signal), context.limits.listingMs));
   const record = recordWith(lastIndex ?? 0);
   // A damaged record cannot be replaced, and must not stop uploads. Each full repeats the record.
   if (stored !== undefined) return { kind: 'owned', record };
@@ -54,7 +51,8 @@ export function proposeTimeline(context: LeaderContext, parent: Branch | undefin
 }
 
 export type Continuation =
-  | { readonly kind: 'continue'; readonly end: LogEnd }
+  /** `gap` is set if the log continues a full that the earlier log does not reach. */
+  | { readonly kind: 'continue'; readonly end: LogEnd; readonly gap?: string | undefined }
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
   | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
   /** The bucket has entries that this cluster has not written. */
@@ -76,12 +74,15 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   if (file !== undefined && isAtHand(replica, file.last + 1)) {
     return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
   }
-  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal), LONG_LISTING_MS);
+  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal), context.limits.listingMs);
   const full = newestFull(fulls)?.record;
   if (full !== undefined) {
     const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;
     if (isOther || full.index > replica.state.appliedIndex) return { kind: 'fork' };
-    if (isAtHand(replica, full.index + 1)) return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs } };
+    const logged = file?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
+    const gap = logged < full.index ? gapAfter(logged) : undefined;
+    if (isAtHand(replica, full.index + 1))
+      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, gap };
   }
   const last = Math.max(file?.last ?? 0, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };

@@ -27,7 +27,7 @@ import { isInDoubt, uploadFull } from './full-upload.js';
 import { LogUpload } from './log-upload.js';
 import type { Progress } from './progress.js';
 import { neighboursOf, newestFull, orFault, surveyLog } from './survey.js';
-import { claimTimeline, findContinuation, gapAfter, LONG_LISTING_MS, proposeTimeline } from './takeover.js';
+import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
 type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
@@ -128,7 +128,7 @@ export class Uploader {
   get isFinished(): boolean {
     if (this.#refusal !== undefined || this.#context.attempts.hasEnded) return true;
     if (this.#record === undefined || this.#base === 'assumed') return false;
-    if (this.#base === 'present') return this.#uploadedIndex >= this.#lastIndex;
+    if (this.#base === 'present') return (this.#log?.end.index ?? 0) >= this.#lastIndex;
     return !this.#running.has('full') && !this.#mayTakeFull;
   }
 
@@ -139,6 +139,11 @@ export class Uploader {
   /** Milliseconds for which the uploaded entries have been known to lack a base. */
   get baselessForMs(): number {
     return this.#baselessMs === undefined ? 0 : Math.round(this.#context.clock.nowMs() - this.#baselessMs);
+  }
+
+  /** The uploaded index, or 0 unless this uploader has seen or made its base. */
+  get confirmedIndex(): number {
+    return this.#base === 'present' ? this.#uploadedIndex : 0;
   }
 
   get progress(): Progress {
@@ -209,6 +214,7 @@ export class Uploader {
       this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
       this.#base = 'assumed';
       this.#advance(next.end.index);
+      if (next.gap !== undefined) this.#reportGap(next.gap);
       return;
     }
     // A directory that the members do not share is empty at each new leader.
@@ -254,9 +260,13 @@ export class Uploader {
   #loseBase(gap: string | undefined): void {
     this.#base = 'missing';
     this.#baselessMs ??= this.#context.clock.nowMs();
-    if (gap === undefined) return;
+    if (gap !== undefined) this.#reportGap(gap);
+  }
+
+  /** The warning lasts until the next full. */
+  #reportGap(gap: string): void {
     this.#context.counts.gaps += 1;
-    this.#warnings.set('gap', `${gap}; a new full backup follows`);
+    this.#warnings.set('gap', `${gap}; the revisions up to the next full backup cannot be restored`);
   }
 
   get #mayTakeFull(): boolean {
@@ -328,17 +338,18 @@ export class Uploader {
 
   /** Checks that the newest full and the log after it reach as far as this uploader believes. Returns all fulls. */
   async #checkBase(record: TimelineRecord): Promise<readonly Full[]> {
-    const { archive, attempts } = this.#context;
+    const { archive, attempts, limits } = this.#context;
     const [log, known] = [this.#log, this.#newestFull];
     const expected = log?.end.index ?? 0;
     const fulls = await attempts.repeated(
       (signal) => listFulls(archive, record.id, signal, this.#fulls),
-      LONG_LISTING_MS,
+      limits.listingMs,
     );
     this.#fulls = fulls;
     const full = newestFull(fulls)?.record;
     const found =
-      full && (await attempts.repeated((signal) => surveyLog(archive, record.id, full.index, signal), LONG_LISTING_MS));
+      full &&
+      (await attempts.repeated((signal) => surveyLog(archive, record.id, full.index, signal), limits.listingMs));
     const writers = [...fulls.map(({ writer, index }) => [writer, index] as const), ...(found?.writers ?? [])];
     if (writers.some(([writer, index]) => index >= this.#termIndex && !this.#writers.includes(writer))) {
       await this.#branch(record);

@@ -1,0 +1,78 @@
+/** A bucket in virtual time. During the storm it delays requests, fails them, loses their responses, and is sometimes down for a while. */
+import { BucketError, MemoryBucket } from '@quorate/archive';
+import type { Stream } from '../world/random.js';
+import type { World } from '../world/world.js';
+
+/** One process that uses the bucket. */
+export interface BucketUser {
+  readonly name: string;
+  /** False once the process has ended. Its requests that are on the way still arrive. */
+  isAlive(): boolean;
+  /** Delivers a response to the process. */
+  enter(run: () => void): void;
+}
+
+export class FaultyBucket {
+  readonly files: Map<string, Uint8Array> = new Map();
+  /** Number of requests by outcome. A request whose response is lost counts as unknown. */
+  readonly counts: { ok: number; rejected: number; unknown: number } = { ok: 0, rejected: 0, unknown: 0 };
+  readonly #world: World;
+  readonly #random: Stream;
+  readonly #periodMs: number;
+  readonly #failChance: number;
+  readonly #lateChance: number;
+  readonly #outageChance: number;
+  readonly #overwritten: (name: string) => void;
+  #downUntilMs = 0;
+
+  /** `periodMs` is the time between two uploads, by which all delays are measured. */
+  constructor(world: World, periodMs: number, overwritten: (name: string) => void) {
+    const random = world.random.stream('bucket');
+    this.#world = world;
+    this.#random = random;
+    this.#periodMs = periodMs;
+    this.#overwritten = overwritten;
+    this.#failChance = random.pick([0, 0.02, 0.15]);
+    this.#lateChance = random.pick([0, 0.02, 0.1]);
+    this.#outageChance = random.pick([0, 0.005, 0.02]);
+  }
+
+  clientOf(user: BucketUser): MemoryBucket {
+    const client = new MemoryBucket(this.files);
+    client.intercept = (operation, name, perform) =>
+      new Promise((resolve, reject) => {
+        if (!user.isAlive()) return;
+        const fail = (): void => reject(new BucketError('unavailable', `${operation} ${name} failed`));
+        this.#world.schedule.after(this.#drawDelayMs(), () => {
+          const outcome = this.#drawOutcome();
+          this.counts[outcome] += 1;
+          this.#world.log.note('client', user.name, `bucket: ${operation} ${name}: ${outcome}`);
+          let respond = fail;
+          try {
+            const result = outcome === 'rejected' ? undefined : { value: perform() };
+            if (outcome === 'ok' && result !== undefined) respond = () => resolve(result.value);
+          } catch {
+            this.#overwritten(name);
+          }
+          const isSilent = outcome !== 'ok' && this.#random.chance(0.3);
+          if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.enter(respond));
+        });
+      });
+    return client;
+  }
+
+  /** A late request may arrive after its repetition, and after the files of the next leader. */
+  #drawDelayMs(): number {
+    const isLate = this.#world.isStorm && this.#random.chance(this.#lateChance);
+    return this.#periodMs * this.#random.between(0, isLate ? 12 : 0.1);
+  }
+
+  #drawOutcome(): 'ok' | 'rejected' | 'unknown' {
+    const { isStorm, schedule } = this.#world;
+    const random = this.#random;
+    if (!isStorm) return 'ok';
+    if (random.chance(this.#outageChance)) this.#downUntilMs = schedule.nowMs + this.#periodMs * random.between(2, 20);
+    if (schedule.nowMs < this.#downUntilMs || random.chance(this.#failChance)) return 'rejected';
+    return random.chance(this.#failChance) ? 'unknown' : 'ok';
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Reads a bucket with the real reader, and compares what comes out with the reference model. The rule `backup` is broken if:
+ *
+ * - the keys at any restored revision, or the leases and the time after any entry, differ from the model's;
+ * - replaying the log from one full does not give the hash of the next;
+ * - less can be restored than a leader has reported as uploaded;
+ * - the log has a hole that no leader has reported as a gap.
+ */
+import { createHash } from 'node:crypto';
+import { type Archive, ArchiveError, type Catalog, type Full, Reading, readCatalog } from '@quorate/archive';
+import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
+import { nodePlatform, SnapshotUnframer, StateMachine } from '@quorate/replica/internal';
+import { rangeOf } from '@quorate/store';
+import { type ModelValue, showKeyValue, shown } from '@quorate/store/reference/model-format';
+import type { Oracle } from '../checks/oracle.js';
+import { require } from '../checks/violation.js';
+
+export const RULE = 'backup';
+const EVERYTHING = { key: '\0', rangeEnd: '\0' };
+const CHUNK_BYTES = 64 * 1024;
+
+export interface Expectation {
+  /** The index that must be restorable. */
+  readonly index: number;
+  /** Whether a leader has reported a gap. */
+  readonly hasGaps: boolean;
+}
+
+/** Restores every revision that the bucket has. Returns their number. */
+export async function checkRestores(archive: Archive, oracle: Oracle, expected: Expectation): Promise<number> {
+  const catalog = await readCatalog(archive);
+  require(catalog.timelines.length <= 1, RULE, () => `one cluster has ${catalog.timelines.length} timelines`);
+  const fulls = catalog.timelines[0]?.fulls.filter(({ record }) => record !== undefined) ?? [];
+  const model = new ModelKeys(oracle);
+  let reached = 0;
+  for (const [at, full] of fulls.entries()) {
+    const next = fulls[at + 1];
+    const { state, problem } = await replay(archive, catalog, full, next?.index ?? Infinity, model);
+    reached = state.appliedIndex;
+    // A full may arrive before the log that leads to it.
+    const isLogLate = catalog.timelines.every(({ runs }) => runs.every(({ last }) => last <= reached));
+    const isGap = problem?.kind === 'missing' && (expected.hasGaps || isLogLate);
+    require(problem === undefined || isGap, RULE, () => `from ${full.name}: ${problem?.message}`);
+    if (reached !== next?.index) continue;
+    require(hashOf(state) === next.record?.stateHash, RULE, () => `${full.name} does not lead to ${next.name}`);
+  }
+  require(reached >= expected.index, RULE, () =>
+    `index ${expected.index} is uploaded, but a restore reaches ${reached}`);
+  return model.compared;
+}
+
+async function replay(
+  archive: Archive,
+  catalog: Catalog,
+  full: Full,
+  lastIndex: number,
+  model: ModelKeys,
+): Promise<{ readonly state: StateMachine; readonly problem?: ArchiveError }> {
+  const reading = await Reading.open(archive, catalog, { kind: 'latest' }, { full: full.name });
+  const loader = StateMachine.loader(nodePlatform);
+  const unframer = new SnapshotUnframer(nodePlatform, full.name, (block) => loader.push(block));
+  for await (const part of reading.state()) unframer.push(part);
+  const state = loader.finish(unframer.finish().metadata);
+  model.compare(state);
+  if (state.appliedIndex === lastIndex) return { state };
+  try {
+    for await (const { entries, moment } of reading.log()) {
+      for (const entry of entries) {
+        if (entry.type === 'normal') state.apply(entry);
+        else state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
+        model.compare(state);
+        if (entry.index === lastIndex) return { state };
+      }
+      require(moment.revision === state.store.revision, RULE, () => `the mark at ${moment.index} has a wrong revision`);
+    }
+  } catch (error) {
+    if (error instanceof ArchiveError) return { state, problem: error };
+    throw error;
+  }
+  return { state };
+}
+
+function hashOf(state: StateMachine): string {
+  const frozen = state.freeze();
+  const source = frozen.chunks();
+  const hash = createHash('sha256');
+  for (let chunk = source.next(CHUNK_BYTES); chunk !== undefined; chunk = source.next(CHUNK_BYTES)) hash.update(chunk);
+  frozen.release();
+  return hash.digest('hex');
+}
+
+/** The model's keys at rising revisions. They are built from its events, because the model compacts its history. */
+class ModelKeys {
+  compared = 0;
+  readonly #oracle: Oracle;
+  readonly #keys = new Map<string, ModelValue>();
+  #revision = 0;
+
+  constructor(oracle: Oracle) {
+    this.#oracle = oracle;
+  }
+
+  compare(state: StateMachine): void {
+    const { store } = state;
+    this.#oracle.position(0, state);
+    if (store.revision === this.#revision) return;
+    for (const { key, keyValue } of this.#oracle.history(EVERYTHING, this.#revision + 1, store.revision)) {
+      if (keyValue === undefined) this.#keys.delete(key);
+      else this.#keys.set(key, keyValue);
+    }
+    this.#revision = store.revision;
+    this.compared += 1;
+    const response = store.range(rangeOf(EVERYTHING.key, EVERYTHING.rangeEnd));
+    const found = (response.kind === 'range' ? response.keyValues : []).map(showKeyValue).toSorted().join('\n');
+    const expected = [...this.#keys]
+      .map(([key, value]) => shown(key, value))
+      .toSorted()
+      .join('\n');
+    require(found === expected, RULE, () =>
+      `revision ${store.revision} is restored as\n${found}\nthe model has\n${expected}`);
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * Runs clusters whose members back up to a faulty bucket, with the real uploader. The scenario has the usual faults, and clients of the whole
+ * store. At random moments of the storm, and once after it, the bucket is restored as if all members had been lost (restores.ts).
+ */
+import { Archive, BackupKey, MemoryBucket } from '@quorate/archive';
+import type { EventLoop } from '@quorate/replica/internal';
+import { ContinuousBackup } from '@quorate/replica/member/upload/continuous-backup';
+import type { UploadLimits } from '@quorate/replica/member/upload/limits';
+import { Violation } from '../checks/violation.js';
+import { runWithGuests } from '../recipes/run.js';
+import type { Guests } from '../swarm/clients/guests.js';
+import type { RunOptions, RunResult } from '../swarm/run.js';
+import type { Companion } from '../world/life.js';
+import { SeededRandom, type Stream } from '../world/random.js';
+import type { StartedProcess } from '../world/resident.js';
+import { drawScenario, type Scenario } from '../world/scenario.js';
+import type { World } from '../world/world.js';
+import { FaultyBucket } from './bucket.js';
+import { checkRestores, RULE } from './restores.js';
+
+/** Number of restores during the storm. */
+const RESTORES = 3;
+const KEY = new BackupKey(new Uint8Array(32).fill(7));
+
+export interface BackupRunOptions extends RunOptions {
+  /** Changes a member's archive, to plant a bug. */
+  readonly plant?: (archive: Archive) => void;
+}
+
+/** Only scenarios with clients of the whole store have a reference model. */
+export function backupScenarioOf(seed: number): Scenario {
+  const random = new SeededRandom(seed).stream('backup scenario');
+  for (;;) {
+    const scenario = drawScenario(random);
+    if (scenario.storeClients > 0) return scenario;
+  }
+}
+
+export function runBackups(options: BackupRunOptions): Promise<RunResult> {
+  return runWithGuests(options, backupScenarioOf(options.seed), (world) => new Backups(world, options.plant));
+}
+
+function drawLimits(random: Stream, { electionTicks, tickMs, stormMs }: Scenario): UploadLimits {
+  const periodMs = electionTicks * tickMs * random.pick([0.3, 1, 2]);
+  return {
+    intervalMs: periodMs,
+    lookMs: periodMs,
+    keepMs: stormMs * random.pick([0.1, 1_000]),
+    renewalsMs: 4 * periodMs,
+    fileBytes: random.pick([256, 8_192, 1_000_000]),
+    partBytes: random.pick([2_048, 65_536]),
+    fullMs: stormMs * random.pick([0.2, 1_000]),
+    fullLogBytesMin: random.pick([16_384, 1_000_000_000]),
+    surveyMs: periodMs * random.pick([5, 50]),
+    refusedMs: periodMs,
+    retryMsMax: 2 * periodMs,
+    timeoutMs: 4 * periodMs,
+    listingMs: 12 * periodMs,
+    progressMs: 2 * periodMs,
+  };
+}
+
+class Backups implements Guests {
+  isAwake = false;
+  readonly counts: FaultyBucket['counts'];
+  readonly #world: World;
+  readonly #plant: BackupRunOptions['plant'];
+  readonly #random: Stream;
+  readonly #limits: UploadLimits;
+  readonly #keys: readonly BackupKey[];
+  readonly #bucket: FaultyBucket;
+  /** The backups of all processes, also of those that have ended. */
+  readonly #all: ContinuousBackup[] = [];
+  /** The highest index that was reported as uploaded by a leader that had seen or made its base. */
+  #uploadedIndex = 0;
+  /** The model's index when the cluster had recovered. */
+  #finalIndex: number | undefined;
+  #stage: 'uploading' | 'restoring' | 'over' = 'uploading';
+  #problem: { readonly error: unknown } | undefined;
+
+  constructor(world: World, plant: BackupRunOptions['plant']) {
+    this.#world = world;
+    this.#plant = plant;
+    this.#random = world.random.stream('backups');
+    this.#limits = drawLimits(this.#random, world.scenario);
+    this.#keys = this.#random.pick([[], [KEY]]);
+    this.#bucket = new FaultyBucket(world, this.#limits.intervalMs, (name) => {
+      this.#fail(new Violation(RULE, `${name} is written again with other bytes`));
+    });
+    this.counts = this.#bucket.counts;
+    world.accompany = (process) => this.#start(process);
+  }
+
+  begin(): void {
+    const { schedule, scenario } = this.#world;
+    for (let at = 0; at < RESTORES; at += 1) {
+      schedule.after(this.#random.between(0, scenario.stormMs), () => void this.#restore(this.#uploadedIndex));
+    }
+  }
+
+  slept(): void {
+    this.isAwake = false;
+    if (this.#problem !== undefined) throw this.#problem.error;
+    for (const { life } of this.#world.members) {
+      if (!(life?.companion instanceof ContinuousBackup)) continue;
+      this.#uploadedIndex = Math.max(this.#uploadedIndex, life.companion.confirmedIndex);
+    }
+  }
+
+  complaint(): string | undefined {
+    const index = (this.#finalIndex ??= this.#world.oracle?.index ?? 0);
+    if (this.#stage === 'over') return undefined;
+    if (this.#uploadedIndex < index) return `the backup is at index ${this.#uploadedIndex} of ${index}`;
+    if (this.#stage === 'uploading') {
+      this.#stage = 'restoring';
+      void this.#restore(index).then(() => (this.#stage = 'over'));
+    }
+    return 'the last restore has not ended';
+  }
+
+  judge(): void {
+    this.slept();
+  }
+
+  #fail(error: unknown): void {
+    this.#problem ??= { error };
+    this.isAwake = true;
+  }
+
+  async #restore(index: number): Promise<void> {
+    const { oracle, log } = this.#world;
+    if (oracle === undefined) return;
+    const bucket = new MemoryBucket(new Map(this.#bucket.files));
+    const hasGaps = this.#all.some((backup) => backup.status().gaps > 0);
+    this.isAwake = true;
+    try {
+      const archive = new Archive({ bucket, keys: this.#keys, isInline: true });
+      const revisions = await checkRestores(archive, oracle, { index, hasGaps });
+      log.note('check', '', `the bucket restores ${revisions} revisions`);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #start({ member, life, driver, seams, ids, clusterVersionMax }: StartedProcess): Companion {
+    const awake = (run: () => void) => (): void => {
+      this.isAwake = true;
+      run();
+    };
+    const loop: EventLoop = {
+      next: (run) => seams.loop.next(awake(run)),
+      soon: (run) => seams.loop.soon(awake(run)),
+      timer: (run) => seams.loop.timer(awake(run)),
+    };
+    const bucket = this.#bucket.clientOf({
+      name: member.name,
+      isAlive: () => !life.over,
+      enter: (run) => member.enter(life, awake(run)),
+    });
+    const randomBytes = (count: number): Uint8Array =>
+      Uint8Array.from({ length: count }, () => this.#random.integer(256));
+    const archive = new Archive({ bucket, keys: this.#keys, randomBytes, isInline: true });
+    this.#plant?.(archive);
+    const options = { ...ids, clusterVersionMax, url: bucket.url, destination: bucket.url, limits: this.#limits };
+    const backup = new ContinuousBackup(options, { ...seams, loop, archive }, driver);
+    this.#all.push(backup);
+    return backup;
+  }
+}
