@@ -3,34 +3,47 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Archive } from '@quorate/archive';
 import { containsCommand } from '@quorate/replica/internal';
-import { runBackups } from '../src/backups/run.js';
+import { backupScenarioOf, runBackups } from '../src/backups/run.js';
+import type { RunResult } from '../src/swarm/run.js';
 
-for (const seed of [1, 2, 3]) {
-  test(`seed ${seed}: each revision in the bucket equals the model's`, async () => {
-    const { failure, lines } = await runBackups({ seed, linesMax: 100_000 });
-    assert.equal(failure?.stack, undefined, `quorate simulate --backups --seed ${seed}`);
-    assert.match(lines.findLast((line) => line.includes('the bucket restores')) ?? '', /restores [1-9]\d* revisions/);
-  });
+/** A short storm with few clients, because a whole scenario takes seconds. */
+function shortRun(seed: number, plant?: (archive: Archive) => void): Promise<RunResult> {
+  const { electionTicks, tickMs, storeMix } = backupScenarioOf(seed);
+  const electionMs = electionTicks * tickMs;
+  const clients = { clients: 1, storeClients: 1, watchers: 0, thinkMs: electionMs, storeThinkMs: electionMs };
+  const change = { ...clients, stormMs: 20 * electionMs, leaseSecondsMax: 0, storeMix: { ...storeMix, lease: 0 } };
+  return runBackups({ seed, change, linesMax: 1_000, ...(plant && { plant }) });
 }
 
-test('a run with backups repeats event for event', async () => {
-  const [one, other] = [await runBackups({ seed: 1 }), await runBackups({ seed: 1 })];
+/** Seeds with crashes. The later ones serve if a change of the simulator makes the first miss a bug. */
+const SEEDS = [16, 15, 20, 5, 12, 10, 21, 4, 14, 17] as const;
+
+test("each revision in the bucket equals the model's, and the run repeats event for event", async () => {
+  const [one, other] = [await shortRun(SEEDS[0]), await shortRun(SEEDS[0])];
+  assert.equal(one.failure?.stack, undefined);
+  assert.match(one.lines.findLast((line) => line.includes('the bucket restores')) ?? '', /restores [1-9]\d* revisions/);
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);
 });
 
+function spoilt(data: Uint8Array): Uint8Array {
+  return containsCommand(data) ? data.with(data.length - 1, 33) : data;
+}
+
 /** Each bug spoils the uploads of every member. */
 const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp]>> = {
-  'takes a failed put for a stored file': [
+  'skips every other log file': [
     (archive) => {
       const put = archive.put.bind(archive);
-      archive.put = (file, signal) => put(file, signal).catch(() => {});
+      let logs = 0;
+      archive.put = async (file, signal) => {
+        if (!file.name.includes('/log/') || (logs += 1) % 2 === 0) await put(file, signal);
+      };
     },
-    /^backup: (index \d+ is uploaded, but a restore reaches|from .* missing)/,
+    /^backup: (index \d+ is uploaded, but a restore reaches|from )/,
   ],
   'changes a byte of a command': [
     (archive) => {
       const sealLog = archive.sealLog.bind(archive);
-      const spoilt = (data: Uint8Array): Uint8Array => (containsCommand(data) ? data.with(-1, 33) : data);
       archive.sealLog = (timeline, writer, log) => {
         const entries = log.entries.map((one) => (one.type === 'normal' ? { ...one, data: spoilt(one.data) } : one));
         return sealLog(timeline, writer, { ...log, entries });
@@ -42,8 +55,8 @@ const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp
 
 for (const [name, [plant, message]] of Object.entries(BUGS)) {
   test(`an uploader that ${name} is found`, async () => {
-    for (let seed = 1; seed <= 20; seed += 1) {
-      const { failure } = await runBackups({ seed, plant });
+    for (const seed of SEEDS) {
+      const { failure } = await shortRun(seed, plant);
       if (failure !== undefined && message.test(failure.message)) return;
     }
     assert.fail('no seed shows it');

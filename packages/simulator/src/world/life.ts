@@ -43,4 +43,11 @@ export class Life {
   get replica(): Replica | undefined {
     return this.driver?.replica;
   }
+
+  /** Hands over the leadership, and finishes requests and uploads. */
+  drain(drained: () => void): void {
+    const { companion, replica } = this;
+    companion?.beginStop();
+    replica?.drain(companion === undefined ? drained : () => companion.finish(drained));
+  }
 }

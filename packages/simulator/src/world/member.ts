@@ -293,12 +293,7 @@ export class Member implements Resident {
     const life = this.#life;
     if (life?.replica === undefined) return;
     this.#world.log.note('member', this.name, 'is asked to stop');
-    const close = (): void => this.#close(life);
-    this.enter(life, () => {
-      const { companion, replica } = life;
-      companion?.beginStop();
-      replica?.drain(companion === undefined ? close : () => companion.finish(close));
-    });
+    this.enter(life, () => life.drain(() => this.#close(life)));
     this.#killLater(life, 'could not stop in time');
   }
 
@@ -442,7 +437,8 @@ export class Member implements Resident {
 
   #seams(life: Life): LifeSeams {
     const { platform, schedule, scenario } = this.#world;
-    const tickMs = this.#drawTickMs();
+    const tickMs =
+      scenario.tickMs * this.#random.stream('clock').between(1 - scenario.clockSkew, 1 + scenario.clockSkew);
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
       calendar: wrongCalendar(schedule, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
@@ -548,11 +544,6 @@ export class Member implements Resident {
     if (life.over) return;
     if (life.isPaused) life.dueTimers.push(() => this.#wake(life, run));
     else this.enter(life, run);
-  }
-
-  #drawTickMs(): number {
-    const { tickMs, clockSkew } = this.#world.scenario;
-    return tickMs * this.#random.stream('clock').between(1 - clockSkew, 1 + clockSkew);
   }
 
   // ---- crash points ----------------------------------------------------------------------------------------------

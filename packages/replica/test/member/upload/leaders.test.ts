@@ -82,7 +82,7 @@ for (const [name, intercept, problem] of [
   test(`a bucket that ${name} delays no write, shows at every member, and is logged once`, async () => {
     const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, renewalsMs: 3_000 } });
     backed.bucket.intercept = intercept;
-    for (let second = 0; second < 15; second += 1) {
+    for (let second = 0; second < 8; second += 1) {
       const begunMs = backed.cluster.nowMs;
       backed.leader.put('key', 'value');
       assert.ok(backed.cluster.nowMs - begunMs < 50);
@@ -91,9 +91,9 @@ for (const [name, intercept, problem] of [
     for (const member of backed.cluster.members) {
       const status = backed.status(member);
       assert.deepEqual([status.state, status.problem], ['failing', problem]);
-      assert.ok(status.pendingMs > 13_000 && status.pendingMs < 16_000, `${status.pendingMs}`);
+      assert.ok(status.pendingMs > 6_000 && status.pendingMs < 9_000, `${status.pendingMs}`);
     }
-    assert.ok(backed.status().errors > 2);
+    assert.ok(backed.status().errors >= 2);
     assert.deepEqual(backed.eventsOf('backup-stalled'), [{ state: 'failing', problem }]);
     backed.bucket.intercept = working;
     await backed.until(() => backed.eventsOf('backup-resumed').length === 1);

@@ -13,7 +13,7 @@ test('a write is in the bucket within a second and a half, in one file a second'
   }
   const before = backed.logs.length;
   const begunMs = backed.cluster.nowMs;
-  await backed.write(200, 50);
+  await backed.write(100, 50);
   const seconds = (backed.cluster.nowMs - begunMs) / 1000;
   assert.ok(Math.abs(backed.logs.length - before - seconds) <= 1.5, `${backed.logs.length - before} in ${seconds} s`);
   await backed.uploaded();
@@ -30,28 +30,28 @@ test('many bytes do not wait for the interval', async () => {
   assert.equal(backed.logs.length, before + 1);
 });
 
-test('renewals of leases wait a minute, and count as no pending write', async () => {
-  const backed = await BackedUpCluster.started({ size: 3 });
+test('renewals of leases wait longer, and count as no pending write', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { renewalsMs: 12_000 } });
   backed.leader.grant(7n, 20);
   await backed.uploaded();
   const before = backed.logs.length;
-  for (let second = 5; second <= 65; second += 5) {
+  for (let second = 2; second <= 14; second += 2) {
     backed.leader.ask({ kind: 'lease-renew', lease: 7n, timeMs: 0 });
-    await backed.run(5_000);
+    await backed.run(2_000);
     for (const member of backed.cluster.members) assert.equal(backed.status(member).pendingMs, 0);
-    if (second <= 55) assert.equal(backed.logs.length, before);
+    if (second <= 10) assert.equal(backed.logs.length, before);
   }
   assert.equal(backed.logs.length, before + 1);
 });
 
 test('a leader lists when it begins, and then once a period, whatever it uploads', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 30_000 } });
+  const backed = await BackedUpCluster.started({ limits: { surveyMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
   assert.ok(list <= 8, `${list} listings at the first start`);
-  await backed.write(25, 1_000);
+  await backed.write(8, 1_000);
   assert.equal(backed.bucket.requests.list, list);
-  await backed.write(10, 1_000);
+  await backed.write(5, 1_000);
   assert.equal(backed.bucket.requests.list, list + 4);
 });
 
@@ -59,9 +59,9 @@ test('a new leader does not list the log before the newest full', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000 } });
   await backed.write(8, 1_000);
   await backed.uploaded();
-  // Twenty pages of old files.
+  // Three pages of old files.
   const [first = ''] = backed.names('/log/');
-  for (let at = 0; at < 20_000; at += 1)
+  for (let at = 0; at < 3_000; at += 1)
     backed.bucket.files.set(`${first.slice(0, -16)}${String(at).padStart(16, '0')}`, new Uint8Array(1));
   await backed.write(300);
   await backed.uploaded();

@@ -1,0 +1,109 @@
+/** Tests the settings of continuous backup, and how the backup's status is shown. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { BackupStatus } from '@quorate/replica';
+import { memberSettings } from '@quorate/replica/member/arguments/options';
+import { UPLOAD_LIMITS } from '@quorate/replica/member/upload/limits';
+import { backupProblems, backupSummary } from '../../src/common/backup-problems.js';
+import { type ConfigResult, parseConfig } from '../../src/config/parse.js';
+import { configTable } from '../../src/config/print.js';
+import { memberOptions } from '../../src/config/settings.js';
+import { BACKUP_ROWS } from '../../src/metrics/backup.js';
+
+const MEMBER = {
+  SERVER_ADDRESS: 'localhost:8888',
+  SERVICE_RAFT_LEADER: 'true',
+  SERVICE_RAFT_STORE_DIR: 'data',
+  SERVICE_RAFT_ADDR: 'localhost:21001',
+  SERVICE_RAFT_NODE_ID: 'one',
+  SERVICE_KEY_MAX_LEN: '100',
+  SERVICE_VAL_MAX_LEN: '200',
+  SERVICE_MAX_MAP_SIZE: '1000',
+};
+const S3 = { QUORATE_BACKUP_URL: 's3://bucket/prefix', QUORATE_BACKUP_KEY_FILE: 'none' };
+
+function parse(env: Readonly<Record<string, string>>): ConfigResult {
+  return parseConfig({
+    flags: {},
+    env: { ...MEMBER, ...env },
+    readFile: (path) => (path === 'secret' ? 'hush\n' : undefined),
+  });
+}
+
+function problemsOf(env: Readonly<Record<string, string>>): string {
+  const result = parse(env);
+  return result.ok ? `warned: ${result.warnings.join()}` : result.errors.join();
+}
+
+test('the settings become the option backup, with the defaults of open(), and print no secret', () => {
+  const result = parse({
+    ...S3,
+    QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id',
+    QUORATE_BACKUP_S3_SECRET_ACCESS_KEY_FILE: 'secret',
+  });
+  assert.ok(result.ok);
+  const { keepMs, intervalMs } = UPLOAD_LIMITS;
+  assert.deepEqual(memberSettings({ dir: 'data', ...memberOptions(result.config) }).backup, {
+    url: 's3://bucket/prefix',
+    keyFile: 'none',
+    keepMs,
+    intervalMs,
+    s3: { accessKeyId: 'id', secretAccessKey: 'hush' },
+  });
+  assert.match(configTable(result.entries), /^QUORATE_BACKUP_KEEP +7d /m);
+  assert.doesNotMatch(configTable(result.entries), /hush/);
+});
+
+test('the time to keep is given in days or as a duration', () => {
+  const keepMs = ['30d', '36h', '0d', '1.5d'].map((QUORATE_BACKUP_KEEP) => {
+    const result = parse({ ...S3, QUORATE_BACKUP_KEEP });
+    return result.ok && result.config.backupKeepMs;
+  });
+  assert.deepEqual(keepMs, [30 * 86_400_000, 36 * 3_600_000, false, false]);
+});
+
+test('settings that cannot work are refused, and those that do nothing cause a warning', () => {
+  assert.match(problemsOf({ QUORATE_BACKUP_URL: 's3://bucket' }), /^a backup to S3 needs QUORATE_BACKUP_KEY_FILE/);
+  assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
+  assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
+  assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^warned: no backup is taken/);
+});
+
+const FAILING: BackupStatus = {
+  url: 's3://bucket',
+  state: 'failing',
+  problem: 'access is denied',
+  uploadedIndex: 5,
+  pendingMs: 61_500,
+  earliestMs: Date.UTC(2030, 0, 1),
+  uploads: 3,
+  uploadedBytes: 400,
+  errors: 9,
+  gaps: 0,
+};
+
+test("the status gives the leader's problem once, and names a member without settings", () => {
+  const views = [
+    { name: 'a', role: 'follower', backup: { ...FAILING, pendingMs: 1 } },
+    { name: 'b', role: 'leader', backup: FAILING },
+    { name: 'c', role: 'follower' },
+  ] as const;
+  assert.deepEqual(
+    backupProblems(views).map(({ title }) => title),
+    ['backup to s3://bucket is failing', 'no backup settings at c'],
+  );
+  assert.equal(
+    backupSummary(views),
+    'backup to s3://bucket: 62 s of writes wait, restorable from 2030-01-01T00:00:00Z, never verified',
+  );
+  assert.deepEqual([backupProblems(views.slice(2)), backupSummary(views.slice(2))], [[], undefined]);
+});
+
+test('the metrics are in seconds, and an unknown date is 0', () => {
+  const values = new Map(BACKUP_ROWS.map(([name, , , read]) => [name, read(FAILING)]));
+  const names = ['pending_seconds', 'healthy', 'earliest_timestamp_seconds', 'verified_timestamp_seconds'];
+  assert.deepEqual(
+    names.map((name) => values.get(`quorate_backup_${name}`)),
+    [61.5, 0, 1_893_456_000, 0],
+  );
+});
