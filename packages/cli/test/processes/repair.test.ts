@@ -27,7 +27,7 @@ describe('a flipped bit', () => {
     const endpoints = members.map(({ address }) => `https://${address}`);
     const [ca, cert, key] = ['ca.crt', 'app.crt', 'app.key'].map((name) => readFileSync(path.join(dir, name)));
     const options = { endpoints, tls: { ca, cert, key }, auth: { user: 'root', password: PASSWORD } };
-    const client = clients.get(endpoints.join()) ?? new Client(options as ConstructorParameters<typeof Client>[0]);
+    const client = clients.get(endpoints.join()) ?? new Client(options);
     clients.set(endpoints.join(), client);
     return client;
   }
