@@ -190,6 +190,23 @@ data:
     for (const old of files(BACKUP).slice(0, -Number(keep))) rmSync(old);
 
 ---
+# Source: quorate/templates/settings.yaml
+# Members watch this file. It exists even if it is empty, so that the first setting needs no restart either.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: quorate-settings
+  labels:
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/version: "0.6.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: quorate-0.6.0
+data:
+  live.env: |
+    # The chart's value liveSettings.
+
+---
 # Source: quorate/templates/serviceaccount.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -378,6 +395,8 @@ spec:
               value: 10m
             - name: QUORATE_ENDPOINTS
               value: localhost:2379
+            - name: QUORATE_SETTINGS_FILE
+              value: /settings/live.env
           ports:
             - name: client
               containerPort: 2379
@@ -421,10 +440,16 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /data
+            - name: settings
+              mountPath: /settings
+              readOnly: true
             - name: scripts
               mountPath: /scripts
               readOnly: true
       volumes:
+        - name: settings
+          configMap:
+            name: quorate-settings
         - name: scripts
           configMap:
             name: quorate-scripts

@@ -16,8 +16,13 @@ fullnameOverride: ""
 
 # Further settings of every member, such as QUORATE_QUOTA_BYTES; see `quorate serve --help`.
 extraEnvVars: []
-# - name: QUORATE_LOG_LEVEL
-#   value: debug
+# - name: QUORATE_ELECTION_TIMEOUT
+#   value: 1s
+
+# Settings that members reload without a restart, within about a minute; docs/operating/changing-settings.md lists them.
+# They override extraEnvVars. A quota here does not change the memory limit, which must be twice the quota and 256 MiB more.
+liveSettings: {}
+#  QUORATE_LOG_LEVEL: debug
 
 # Further flags of `quorate serve`.
 extraArgs: []
@@ -99,6 +104,10 @@ networkPolicy:
   allowExternal: true
   # Further sources for the clients' port, as in a NetworkPolicy.
   extraFrom: []
+  # Egress is open while this is empty. With rules, as in a NetworkPolicy, members and jobs reach only members, DNS and these targets.
+  # Allow the bucket of continuousBackup, and the Kubernetes API for scaleDown.removeMembers.
+  egress: []
+  # - ports: [{ port: 443 }, { port: 6443 }]
 
 # Default: spread over zones and nodes where possible.
 topologySpreadConstraints: []
@@ -181,3 +190,41 @@ backup:
     storageClass: ""
     accessModes: [ReadWriteOnce]
   resources: {}
+
+# The leader uploads every write within about a second. This is independent of `backup` above.
+continuousBackup:
+  # s3://bucket/prefix, or file:///archive with existingClaim. Give each release a prefix of its own. "" turns it off.
+  url: ""
+  # Your Secret with the key `keys`: the encryption keys, one a line. The chart makes none, because it would be lost with the cluster.
+  keySecret: ""
+  # In place of keySecret: keys, values and password hashes are readable in the bucket.
+  unencrypted: false
+  # How long every revision stays restorable. Default: 7d.
+  keep: ""
+  # Time between uploads. Default: 1s.
+  interval: ""
+  s3:
+    # URL of a service other than Amazon's.
+    endpoint: ""
+    region: ""
+    # "path" or "host": where the bucket's name goes in a request.
+    addressing: ""
+    # Your Secret with the key `ca.crt`, for an endpoint with a private CA.
+    caSecret: ""
+    # Your Secret with the key `credentials`, in the format of ~/.aws/credentials. Members read it again when it changes.
+    credentialsSecret: ""
+  # Your ReadWriteMany claim for a url of file:///archive.
+  existingClaim: ""
+  # Further variables of the members and the verify job.
+  extraEnvVars: []
+  # Pods that are all empty restore the backup, and do not bootstrap an empty cluster. They wait while the bucket cannot be read.
+  restoreIfEmpty: true
+  # With restoreIfEmpty, the startup probe waits at least this long.
+  restoreSeconds: 3600
+  # Rehearses a restore with `quorate backup verify`.
+  verify:
+    enabled: true
+    schedule: "43 3 * * *"
+    deadlineSeconds: 7200
+    # Default: a member's resources, because the job holds the whole state in memory.
+    resources: {}

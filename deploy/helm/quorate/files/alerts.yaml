@@ -97,3 +97,76 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its new certificate for {{ $labels.port }}"
           description: The old one stays in use. The member's log has the reason.
+      - alert: QuorateDiskHangs
+        expr: quorate_disk_hang_seconds{job="quorate"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has not responded for {{ $value | humanizeDuration }}"
+          description: The member stores nothing, so one more failure may stop all writes. Its log names the operation. Check the volume, or replace it.
+      - alert: QuorateSettingsRefused
+        expr: quorate_settings_reload_failed{job="quorate"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its changed settings"
+          description: The old ones stay in use, but the member's next start would fail. Its log has the reason.
+      # A cluster without writes uploads nothing, so the age of the oldest waiting write stands for the age of the last upload.
+      - alert: QuorateBackupBehind
+        expr: max(quorate_backup_pending_seconds{job="quorate"}) > 300
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The writes of the last {{ $value | humanizeDuration }} are in no backup"
+          description: These writes are lost if all members are. `quorate status` gives the reason.
+      - alert: QuorateBackupFailing
+        expr: min(quorate_backup_healthy{job="quorate"}) == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The continuous backup fails, or has never begun
+          description: "`quorate status` gives the reason."
+      # The date is 0 before the first rehearsal. `for` then leaves the daily job a day.
+      - alert: QuorateBackupNotVerified
+        expr: time() - max(quorate_backup_verified_timestamp_seconds{job="quorate"}) > 26 * 3600
+        for: 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: No rehearsal of a restore has succeeded for two days, or ever
+          description: Nothing shows that the backup can be restored. Read the log of the verify job, or run `quorate backup verify`.
+      # The date is absent before the first check, and at a lone member, which has no peers either.
+      - alert: QuorateNotChecked
+        expr: time() - (max(quorate_check_last_equal_timestamp_seconds{job="quorate"}) or 0 * count(etcd_network_known_peers{job="quorate"})) > 2 * 3600
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: No check has found all members equal for four hours, or ever
+          description: A member that differs could go unnoticed. `quorate check` names the members that differ or do not respond.
+      # A repair may end between two scrapes, so the counter keeps the alert for an hour.
+      - alert: QuorateMemberDiffers
+        expr: max(quorate_check_differing_members{job="quorate"}) > 0 or max(increase(quorate_checks_total{job="quorate",result="different"}[1h])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: A check has found that the members have different data
+          description: "`quorate status` shows whether the member has been repaired. See docs/operating/emergencies/member-differs.md."
+      - alert: QuorateMemberRepaired
+        expr: time() - quorate_last_repair_timestamp_seconds{job="quorate"} < 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} set its data aside {{ $value | humanizeDuration }} ago, and took a new copy"
+          description: Its memory or its disk may be faulty. See docs/operating/emergencies/member-differs.md.
+      - alert: QuorateDamagedFiles
+        expr: quorate_damaged_files{job="quorate"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged file that it could not replace"
+          description: The member's log names the file. See docs/operating/emergencies/member-differs.md.

@@ -29,3 +29,26 @@ spec:
         {{- end }}
       {{- end }}
 {{- end }}
+{{- with .Values.networkPolicy.egress }}
+{{- if $.Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "quorate.fullname" $ }}-egress
+  labels: {{- include "quorate.labels" $ | nindent 4 }}
+spec:
+  # Members and jobs.
+  podSelector:
+    matchLabels: {{- include "quorate.selector" $ | nindent 6 }}
+  policyTypes: [Egress]
+  egress:
+    - to:
+        - podSelector:
+            matchLabels: {{- include "quorate.memberSelector" $ | nindent 14 }}
+    - ports:
+        - { port: 53, protocol: UDP }
+        - { port: 53, protocol: TCP }
+    {{- toYaml . | nindent 4 }}
+{{- end }}
+{{- end }}

@@ -3,6 +3,7 @@
 {{- $peerSecret := include "quorate.peerSecret" . -}}
 {{- $authSecret := include "quorate.authSecret" . -}}
 {{- $hasRevocationList := or .Values.tls.clientRevocationList .Values.tls.peerRevocationList -}}
+{{- $backup := include "quorate.continuousBackup" . | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -103,6 +104,15 @@ spec:
             {{- end }}
             - name: QUORATE_ENDPOINTS
               value: localhost:2379
+            - name: QUORATE_SETTINGS_FILE
+              value: /settings/live.env
+            {{- with $backup }}
+            {{- include "quorate.continuousBackupEnv" . | trim | nindent 12 }}
+            {{- if .restoreIfEmpty }}
+            - name: QUORATE_RESTORE
+              value: if-empty
+            {{- end }}
+            {{- end }}
             {{- with .Values.ui }}
             {{- $ancestors := join "," .frameAncestors }}
             {{- range $setting, $value := dict "QUORATE_UI" .mode "QUORATE_UI_NAME" .name "QUORATE_UI_COLOR" .color "QUORATE_UI_FRAME_ANCESTORS" $ancestors }}
@@ -128,7 +138,7 @@ spec:
               containerPort: 2380
           startupProbe:
             httpGet: { path: /readyz, port: client }
-            {{- toYaml .Values.startupProbe | nindent 12 }}
+            {{- include "quorate.startupProbe" . | nindent 12 }}
           readinessProbe:
             httpGet: { path: /readyz, port: client }
             {{- toYaml .Values.readinessProbe | nindent 12 }}
@@ -150,6 +160,12 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /data
+            - name: settings
+              mountPath: /settings
+              readOnly: true
+            {{- with and $backup (include "quorate.continuousBackupMounts" $backup) }}
+            {{- . | trim | nindent 12 }}
+            {{- end }}
             {{- if .Values.scaleDown.removeMembers }}
             - name: scripts
               mountPath: /scripts
@@ -176,6 +192,12 @@ spec:
               readOnly: true
             {{- end }}
       volumes:
+        - name: settings
+          configMap:
+            name: {{ $name }}-settings
+        {{- with and $backup (include "quorate.continuousBackupVolumes" $backup) }}
+        {{- . | trim | nindent 8 }}
+        {{- end }}
         {{- if .Values.scaleDown.removeMembers }}
         - name: scripts
           configMap:

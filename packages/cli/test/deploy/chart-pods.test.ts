@@ -1,5 +1,6 @@
 /** Runs the chart's pods and jobs through monitoring, backups and restores, once plain and once with TLS and users. */
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
@@ -15,6 +16,10 @@ import { CHART, DEPLOY, Tool } from './tools.js';
 /** Makes the cluster remove absent members after five seconds. The chart's default, ten minutes, is too long for a test. */
 const SOONER = ['--set', 'scaleDown.removeAbsentAfter=5s'];
 const BACKUPS = ['--set', 'backup.enabled=true,backup.keep=2'];
+const CONTINUOUS = [
+  '--set',
+  'continuousBackup.url=file:///archive,continuousBackup.existingClaim=archive,continuousBackup.keySecret=keys',
+];
 const RESTORE = readFileSync(path.join(DEPLOY, 'restore.yaml'), 'utf8');
 
 async function put(pods: Pods, pod: string, key: string): Promise<void> {
@@ -77,16 +82,21 @@ async function restoresFromSurvivor({ pods, release }: Installed): Promise<void>
   await expectKey(pods, 'quorate-1', 'survived');
 }
 
-async function servesMetrics({ pods }: Installed): Promise<void> {
+async function scrape(pods: Pods): Promise<string> {
   // Prometheus has neither a certificate nor a user.
   const { address } = pods.cluster.member('quorate-0');
   const answer = await callerWith({})({ address, method: 'GET', path: '/metrics' });
-  const served = answer.kind === 'answer' ? answer.body : '';
-  const asked = ['alerts.yaml', 'dashboard.json'].flatMap((file) => {
-    const text = readFileSync(path.join(CHART, 'files', file), 'utf8');
-    return [...text.matchAll(/\b(?:etcd|grpc|nodejs|process|quorate)_\w+(?=\{)/g)].map(([name]) => name);
-  });
-  assert.ok(asked.length > 20);
+  return answer.kind === 'answer' ? answer.body : '';
+}
+
+/** Checks either the metrics of continuous backup, which only a member with a backup has, or all others. */
+async function servesMetrics({ pods }: Installed, isOfBackup: boolean): Promise<void> {
+  const served = await scrape(pods);
+  const asked = ['alerts.yaml', 'dashboard.json']
+    .map((file) => readFileSync(path.join(CHART, 'files', file), 'utf8'))
+    .flatMap((text) => text.match(/\b(?:etcd|grpc|nodejs|process|quorate)_\w+(?=\{)/g) ?? [])
+    .filter((name) => name.startsWith('quorate_backup_') === isOfBackup);
+  assert.ok(asked.length > 3);
   const missing = asked.filter((name) => !served.includes(`# TYPE ${name.replace(/_(?:bucket|sum|count)$/, '')} `));
   assert.deepEqual(missing, []);
 }
@@ -120,7 +130,7 @@ for (const mode of MODES) {
           [],
         );
       });
-      await t.test('every metric of the alerts and the dashboard is served', () => servesMetrics(installed));
+      await t.test('every metric of the alerts and the dashboard is served', () => servesMetrics(installed, false));
       await t.test('a pod that cannot remove its member is removed by the others', () => removesAbsentPod(installed));
       await t.test('the job keeps the given number of backups, and one is restored', () =>
         restoresScheduledBackup(installed),
@@ -130,3 +140,31 @@ for (const mode of MODES) {
     }),
   );
 }
+
+test('a release reloads its settings, rehearses a restore, and comes back after the loss of every volume', ON_LINUX, (t) => {
+  const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');
+  const secret = JSON.stringify({ kind: 'Secret', metadata: { name: 'keys' }, data: { keys } });
+  const scenario = async (installed: Installed): Promise<void> => {
+    const { pods, release, upgrade } = installed;
+    const awaitMetric = (...lines: readonly string[]): Promise<unknown> =>
+      pods.cluster.waitFor(async () => {
+        const served = (await scrape(pods)).split('\n');
+        return lines.every((line) => served.includes(line));
+      }, lines.join(' and '));
+    const member = pods.cluster.member('quorate-0');
+    await upgrade('--set', 'liveSettings.QUORATE_QUOTA_BYTES=1500000000');
+    await awaitMetric('etcd_server_quota_backend_bytes 1500000000');
+    assert.ok(member.isRunning);
+
+    await put(pods, 'quorate-0', 'uploaded');
+    await awaitMetric('quorate_backup_healthy 1', 'quorate_backup_pending_seconds 0');
+    await servesMetrics(installed, true);
+    await pods.run('verify', release.get('CronJob', 'quorate-verify').spec.jobTemplate.spec.template.spec);
+
+    pods.kill('quorate-0', { losesVolume: true });
+    await member.exited;
+    await pods.settle();
+    await expectKey(pods, 'quorate-0', 'uploaded');
+  };
+  return withRelease(t, ['--set', 'replicaCount=1', ...CONTINUOUS], scenario, secret);
+});

@@ -1,9 +1,10 @@
 /** Tests what the Helm chart renders. chart-pods.test.ts and chart-scaling.test.ts run the result. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { settings as SETTINGS } from '@quorate/server/config/settings';
 import { MODES } from './callers.js';
 import { type Container, Release, VALUES } from './release.js';
 import { CHART, DEPLOY, ROOT, toolFor } from './tools.js';
@@ -45,7 +46,7 @@ test('kubernetes.yaml is the output of the chart', async (t) => {
 
 test('the files in deploy/ run the version of this repository', () => {
   const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { readonly version: string };
-  const files = ['helm/quorate/Chart.yaml', 'kubernetes.yaml', 'compose/compose.yaml', 'restore.yaml'];
+  const files = ['helm/quorate/Chart.yaml', 'kubernetes.yaml', 'compose/compose.yaml', 'compose/backup.yaml', 'restore.yaml'];
   for (const file of files) {
     const text = readFileSync(path.join(DEPLOY, file), 'utf8');
     const named = [...text.matchAll(/(?:^appVersion: |quorate:)(\d+\.\d+\.\d+)/gm)].map(([, one]) => one);
@@ -125,6 +126,9 @@ helmTest('values that would have no effect, or stop every pod, are refused', asy
       /leave auth\.rootPassword and auth\.joinToken empty/,
     'auth.joinToken=short': /joinToken.*does not match/i,
     'tls.clientRevocationList=x': /needs tls\.generate or tls\.clientSecret/,
+    'continuousBackup.url=s3://bucket/prefix': /needs either keySecret, .* or unencrypted=true/,
+    'continuousBackup.url=file:///archive,continuousBackup.unencrypted=true': /existingClaim .* need each other/,
+    'continuousBackup.keySecret=keys': /no effect without continuousBackup\.url/,
     'tls.peerRevocationList=x': /needs tls\.generate or tls\.peerSecret/,
   };
   for (const [values, cause] of Object.entries(refused)) await assert.rejects(release.install('--set', values), cause);
@@ -173,4 +177,44 @@ helmTest("the values of the web page become the members' settings", async (relea
     'ui.mode=on,ui.name=prod,ui.color=red,ui.frameAncestors={https://a.example,https://b.example}',
   );
   assert.deepEqual(settings(), ['on', 'prod', 'red', 'https://a.example,https://b.example']);
+});
+
+helmTest('continuous backup gives members and the verify job the same settings', async (release) => {
+  const values = 'url=s3://bucket/prefix keySecret=keys keep=30d interval=5s s3.endpoint=https://s3.example';
+  const flags = `${values} s3.region=north s3.addressing=path s3.caSecret=ca s3.credentialsSecret=access`.split(' ');
+  const on = ['--set', flags.map((value) => `continuousBackup.${value}`).join(',')];
+  // Null stands for the reused values of an older chart.
+  await release.install(...on, '--set', 'continuousBackup.verify=null,continuousBackup.restoreSeconds=null');
+  const job = release.get('CronJob', 'quorate-verify').spec.jobTemplate.spec.template.spec;
+  const { env = [] } = job.containers[0];
+  assert.deepEqual(Object.fromEntries(env.map(({ name, value }) => [name, value])), {
+    QUORATE_BACKUP_INTERVAL: '5s',
+    QUORATE_BACKUP_KEEP: '30d',
+    QUORATE_BACKUP_KEY_FILE: '/backup-keys/keys',
+    QUORATE_BACKUP_S3_ADDRESSING: 'path',
+    QUORATE_BACKUP_S3_CA_FILE: '/backup-ca/ca.crt',
+    QUORATE_BACKUP_S3_CREDENTIALS_FILE: '/backup-credentials/credentials',
+    QUORATE_BACKUP_S3_ENDPOINT: 'https://s3.example',
+    QUORATE_BACKUP_S3_REGION: 'north',
+    QUORATE_BACKUP_URL: 's3://bucket/prefix',
+  });
+  for (const { name, value } of env) assert.equal(variableOf(release, name), value);
+  const secrets = job.volumes.map(({ secret }) => secret?.secretName);
+  assert.deepEqual(secrets, ['keys', 'access', 'ca']);
+  const start = (): unknown[] => [variableOf(release, 'QUORATE_RESTORE'), memberOf(release).startupProbe?.failureThreshold];
+  assert.deepEqual(start(), ['if-empty', 1800]);
+
+  await release.install(...on, '--set', 'continuousBackup.restoreIfEmpty=false,networkPolicy.egress[0].ports[0].port=443');
+  assert.deepEqual(start(), [undefined, 300]);
+  assert.deepEqual(release.get('NetworkPolicy', 'quorate-egress').spec.egress?.at(-1), { ports: [{ port: 443 }] });
+});
+
+test('the files in deploy/ name only settings that exist, also in their comments', () => {
+  const known = new Set(Object.values(SETTINGS).flatMap(({ name, secret }) => (secret ? [name, `${name}_FILE`] : name)));
+  // These are the variables of the commands and of Compose, and prefixes in templates.
+  const others = /^QUORATE_(?:ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD_FILE|IMAGE|BACKUP_SECRETS|BACKUP_)$/;
+  const named = readdirSync(DEPLOY, { recursive: true, withFileTypes: true })
+    .filter((file) => file.isFile() && file.name !== '.env')
+    .flatMap((file) => readFileSync(path.join(file.parentPath, file.name), 'utf8').match(/\bQUORATE_\w+/g) ?? []);
+  assert.deepEqual(named.filter((name) => !known.has(name) && !others.test(name)), []);
 });

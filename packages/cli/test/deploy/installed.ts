@@ -12,16 +12,21 @@ export interface Installed {
   readonly upgrade: (...more: readonly string[]) => Promise<void>;
 }
 
-/** Installs a release, and runs a scenario on it. With users, callers without a user must get nothing from the first start on. */
+/**
+ * Installs a release, and runs a scenario on it. With users, callers without a user must get nothing from the first start on. `objects` is
+ * YAML that the operator has applied before.
+ */
 export async function withRelease(
   t: TestContext,
   values: readonly string[],
   scenario: (installed: Installed) => Promise<void>,
+  objects = '',
 ): Promise<void> {
   const helm = toolFor(t, 'helm');
   if (helm === undefined) return;
   const release = await Release.open(helm);
   t.after(() => release.close());
+  release.apply(objects);
   await release.install(...values);
   const pods = await Pods.start(release);
   t.after(() => pods.stop());

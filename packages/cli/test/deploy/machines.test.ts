@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { parseEnv } from 'node:util';
@@ -48,8 +49,13 @@ async function expectKept(cluster: ProcessCluster, name: string): Promise<void> 
   assert.equal(read.kind === 'answer' && read.body, '{ "a" : "kept" }');
 }
 
-test('docker-compose finds no fault with the Compose file', async (t) => {
-  await toolFor(t, 'docker-compose')?.run('-f', COMPOSE_FILE, 'config', '--quiet');
+test('docker-compose finds no fault with the Compose files', async (t) => {
+  const compose = toolFor(t, 'docker-compose');
+  if (compose === undefined) return;
+  await compose.run('-f', COMPOSE_FILE, 'config', '--quiet');
+  const files = ['compose', 'backup', 'live-settings'].flatMap((name) => ['-f', `${DEPLOY}/compose/${name}.yaml`]);
+  const shell = ['QUORATE_BACKUP_URL=s3://bucket/prefix', 'QUORATE_BACKUP_SECRETS=/secrets'];
+  await new Tool('env').run(...shell, compose.file, ...files, '--profile', 'tools', 'config', '--quiet');
 });
 
 const SHELLS: Readonly<Record<string, Env>> = {
@@ -91,6 +97,14 @@ function serviceUser(): number {
   return mayRun ? SERVICE_USER : own;
 }
 
+/** Returns the directory that stands for /etc/quorate. */
+function settingsFolder(cluster: ProcessCluster): string {
+  const folder = path.join(cluster.folder, 'etc');
+  mkdirSync(folder);
+  writeFileSync(path.join(folder, 'live.env'), systemdFile('live.env'));
+  return folder;
+}
+
 /** Makes certificates and hands them to the unit's group, as the manual does. Returns a caller with root's certificate. */
 async function makeCertificates(folder: string, user: number): Promise<Caller> {
   const [node = '', ...words] = shortLived('quorate');
@@ -113,13 +127,14 @@ for (const mode of MODES) {
       [...unit.matchAll(new RegExp(`^${setting}=(.*)$`, 'gm'))].map(([, value = '']) => value);
     const user = serviceUser();
     chmodSync(cluster.folder, 0o755);
-    const certificates = path.join(cluster.folder, 'certificates');
+    const etc = settingsFolder(cluster);
+    const certificates = path.join(etc, 'certificates');
     const caller = mode === 'plain' ? callerWith({}) : await makeCertificates(certificates, user);
     const groups = values('SupplementaryGroups').includes('quorate-keys') ? String(KEYS_GROUP) : '';
     const command = [python.file, CONFINED, unit, String(user), groups, ...values('ExecStart').join('').split(' ')];
     const [first, ...others] = NAMES.map((name) => {
       const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
-      const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate/certificates': certificates };
+      const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate': etc };
       const place = new Place(network, name, mounts, { ...own, ...parseEnv(systemdFile('quorate.env')) } as Env);
       cluster.members.push(place.member(command, STATE, caller));
       return place;
@@ -147,3 +162,30 @@ for (const mode of MODES) {
     });
   });
 }
+
+test('the unit backs up under its restrictions, and the rehearsal reads that backup under its own', ON_LINUX, async (t) => {
+  const python = toolFor(t, 'python3');
+  if (python === undefined || toolFor(t, 'systemd-analyze') === undefined) return;
+  const { cluster, network } = await threeHosts(t);
+  const user = serviceUser();
+  chmodSync(cluster.folder, 0o755);
+  const confined = (unit: string): string[] => {
+    const command = /^ExecStart=(.*)$/m.exec(systemdFile(unit))?.[1] ?? '';
+    return [python.file, CONFINED, systemdFile(unit), String(user), '', ...command.split(' ')];
+  };
+  const etc = settingsFolder(cluster);
+  mkdirSync(path.join(etc, 'backup'));
+  writeFileSync(path.join(etc, 'backup', 'keys'), randomBytes(32).toString('hex'));
+  const own = [...systemdFile('quorate.service').matchAll(/^Environment=(.*)$/gm)].map(([, line]) => line);
+  const alone = ['QUORATE_EXPECT=1', 'QUORATE_BACKUP_URL=file:///mnt/quorate-backup'];
+  const shipped = systemdFile('backup.env').replaceAll(/^QUORATE_BACKUP_S3.*/gm, '');
+  const env = parseEnv([...own, shipped, ...alone].join('\n').replaceAll('%H', 'node1')) as Env;
+  const owned = { [STATE]: path.join(cluster.folder, 'node1'), '/mnt/quorate-backup': path.join(cluster.folder, 'mnt') };
+  const place = new Place(network, 'node1', { ...owned, '/etc/quorate': etc }, env);
+  for (const folder of Object.values(owned)) chownSync(folder, user, -1);
+  const member = place.member(confined('quorate.service'), STATE, callerWith({}));
+  cluster.members.push(member);
+  member.start();
+  await cluster.waitFor(async () => (await member.status())?.backup?.state === 'ok', 'the backup has begun');
+  await place.run(confined('quorate-verify.service'));
+});

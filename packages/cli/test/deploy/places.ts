@@ -83,7 +83,7 @@ export class Place {
 
   /** Returns the path on this machine for a path in the place, and any other text as it is. */
   path(inside: string): string {
-    return inside.replace(/^(--[\w-]+=)?(\/.*)$/, (_all, flag: string | undefined, file: string) => {
+    return inside.replace(/^(--[\w-]+=|file:\/\/)?(\/.*)$/, (_all, flag: string | undefined, file: string) => {
       if (file === '/usr/local/bin/node') return process.execPath;
       if (file === '/usr/local/bin/quorate') return 'quorate';
       const mount = Object.entries(this.#mounts).find(([point]) => `${file}/`.startsWith(`${point}/`));

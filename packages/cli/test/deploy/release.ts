@@ -32,6 +32,7 @@ export interface Container {
     readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } };
   }[];
   readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
+  readonly startupProbe?: { readonly failureThreshold: number };
   readonly resources?: { readonly limits?: Env };
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
 }
@@ -55,6 +56,7 @@ interface Template {
 interface Kinds {
   readonly ConfigMap: { readonly data: Env };
   readonly Secret: { readonly data: Env };
+  readonly NetworkPolicy: { readonly spec: { readonly egress?: readonly object[] } };
   readonly Pod: { readonly spec: PodSpec };
   readonly StatefulSet: { readonly spec: Template & { replicas: number; readonly serviceName: string } };
   readonly CronJob: {
