@@ -46,7 +46,13 @@ test('kubernetes.yaml is the output of the chart', async (t) => {
 
 test('the files in deploy/ run the version of this repository', () => {
   const { version } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as { readonly version: string };
-  const files = ['helm/quorate/Chart.yaml', 'kubernetes.yaml', 'compose/compose.yaml', 'compose/backup.yaml', 'restore.yaml'];
+  const files = [
+    'helm/quorate/Chart.yaml',
+    'kubernetes.yaml',
+    'compose/compose.yaml',
+    'compose/backup.yaml',
+    'restore.yaml',
+  ];
   for (const file of files) {
     const text = readFileSync(path.join(DEPLOY, file), 'utf8');
     const named = [...text.matchAll(/(?:^appVersion: |quorate:)(\d+\.\d+\.\d+)/gm)].map(([, one]) => one);
@@ -201,20 +207,32 @@ helmTest('continuous backup gives members and the verify job the same settings',
   for (const { name, value } of env) assert.equal(variableOf(release, name), value);
   const secrets = job.volumes.map(({ secret }) => secret?.secretName);
   assert.deepEqual(secrets, ['keys', 'access', 'ca']);
-  const start = (): unknown[] => [variableOf(release, 'QUORATE_RESTORE'), memberOf(release).startupProbe?.failureThreshold];
+  const start = (): unknown[] => [
+    variableOf(release, 'QUORATE_RESTORE'),
+    memberOf(release).startupProbe?.failureThreshold,
+  ];
   assert.deepEqual(start(), ['if-empty', 1800]);
 
-  await release.install(...on, '--set', 'continuousBackup.restoreIfEmpty=false,networkPolicy.egress[0].ports[0].port=443');
+  await release.install(
+    ...on,
+    '--set',
+    'continuousBackup.restoreIfEmpty=false,networkPolicy.egress[0].ports[0].port=443',
+  );
   assert.deepEqual(start(), [undefined, 300]);
   assert.deepEqual(release.get('NetworkPolicy', 'quorate-egress').spec.egress?.at(-1), { ports: [{ port: 443 }] });
 });
 
 test('the files in deploy/ name only settings that exist, also in their comments', () => {
-  const known = new Set(Object.values(SETTINGS).flatMap(({ name, secret }) => (secret ? [name, `${name}_FILE`] : name)));
+  const known = new Set(
+    Object.values(SETTINGS).flatMap(({ name, secret }) => (secret ? [name, `${name}_FILE`] : name)),
+  );
   // These are the variables of the commands and of Compose, and prefixes in templates.
   const others = /^QUORATE_(?:ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD_FILE|IMAGE|BACKUP_SECRETS|BACKUP_)$/;
   const named = readdirSync(DEPLOY, { recursive: true, withFileTypes: true })
     .filter((file) => file.isFile() && file.name !== '.env')
     .flatMap((file) => readFileSync(path.join(file.parentPath, file.name), 'utf8').match(/\bQUORATE_\w+/g) ?? []);
-  assert.deepEqual(named.filter((name) => !known.has(name) && !others.test(name)), []);
+  assert.deepEqual(
+    named.filter((name) => !known.has(name) && !others.test(name)),
+    [],
+  );
 });

@@ -145,3 +145,23 @@ browserTest('a page that is opened without a quorum says what to do', async ({ s
   if (mode === 'secure') await page.getByText('Only a user with the role root can log in now').waitFor();
   await site.mend();
 });
+
+browserTest(
+  'the pages on operations show a check, and slow requests only to those who may monitor',
+  async ({ site, open }) => {
+    const page = await open('backups');
+    await page.getByText('Continuous backup is off').waitFor();
+    await page.getByRole('link', { name: 'Checks' }).click();
+    const equal = page.getByRole('table', { name: 'Checks of each member' }).getByText('Equal', { exact: true });
+    // A member that an earlier test has restarted may miss a check.
+    await waitUntil(async () => (await site.check()) === 'equal', 'a check finds the members equal');
+    await equal.nth(2).waitFor();
+
+    await site.addUser('no-monitor');
+    const denied = await open('slow-requests', { user: 'no-monitor' });
+    await denied.getByText('Only a user with the permission monitor sees the list').waitFor();
+    await page.getByRole('link', { name: 'Slow requests' }).click();
+    await page.getByText(/^Each member remembers its latest|^No request has been slow/).waitFor();
+  },
+  ['secure'],
+);

@@ -18,7 +18,21 @@ import { launch, openTab, screenshot, settled, type TabOptions } from './browser
 import { Site } from './site.js';
 
 const IMAGES = new URL('../../../../../docs/images/', import.meta.url);
-const PAGES = ['overview', 'keys', 'history', 'queues', 'schedules', 'locks', 'leases', 'members', 'watchers', 'users'];
+const PAGES = [
+  'overview',
+  'keys',
+  'history',
+  'queues',
+  'schedules',
+  'locks',
+  'leases',
+  'members',
+  'watchers',
+  'users',
+  'backups',
+  'checks',
+  'slow-requests',
+];
 /** Pixels of a picture for each pixel of the layout. */
 const SCALE = 1.5;
 const [, , folder, wanted = ''] = process.argv;

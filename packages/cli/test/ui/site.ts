@@ -77,7 +77,7 @@ export class Site {
   /** Returns a user's token. Each user logs in only once, because checking a password is slow on purpose. */
   token(user: string): Promise<string> {
     const login = async (): Promise<string> => {
-      const { status, body } = await this.#post(this.origin(), 'login', { name: user, password: PASSWORD });
+      const { status, body } = await this.#post(`${this.origin()}/ui/api/1/login`, { name: user, password: PASSWORD });
       if (status !== 200) throw new Error(`${user} cannot log in: ${JSON.stringify(body)}`);
       return (body as { token: string }).token;
     };
@@ -93,7 +93,14 @@ export class Site {
     options: { readonly user?: string; readonly member?: ProcessMember } = {},
   ): Promise<{ status: number; body: unknown }> {
     const token = this.mode === 'secure' ? await this.token(options.user ?? 'root') : undefined;
-    return this.#post(this.origin(options.member), name, request, token);
+    return this.#post(`${this.origin(options.member)}/ui/api/1/${name}`, request, token);
+  }
+
+  /** Compares the members, and returns the result. */
+  async check(): Promise<string | undefined> {
+    const token = this.mode === 'secure' ? await this.token('root') : undefined;
+    const { body } = await this.#post(`${this.origin()}/cluster/check`, {}, token);
+    return (body as { readonly result?: string }).result;
   }
 
   /** Returns the leader, as the first running member knows it. */
@@ -117,12 +124,7 @@ export class Site {
     for (const cleanUp of this.#cleanUps.splice(0).toReversed()) await cleanUp();
   }
 
-  async #post(
-    origin: string,
-    name: string,
-    request: object,
-    token?: string,
-  ): Promise<{ status: number; body: unknown }> {
+  async #post(url: string, request: object, token?: string): Promise<{ status: number; body: unknown }> {
     const headers = {
       'content-type': 'application/json',
       'quorate-ui': '1',
@@ -130,7 +132,7 @@ export class Site {
     };
     const options = { method: 'POST', headers, agent: false, ca: this.#ca };
     const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-      const sent = (this.mode === 'secure' ? https : http).request(`${origin}/ui/api/1/${name}`, options, resolve);
+      const sent = (this.mode === 'secure' ? https : http).request(url, options, resolve);
       sent.once('error', reject).end(JSON.stringify(request));
     });
     return { status: response.statusCode ?? 0, body: await json(response) };

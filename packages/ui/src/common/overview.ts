@@ -22,6 +22,7 @@ export interface DatedEvent extends ClusterEvent {
 const kept = signal<readonly Sample[]>([]);
 const keptEvents = signal<readonly DatedEvent[]>([]);
 const listed = signal<StreamMessage['watchers']>(undefined);
+const slow = signal<StreamMessage['slowRequests']>(undefined);
 const failure = signal<unknown>(undefined);
 
 /** The oldest first. */
@@ -33,6 +34,8 @@ export const revision: ReadonlySignal<number> = computed(() => overview.value?.r
 export const events: ReadonlySignal<readonly DatedEvent[]> = keptEvents;
 /** Set while the page Watchers is open. */
 export const watchers: ReadonlySignal<StreamMessage['watchers']> = listed;
+/** Set while the page Slow requests is open. */
+export const slowRequests: ReadonlySignal<StreamMessage['slowRequests']> = slow;
 /** The reason why the stream is down, if it is. */
 export const streamError: ReadonlySignal<unknown> = failure;
 
@@ -48,6 +51,7 @@ function receive(message: StreamMessage): void {
   const atMs = Date.now();
   batch(() => {
     listed.value = message.watchers;
+    slow.value = message.slowRequests;
     // A stream that is opened again begins with the latest overview, and with all events.
     if (message.overview.clockMs !== overview.peek()?.clockMs) {
       kept.value = [...kept.peek().filter((old) => atMs - old.atMs < KEPT_MS), { atMs, overview: message.overview }];
@@ -65,7 +69,10 @@ function receive(message: StreamMessage): void {
 
 /** Keeps the stream open. Only the frame calls this. */
 export function useOverviewStream(): void {
-  const { error } = useStream('stream', { watchers: route.value.page === 'watchers' }, receive);
+  const { page } = route.value;
+  // A member of an earlier release, which `quorate ui` may relay to, refuses a field that it does not know.
+  const wanted = { watchers: page === 'watchers', ...(page === 'slow-requests' && { slowRequests: true }) };
+  const { error } = useStream('stream', wanted, receive);
   useEffect(() => {
     failure.value = error;
   }, [error]);
@@ -74,6 +81,7 @@ export function useOverviewStream(): void {
     () => () => {
       kept.value = [];
       listed.value = undefined;
+      slow.value = undefined;
     },
     [],
   );

@@ -104,6 +104,30 @@ const PAGES: readonly PageEntry[] = [
     letter: 'u',
     load: async () => (await import('../pages/users/users-page.js')).UsersPage,
   },
+  {
+    name: 'backups',
+    title: 'Backups',
+    group: 'Operations',
+    icon: 'upload',
+    letter: 'b',
+    load: async () => (await import('../pages/cluster/backups-page.js')).BackupsPage,
+  },
+  {
+    name: 'checks',
+    title: 'Checks',
+    group: 'Operations',
+    icon: 'done',
+    letter: 'c',
+    load: async () => (await import('../pages/cluster/checks-page.js')).ChecksPage,
+  },
+  {
+    name: 'slow-requests',
+    title: 'Slow requests',
+    group: 'Operations',
+    icon: 'clock',
+    letter: 'r',
+    load: async () => (await import('../pages/cluster/slow-requests-page.js')).SlowRequestsPage,
+  },
 ];
 
 export function pages(): readonly PageEntry[] {

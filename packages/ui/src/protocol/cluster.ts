@@ -3,6 +3,7 @@
  * milliseconds, because the browser's clock may differ from the members' clocks.
  */
 import type { JsonBytes, Nothing } from './common.js';
+import type { BackupView, CheckView, FilesView, SlowRequestView } from './operations.js';
 
 /** Durations in seconds, counted from a member's start. */
 export interface Histogram {
@@ -52,6 +53,10 @@ export interface MemberFigures {
   readonly syncSeconds: Histogram;
   /** The latest round-trip time to each other member, by id. */
   readonly roundTripMs: Readonly<Record<string, number>>;
+  /** Undefined for a member without backup settings. */
+  readonly backup?: BackupView | undefined;
+  /** Undefined for a release that checks no files. */
+  readonly files?: FilesView | undefined;
 }
 
 export interface MemberView {
@@ -87,6 +92,8 @@ export interface Problem {
   readonly level: 'warn' | 'bad';
   readonly title: string;
   readonly remedy: string;
+  /** The page that has the details. */
+  readonly page?: 'backups' | 'checks' | 'slow-requests';
 }
 
 export interface Health {
@@ -107,7 +114,7 @@ export interface Overview {
   readonly revision: number;
   readonly clusterId: string;
   readonly clusterVersion: number | undefined;
-  /** Undefined for a caller who may not read every key. */
+  /** Undefined for a caller who may neither read every key nor monitor. */
   readonly keys: number | undefined;
   readonly leases: number;
   readonly health: Health;
@@ -116,6 +123,8 @@ export interface Overview {
   readonly members: readonly MemberView[];
   /** The leaders that the answering members remember, the oldest first. */
   readonly leaderships: readonly Leadership[];
+  /** Undefined before the first comparison of the members. */
+  readonly check?: CheckView | undefined;
 }
 
 export interface ClusterEvent {
@@ -147,8 +156,10 @@ export interface StreamMessage {
   readonly overview: Overview;
   /** The events that this stream has not carried yet. */
   readonly events: readonly ClusterEvent[];
-  /** The watchers that are furthest behind, the worst first, if they were asked for. Only an administrator may see them. */
+  /** The watchers that are furthest behind, the worst first, if they were asked for. Seeing them needs the permission `monitor`. */
   readonly watchers?: readonly WatcherView[] | 'denied' | undefined;
+  /** The latest slow requests, the newest first, if they were asked for. Seeing them needs the permission `monitor`. */
+  readonly slowRequests?: readonly SlowRequestView[] | 'denied' | undefined;
 }
 
 interface OneMember {
@@ -157,7 +168,10 @@ interface OneMember {
 }
 
 export type ClusterCalls = {
-  stream: { request: { readonly watchers?: boolean | undefined }; message: StreamMessage };
+  stream: {
+    request: { readonly watchers?: boolean | undefined; readonly slowRequests?: boolean | undefined };
+    message: StreamMessage;
+  };
   'members/transfer-leadership': OneMember;
   'members/promote': OneMember;
   'members/remove': OneMember;

@@ -5,6 +5,7 @@
 import { type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
 import { CHECK_STATUS } from '../../core/members/check-record.js';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
+import type { FileMetrics } from '../interface/files.js';
 import {
   areSlowRequests,
   isLoad,
@@ -72,6 +73,8 @@ export interface DiskHang {
   readonly milliseconds: number;
 }
 
+export type ReportedFiles = Pick<FileMetrics, 'checkedAtMs' | 'damaged' | 'repairs' | 'repairedAtMs'>;
+
 export type ReportedStatus = Omit<MemberStatus, 'members' | 'reachedAt'>;
 
 export interface MemberReport {
@@ -88,6 +91,7 @@ export interface MemberReport {
   readonly syncSeconds: HistogramSnapshot;
   readonly diskHang?: DiskHang | undefined;
   readonly isReceivingSnapshot: boolean;
+  readonly files?: ReportedFiles | undefined;
   /** The latest round-trip time to each other member, by member id. */
   readonly roundTripMs: Readonly<Record<number, number>>;
   readonly watchers: number;
@@ -139,6 +143,13 @@ const STATUS: Shape<ReportedStatus> = {
   backup: [isObject],
 };
 
+const FILES: Shape<ReportedFiles> = {
+  checkedAtMs: isNumber,
+  damaged: isInteger,
+  repairs: isInteger,
+  repairedAtMs: isNumber,
+};
+
 const REPORT: Shape<MemberReport> = {
   run: isNumber,
   uptimeMs: isNumber,
@@ -150,6 +161,7 @@ const REPORT: Shape<MemberReport> = {
   syncSeconds: HISTOGRAM,
   diskHang: [(value) => hasShape<DiskHang>(value, { operation: isText, milliseconds: isNumber })],
   isReceivingSnapshot: isFlag,
+  files: [(value) => hasShape(value, FILES)],
   roundTripMs: areNumbers,
   watchers: isInteger,
   slowWatchers: isInteger,

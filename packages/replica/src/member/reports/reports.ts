@@ -91,6 +91,7 @@ export class Reports {
       diskHang: this.diskHang,
       isReceivingSnapshot: work?.isReceivingSnapshot === true,
       roundTripMs: this.#sources.roundTripMs(),
+      files: this.#sources.metrics().files,
       watchers,
       slowWatchers,
       worstWatchers: withWatchers ? this.#worstWatchers() : undefined,

@@ -22,7 +22,9 @@ function change(act: (cluster: Cluster, id: number) => Promise<void>): Call<Noth
 }
 
 export const CLUSTER_CALLS: Table<ClusterCalls> = {
-  stream: stream({ watchers: checks.optional(checks.flag) }, follow, { purpose: 'status' }),
+  stream: stream({ watchers: checks.optional(checks.flag), slowRequests: checks.optional(checks.flag) }, follow, {
+    purpose: 'status',
+  }),
   'members/transfer-leadership': change((cluster, id) => cluster.transferLeadership(id)),
   'members/promote': change((cluster, id) => cluster.promote(id)),
   'members/remove': change((cluster, id) => cluster.remove(id)),

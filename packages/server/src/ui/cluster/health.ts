@@ -11,6 +11,7 @@ import {
   quorumOf,
   survivorRemark,
 } from '../../common/problems.js';
+import { advisories, dataProblems } from './operations.js';
 import type { Round } from './rounds.js';
 
 /** Number of entries from which a member's lag is a problem. */
@@ -51,9 +52,10 @@ export function judge(
   const warnings = [
     ...unreachableProblems(members, round.status.name),
     ...members.flatMap((member) => memberProblem(member) ?? []),
+    ...dataProblems(round),
     ...quotaProblems(round),
   ];
-  const problems = [...refusals, ...warnings];
+  const problems = [...refusals, ...warnings, ...advisories(round)];
   const leader = members.find(({ role }) => role === 'leader');
   // A leader without a quorum steps down, so another member that answers as the leader reaches voters that this member does not.
   const isLedElsewhere = leader?.contact === 'answering' && leader.id !== memberIdText(round.status.id);

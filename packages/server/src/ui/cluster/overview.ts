@@ -5,6 +5,7 @@ import { memberIdText } from '../../common/member-id.js';
 import { lagOf } from '../../common/problems.js';
 import { judge } from './health.js';
 import { leaderOf, leadershipsOf } from './leaderships.js';
+import { backupViewOf, checkViewOf } from './operations.js';
 import type { Asked, Round } from './rounds.js';
 
 /** Returns a function that names a member. A member that has yet to start, or was removed, goes by its id. */
@@ -31,6 +32,7 @@ export function overviewOf(round: Round): Overview {
     leaderId: leaderId === undefined ? undefined : memberIdText(leaderId),
     members,
     leaderships,
+    check: status.check && checkViewOf(status.check),
   };
 }
 
@@ -112,5 +114,7 @@ function figuresOf(report: MemberReport): MemberFigures {
     roundTripMs: Object.fromEntries(
       Object.entries(report.roundTripMs).map(([id, ms]) => [memberIdText(Number(id)), ms]),
     ),
+    backup: status.backup && backupViewOf(status.backup),
+    files: report.files,
   };
 }

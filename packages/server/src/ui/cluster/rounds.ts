@@ -125,7 +125,13 @@ export class Rounds {
     const { id: self, members } = this.#reports.status();
     for (const id of this.#peers.keys())
       if (id !== self && !members.some((one) => one.id === id)) this.#peers.delete(id);
-    const requestTo = ({ run, eventNumber }: Peer): ReportRequest => ({ run, eventNumber, withWatchers });
+    // The overview needs the slow requests too, to say that there are many.
+    const requestTo = ({ run, eventNumber }: Peer): ReportRequest => ({
+      run,
+      eventNumber,
+      withWatchers,
+      withSlowRequests: true,
+    });
     for (const { id } of members) if (id !== self) this.#ask(id, requestTo(this.#peer(id)));
     this.#take(self, this.#reports.own(requestTo(this.#peer(self))));
     clearTimeout(this.#deadline);

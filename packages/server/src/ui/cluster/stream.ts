@@ -1,14 +1,15 @@
-/** The page's one stream: an overview each second, new events, and the watchers for a page that shows them. */
+/** The page's one stream: an overview each second, new events, and the watchers or slow requests for a page that shows them. */
 import { type Demand, EVERY_KEY_FROM } from '@quorate/store';
 import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
 import type { CallContext, Send } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { eventsAfter } from './events.js';
+import { slowRequestsOf } from './operations.js';
 import { namesIn, overviewOf } from './overview.js';
 import { type Round, Rounds } from './rounds.js';
 import { watchersOf } from './watchers.js';
 
-const ROOT: Demand = { kind: 'root' };
+const MONITOR: Demand = { kind: 'monitor' };
 const EVERY_KEY: Demand = { kind: 'watch', key: '\0', rangeEnd: EVERY_KEY_FROM };
 
 /** The overview of each round, which all streams share. */
@@ -16,7 +17,7 @@ const overviews = new WeakMap<Round, Overview>();
 
 /** Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for it. */
 export async function follow(
-  { watchers = false }: ClusterCalls['stream']['request'],
+  { watchers = false, slowRequests = false }: ClusterCalls['stream']['request'],
   { door, signal }: Pick<CallContext, 'door' | 'signal'>,
   send: Send<StreamMessage>,
 ): Promise<void> {
@@ -26,7 +27,7 @@ export async function follow(
   let wake: (() => void) | undefined;
   const stop = Rounds.of(reports).listen({
     get wantsWatchers(): boolean {
-      return watchers && door.stillMay(ROOT);
+      return watchers && door.stillMay(MONITOR);
     },
     round: (round) => {
       unsent = round;
@@ -51,9 +52,11 @@ export async function follow(
       const events = eventsAfter(position, round, namesIn(round));
       position = Math.max(position, ...round.events.map((event) => event.position));
       await send({
-        overview: door.stillMay(EVERY_KEY) ? { ...overview, keys: round.status.keys } : overview,
+        overview:
+          door.stillMay(EVERY_KEY) || door.stillMay(MONITOR) ? { ...overview, keys: round.status.keys } : overview,
         events,
-        ...(watchers && { watchers: door.stillMay(ROOT) ? watchersOf(round) : 'denied' }),
+        ...(watchers && { watchers: door.stillMay(MONITOR) ? watchersOf(round) : 'denied' }),
+        ...(slowRequests && { slowRequests: door.stillMay(MONITOR) ? slowRequestsOf(round) : 'denied' }),
       });
     }
   } finally {

@@ -6,11 +6,12 @@ import { formatAge, formatCount, formatDuration, formatNumber } from '../../comm
 import { events, HEALTH_WORDS, samples } from '../../common/overview.js';
 import { go } from '../../common/route.js';
 import { session } from '../../common/session.js';
-import { Button, type Column, Icon, Page, Section, Table, Time } from '../../kit/index.js';
+import { Button, type Column, Page, Section, Table, Time } from '../../kit/index.js';
 import type { MemberView, Overview, Problem } from '../../protocol/cluster.js';
 import { Charts } from './charts.js';
 import { Leaders } from './leaders.js';
 import { Lag, MemberName, MemberState, Memory, Unknown, WithOverview } from './parts.js';
+import { Problems } from './problems.js';
 import { durationsIn, percentile, windowOf } from './rates.js';
 import { Ring } from './ring.js';
 import { healthSentence, nameOf } from './sentence.js';
@@ -47,38 +48,14 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
   );
 }
 
-/** The remedies are those of `quorate status`, which begin in lower case, and have code between backticks. */
-function prose(text: string, { members }: Overview): ComponentChildren {
-  const isName = members.some(({ name }) => text.startsWith(`${name} `) || text.startsWith(`${name},`));
-  const parts = (isName ? text : text.charAt(0).toUpperCase() + text.slice(1)).split('`');
-  return parts.map((part, index) => (index % 2 === 1 ? <code>{part}</code> : part));
-}
-
 const LOGINS: Problem = {
   level: 'warn',
   title: 'only a user with the role root can log in now',
   remedy: 'this member checks a login against the users that it last knew. Open logins stay valid until they expire',
 };
 
-function Problems({ overview }: { readonly overview: Overview }): VNode | null {
-  const limitsLogins = overview.health.state === 'no-quorum' && session.value?.isAuthEnabled;
-  const problems = limitsLogins ? [...overview.problems, LOGINS] : overview.problems;
-  if (problems.length === 0) return null;
-  return (
-    <ul class="cluster-problems" aria-label="Problems">
-      {problems.map(({ level, title, remedy }) => (
-        <li key={title} class={level}>
-          <Icon name="alert" />
-          <strong>{prose(title, overview)}</strong>
-          {remedy.split('\n').map((line) => (
-            <p key={line} class="muted">
-              {prose(`${line}.`, overview)}
-            </p>
-          ))}
-        </li>
-      ))}
-    </ul>
-  );
+function problemsOf({ health, problems }: Overview): readonly Problem[] {
+  return health.state === 'no-quorum' && session.value?.isAuthEnabled ? [...problems, LOGINS] : problems;
 }
 
 function duration(ms: number | null | undefined): ComponentChildren {
@@ -156,7 +133,7 @@ function Content({ overview }: { readonly overview: Overview }): VNode {
   return (
     <div class={connection.value.isUp ? 'cluster-overview' : 'cluster-overview stale'}>
       <Headline overview={overview} />
-      <Problems overview={overview} />
+      <Problems overview={overview} problems={problemsOf(overview)} />
       <Table
         label="Members"
         columns={columnsOf(overview)}

@@ -70,8 +70,8 @@ function List({ overview, total }: { readonly overview: Overview; readonly total
   if (rows === undefined) return <AwaitingStream />;
   if (rows === 'denied') {
     return (
-      <NothingYet icon="lock" title="Only a user with the role root sees the list">
-        The list names other users' keys and addresses.
+      <NothingYet icon="lock" title="Only a user with the permission monitor sees the list">
+        The list names other users' keys and addresses. The role root has that permission.
       </NothingYet>
     );
   }

@@ -1,0 +1,141 @@
+/** Turns a round of reports into the contents of the pages Backups, Checks and Slow requests, and into the problems that they show. */
+import type { BackupStatus, CheckStatus } from '@quorate/replica';
+import type { SlowRequest } from '@quorate/replica/member/reports/traffic-report';
+import type { Problem } from '@quorate/ui/protocol/cluster';
+import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
+import { backupProblems } from '../../common/backup-problems.js';
+import { checkProblems } from '../../common/check-problems.js';
+import { memberIdText } from '../../common/member-id.js';
+import { MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
+import type { Round } from './rounds.js';
+
+const SLOW_REQUESTS_MAX = 100;
+/** Number of slow requests within SLOW_PERIOD_MS from which the overview mentions them. */
+const SLOW_WARNING = 10;
+const SLOW_PERIOD_MS = 60_000;
+/** A daily rehearsal may fail once before the overview mentions it. */
+const UNVERIFIED_WARNING_MS = 48 * 3_600_000;
+
+const PHASES: readonly Phase[] = ['wait', 'disk', 'replication', 'apply', 'response'];
+const SLOW_CAUSES: Readonly<Record<Phase, string>> = {
+  wait: 'waiting for a leader, a password check or a busy member',
+  disk: 'writing to the disk',
+  replication: 'waiting for other members',
+  apply: 'reading or changing the store',
+  response: 'sending large responses',
+};
+
+export function backupViewOf(backup: BackupStatus): BackupView {
+  const { url, state, timeline, pendingMs, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = backup;
+  const { uploadedBytes, errors, gaps } = backup;
+  return {
+    url,
+    state,
+    timeline,
+    pendingMs,
+    lastUploadMs,
+    lastFullMs,
+    earliestMs,
+    verifiedMs,
+    uploadedBytes,
+    errors,
+    gaps,
+  };
+}
+
+export function checkViewOf({ result, revision, dateMs, equalDateMs, members }: CheckStatus): CheckView {
+  const views = members.map((member) => ({
+    id: memberIdText(member.id),
+    name: member.name || memberIdText(member.id),
+    result: member.result,
+    hash: member.hash?.toString(16).padStart(8, '0'),
+  }));
+  return { result, revision, dateMs, equalDateMs, members: views };
+}
+
+/** The latest slow requests of all members, the newest first. */
+export function slowRequestsOf({ members }: Round): readonly SlowRequestView[] {
+  // Requests of one connection can end in the same turn, and take equally long.
+  const counts = new Map<string, number>();
+  const numbered = (view: SlowRequestView): SlowRequestView => {
+    const count = (counts.get(view.id) ?? 0) + 1;
+    counts.set(view.id, count);
+    return { ...view, id: `${view.id}-${count}` };
+  };
+  return members
+    .flatMap(({ info, report, reportAgoMs = 0 }) =>
+      (report?.server?.slowRequests ?? []).map((request) => slowViewOf(memberIdText(info.id), request, reportAgoMs)),
+    )
+    .map(numbered)
+    .toSorted((left, right) => left.agoMs - right.agoMs)
+    .slice(0, SLOW_REQUESTS_MAX);
+}
+
+function slowViewOf(memberId: string, request: SlowRequest, reportAgoMs: number): SlowRequestView {
+  const { method, protocol, key, user, address, outcome, milliseconds, requestBytes, responseBytes } = request;
+  const phases = Object.fromEntries(PHASES.map((phase) => [phase, request[`${phase}Ms`]])) as Record<Phase, number>;
+  return {
+    id: [memberId, address, milliseconds].join('-'),
+    memberId,
+    agoMs: Math.round(request.agoMs + reportAgoMs),
+    method,
+    protocol,
+    key,
+    user,
+    address,
+    outcome,
+    milliseconds,
+    phases,
+    longestPhase: longestPhaseOf([request]),
+    requestBytes,
+    responseBytes,
+  };
+}
+
+function longestPhaseOf(requests: readonly SlowRequest[]): Phase {
+  const sumOf = (phase: Phase): number => requests.reduce((sum, request) => sum + request[`${phase}Ms`], 0);
+  return PHASES.reduce((longest, phase) => (sumOf(phase) > sumOf(longest) ? phase : longest));
+}
+
+/** The problems that put data at risk now. */
+export function dataProblems({ status, members }: Round): readonly Problem[] {
+  const reports = members.flatMap(({ report }) => report ?? []);
+  const backups = backupProblems(reports.map((report) => report.status));
+  const differences = status.check === undefined ? [] : checkProblems(status.check);
+  const problems: Problem[] = backups.map((one) => ({ ...one, level: 'warn', page: 'backups' }));
+  if (status.check?.result !== 'not-checked') {
+    problems.push(...differences.map((one): Problem => ({ ...one, level: 'bad', page: 'checks' })));
+  }
+  for (const { status: own, diskHang, files } of reports) {
+    if (diskHang !== undefined) {
+      const title = `the disk of ${own.name} hangs`;
+      const remedy = `a ${diskHang.operation} began ${Math.round(diskHang.milliseconds / 1000)} s ago, and the member stores nothing until it ends. Check the volume, or replace it (docs/operating/monitoring.md, "A disk that hangs")`;
+      problems.push({ level: 'bad', title, remedy });
+    }
+    if (files !== undefined && files.damaged > 0) {
+      const remedy = `it replaces the file with a new snapshot. If this message stays, read its log (${MEMBER_DIFFERS_PAGE})`;
+      problems.push({ level: 'warn', title: `${own.name} has a damaged file`, remedy, page: 'checks' });
+    }
+  }
+  return problems;
+}
+
+/** The findings about the past. They are worth a look, but the cluster may be healthy now. */
+export function advisories({ status, members }: Round, dateMs: number = Date.now()): readonly Problem[] {
+  const problems: Problem[] = [];
+  if (status.check?.result === 'not-checked' && status.members.length > 1) {
+    problems.push(...checkProblems(status.check).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
+  }
+  if (dateMs - (status.backup?.verifiedMs ?? status.backup?.earliestMs ?? dateMs) > UNVERIFIED_WARNING_MS) {
+    const title = 'no rehearsal of a restore has succeeded for two days';
+    problems.push({ level: 'warn', title, remedy: 'run `quorate backup verify` each day', page: 'backups' });
+  }
+  const slow = members
+    .flatMap(({ report }) => report?.server?.slowRequests ?? [])
+    .filter(({ agoMs }) => agoMs < SLOW_PERIOD_MS);
+  if (slow.length >= SLOW_WARNING) {
+    const remedy = `they spent the most time ${SLOW_CAUSES[longestPhaseOf(slow)]}. \`quorate top\` shows who loads the cluster`;
+    problems.push({ level: 'warn', title: 'requests were slow in the last minute', remedy, page: 'slow-requests' });
+  }
+  return problems;
+}

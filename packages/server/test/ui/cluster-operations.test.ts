@@ -1,0 +1,64 @@
+/** Tests how backups, checks, disks and slow requests enter the overview. The reports are a real member's, with single fields replaced. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { type BackupStatus, directDoor, type MemberStatus, open, type ServedDoor } from '@quorate/replica';
+import type { MemberReport } from '@quorate/replica/member/reports/report';
+import type { Reports } from '@quorate/replica/member/reports/reports';
+import type { SlowRequest } from '@quorate/replica/member/reports/traffic-report';
+import { slowRequestsOf } from '../../src/ui/cluster/operations.js';
+import { overviewOf } from '../../src/ui/cluster/overview.js';
+import type { Round } from '../../src/ui/cluster/rounds.js';
+
+const COUNTERS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };
+const BACKUP: BackupStatus = { url: 's3://bucket/prefix', state: 'ok', ...COUNTERS };
+const PHASES = { waitMs: 10, diskMs: 400, replicationMs: 80, applyMs: 10, responseMs: 0, milliseconds: 500 };
+const CALLER = { user: 'secret-user', address: '192.0.2.7:1', key: 'secret-key', requestBytes: 1, responseBytes: 1 };
+const SLOW: SlowRequest = { agoMs: 0, method: 'Put', protocol: 'grpc', outcome: 'OK', ...PHASES, ...CALLER };
+
+test('the overview lists the problems of operations, and only present ones change the health', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-operations-'));
+  const member = await open({ dir, name: 'node1' });
+  t.after(async () => {
+    await member.close();
+    rmSync(dir, { recursive: true });
+  });
+  await member.kv.put('leads', '');
+  const reports = (directDoor(member.door) as ServedDoor).reports as Reports;
+  const roundWith = (ofStatus: Partial<MemberStatus>, ofReport: Partial<MemberReport> = {}): Round => {
+    const status = { ...reports.status(), ...ofStatus };
+    const report = { ...reports.own({ run: 0, eventNumber: 0, withWatchers: false }), status, ...ofReport };
+    const contact = { contact: 'answering', version: 6, report, reportAgoMs: 0, isCurrent: true } as const;
+    return { nowMs: 0, status, events: [], members: status.members.map((info) => ({ info, ...contact })) };
+  };
+  const verdict = (...changes: Parameters<typeof roundWith>): string => {
+    const { health, problems } = overviewOf(roundWith(...changes));
+    return [health.state, ...problems.map(({ page, title }) => `${page}: ${title}`)].join('; ');
+  };
+
+  assert.equal(verdict({ backup: { ...BACKUP, earliestMs: Date.now() } }), 'healthy');
+  const failing = { ...BACKUP, state: 'failing', problem: 'no access' } as const;
+  assert.match(verdict({ backup: failing }), /^degraded; backups: .*failing$/);
+  assert.match(verdict({ backup: { ...BACKUP, earliestMs: 1 } }), /^healthy; backups: no rehearsal/);
+  assert.equal(verdict({ backup: { ...BACKUP, earliestMs: 1, verifiedMs: Date.now() } }), 'healthy');
+
+  const { id } = reports.status();
+  const members = [{ id, name: 'node1', result: 'different', hash: 1 }] as const;
+  const check = { result: 'different', index: 1, revision: 1, dateMs: 1, members, differing: [id] } as const;
+  assert.match(verdict({ check }), /^degraded; checks: node1 has other data/);
+  assert.equal(verdict({ check: { ...check, differing: [] } }), 'healthy');
+  const diskHang = { operation: 'sync', milliseconds: 12_000 };
+  assert.match(verdict({}, { diskHang }), /^degraded; .*the disk of node1 hangs$/);
+
+  const slowAt = (agoMs: number): Partial<MemberReport> => ({
+    server: { release: '', slowRequests: Array.from({ length: 10 }, () => ({ ...SLOW, agoMs })) },
+  });
+  assert.equal(verdict({}, slowAt(61_000)), 'healthy');
+  assert.match(verdict({}, slowAt(1_000)), /^healthy; slow-requests: /);
+  const round = roundWith({}, slowAt(1_000));
+  assert.doesNotMatch(JSON.stringify(overviewOf(round)), /secret|192\.0\.2/, 'every user sees the overview');
+  assert.equal(slowRequestsOf(round)[0]?.longestPhase, 'disk');
+  assert.equal(new Set(slowRequestsOf(round).map((request) => request.id)).size, 10);
+});

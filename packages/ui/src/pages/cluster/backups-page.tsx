@@ -1,0 +1,148 @@
+/** Backups: how current the continuous backup is, what it can restore, and whether a restore has been rehearsed. */
+import type { ComponentChildren, VNode } from 'preact';
+import { formatAge, formatNumber, formatSize, formatTime } from '../../common/format.js';
+import {
+  CodeSamples,
+  type Column,
+  Facts,
+  type Figure,
+  Figures,
+  KeyText,
+  NothingYet,
+  Page,
+  Section,
+  Status,
+  Table,
+  Time,
+  type Tone,
+} from '../../kit/index.js';
+import type { MemberView, Overview } from '../../protocol/cluster.js';
+import type { BackupView } from '../../protocol/operations.js';
+import { MemberName, MemberState, Unknown, WithOverview } from './parts.js';
+import { Problems } from './problems.js';
+
+/** Writes wait for the next upload all the time. A shorter wait is therefore not shown. */
+const PENDING_SHOWN_MS = 3000;
+
+const STATES: Readonly<Record<BackupView['state'], readonly [Tone, string]>> = {
+  starting: ['accent', 'Starting'],
+  ok: ['ok', 'Working'],
+  waiting: ['warn', 'Waiting'],
+  failing: ['bad', 'Failing'],
+  refused: ['bad', 'Refused'],
+};
+
+const SETUP = {
+  Server:
+    '# At every member. Make the key with: openssl rand -hex 32\nQUORATE_BACKUP_URL=s3://my-bucket/quorate\nQUORATE_BACKUP_KEY_FILE=/etc/quorate/backup/keys\nQUORATE_BACKUP_S3_CREDENTIALS_FILE=/etc/quorate/backup/credentials\nQUORATE_RESTORE=if-empty',
+  Embedded:
+    "const store = await open({\n  dir: 'data',\n  backup: { url: 'file:///mnt/backup' },\n  restore: 'if-empty',\n});",
+  Helm: 'continuousBackup:\n  url: s3://my-bucket/quorate\n  keySecret: quorate-backup-keys\n  s3:\n    credentialsSecret: quorate-backup-access',
+};
+
+/** The leader uploads, so its view is the most recent. */
+function backupOf({ members, leaderId }: Overview): BackupView | undefined {
+  const leader = members.find(({ id }) => id === leaderId);
+  return leader?.figures?.backup ?? members.find(({ figures }) => figures?.backup)?.figures?.backup;
+}
+
+function figuresOf({ state, pendingMs, lastUploadMs, earliestMs, verifiedMs }: BackupView): readonly Figure[] {
+  const [tone, word] = STATES[state];
+  const pending = pendingMs < PENDING_SHOWN_MS ? undefined : `${formatAge(pendingMs)} of writes are not uploaded`;
+  return [
+    { label: 'State', value: word, tone, note: pending ?? (state === 'ok' && 'up to date') },
+    { label: 'Last upload', value: lastUploadMs === undefined ? <Unknown /> : <Time at={lastUploadMs} /> },
+    {
+      label: 'Restorable from',
+      value: earliestMs === undefined ? <Unknown /> : <Time at={earliestMs} />,
+      note: earliestMs === undefined ? 'no full backup is known yet' : 'up to the last upload',
+    },
+    {
+      label: 'Last rehearsal',
+      value: verifiedMs === undefined ? 'Never' : <Time at={verifiedMs} />,
+      tone: verifiedMs === undefined ? 'warn' : undefined,
+      note: 'read from the backup each hour',
+    },
+  ];
+}
+
+function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
+  const counter = (title: string, text: (backup: BackupView) => string): Column<MemberView> => ({
+    title,
+    kind: 'number',
+    width: 104,
+    cell: ({ figures }) => (figures?.backup ? text(figures.backup) : <Unknown />),
+  });
+  return [
+    { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
+    { title: 'Role', needs: 'wide', cell: (member) => <MemberState member={member} /> },
+    { title: 'Backup', cell: stateOf },
+    { ...counter('Uploaded', ({ uploadedBytes }) => formatSize(uploadedBytes)), needs: 'medium' },
+    { ...counter('Errors', ({ errors }) => formatNumber(errors)), width: 72 },
+    { ...counter('Gaps', ({ gaps }) => formatNumber(gaps)), width: 72, needs: 'medium' },
+  ];
+}
+
+function stateOf({ figures }: MemberView): ComponentChildren {
+  if (figures === undefined) return <Unknown />;
+  const [tone, word] = figures.backup ? STATES[figures.backup.state] : (['warn', 'No settings'] as const);
+  return <Status tone={tone}>{word}</Status>;
+}
+
+function Commands({ backup: { lastUploadMs } }: { readonly backup: BackupView }): VNode {
+  // The example is rounded to the minute, so that it stands still while somebody selects it.
+  const moment = formatTime(lastUploadMs ?? Date.now(), 'utc').replace(/ (\d\d:\d\d).*/, 'T$1:00Z');
+  const samples = {
+    Rehearse: 'quorate backup verify',
+    List: 'quorate backup list',
+    'Undo a prefix': `quorate undo --prefix config/ --at ${moment}`,
+    Restore: `quorate backup restore --at ${moment} --dry-run`,
+  };
+  return (
+    <Section title="Commands" summary="Run them with a member's backup settings">
+      <CodeSamples samples={samples} />
+    </Section>
+  );
+}
+
+function Content({ overview }: { readonly overview: Overview }): VNode {
+  const backup = backupOf(overview);
+  if (backup === undefined) {
+    return (
+      <NothingYet icon="upload" title="Continuous backup is off" samples={SETUP}>
+        With a bucket or a directory, the leader uploads every write within seconds, and you can restore any moment of
+        the last week. This page does not know of backups that you save as files.
+      </NothingYet>
+    );
+  }
+  const { url, timeline, lastFullMs } = backup;
+  return (
+    <>
+      <Problems overview={overview} />
+      <Figures figures={figuresOf(backup)} />
+      <Facts
+        facts={{
+          Destination: <KeyText value={url} wrap />,
+          Timeline: timeline === undefined ? undefined : <KeyText value={timeline} />,
+          'Last full backup': lastFullMs === undefined ? undefined : <Time at={lastFullMs} />,
+        }}
+      />
+      <Table
+        label="Uploads of each member"
+        columns={columnsOf(overview)}
+        rows={overview.members}
+        rowKey={({ id }) => id}
+        footer="Only the leader uploads. Counts begin at a member's start. A gap is a span of revisions that cannot be restored."
+      />
+      <Commands backup={backup} />
+    </>
+  );
+}
+
+export function BackupsPage(): VNode {
+  return (
+    <Page title="Backups">
+      <WithOverview>{(overview) => <Content overview={overview} />}</WithOverview>
+    </Page>
+  );
+}
