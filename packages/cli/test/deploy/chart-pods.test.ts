@@ -120,6 +120,29 @@ async function revokesCertificate({ pods, release, upgrade }: Installed): Promis
   assert.deepEqual(await answers(), [false, false, false]);
 }
 
+async function survivesEverything(installed: Installed): Promise<void> {
+  const { pods, release, upgrade } = installed;
+  const awaitMetric = (...lines: readonly string[]): Promise<unknown> =>
+    pods.cluster.waitFor(async () => {
+      const served = (await scrape(pods)).split('\n');
+      return lines.every((line) => served.includes(line));
+    }, lines.join(' and '));
+  const member = pods.cluster.member('quorate-0');
+  await upgrade('--set', 'liveSettings.QUORATE_QUOTA_BYTES=1500000000');
+  await awaitMetric('etcd_server_quota_backend_bytes 1500000000');
+  assert.ok(member.isRunning);
+
+  await put(pods, 'quorate-0', 'uploaded');
+  await awaitMetric('quorate_backup_healthy 1', 'quorate_backup_pending_seconds 0');
+  await servesMetrics(installed, true);
+  await pods.run('verify', release.get('CronJob', 'quorate-verify').spec.jobTemplate.spec.template.spec);
+
+  pods.kill('quorate-0', { losesVolume: true });
+  await member.exited;
+  await pods.settle();
+  await expectKey(pods, 'quorate-0', 'uploaded');
+}
+
 for (const mode of MODES) {
   test(`${mode}: a release is monitored, backed up and restored`, ON_LINUX, (t) =>
     withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER], async (installed) => {
@@ -147,28 +170,6 @@ test(
   (t) => {
     const keys = Buffer.from(randomBytes(32).toString('hex')).toString('base64');
     const secret = JSON.stringify({ kind: 'Secret', metadata: { name: 'keys' }, data: { keys } });
-    const scenario = async (installed: Installed): Promise<void> => {
-      const { pods, release, upgrade } = installed;
-      const awaitMetric = (...lines: readonly string[]): Promise<unknown> =>
-        pods.cluster.waitFor(async () => {
-          const served = (await scrape(pods)).split('\n');
-          return lines.every((line) => served.includes(line));
-        }, lines.join(' and '));
-      const member = pods.cluster.member('quorate-0');
-      await upgrade('--set', 'liveSettings.QUORATE_QUOTA_BYTES=1500000000');
-      await awaitMetric('etcd_server_quota_backend_bytes 1500000000');
-      assert.ok(member.isRunning);
-
-      await put(pods, 'quorate-0', 'uploaded');
-      await awaitMetric('quorate_backup_healthy 1', 'quorate_backup_pending_seconds 0');
-      await servesMetrics(installed, true);
-      await pods.run('verify', release.get('CronJob', 'quorate-verify').spec.jobTemplate.spec.template.spec);
-
-      pods.kill('quorate-0', { losesVolume: true });
-      await member.exited;
-      await pods.settle();
-      await expectKey(pods, 'quorate-0', 'uploaded');
-    };
-    return withRelease(t, ['--set', 'replicaCount=1', ...CONTINUOUS], scenario, secret);
+    return withRelease(t, ['--set', 'replicaCount=1', ...CONTINUOUS], survivesEverything, secret);
   },
 );

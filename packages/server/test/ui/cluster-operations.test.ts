@@ -18,6 +18,10 @@ const PHASES = { waitMs: 10, diskMs: 400, replicationMs: 80, applyMs: 10, respon
 const CALLER = { user: 'secret-user', address: '192.0.2.7:1', key: 'secret-key', requestBytes: 1, responseBytes: 1 };
 const SLOW: SlowRequest = { agoMs: 0, method: 'Put', protocol: 'grpc', outcome: 'OK', ...PHASES, ...CALLER };
 
+function slowAt(agoMs: number): Partial<MemberReport> {
+  return { server: { release: '', slowRequests: Array.from({ length: 10 }, () => ({ ...SLOW, agoMs })) } };
+}
+
 test('the overview lists the problems of operations, and only present ones change the health', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-operations-'));
   const member = await open({ dir, name: 'node1' });
@@ -52,9 +56,6 @@ test('the overview lists the problems of operations, and only present ones chang
   const diskHang = { operation: 'sync', milliseconds: 12_000 };
   assert.match(verdict({}, { diskHang }), /^degraded; .*the disk of node1 hangs$/);
 
-  const slowAt = (agoMs: number): Partial<MemberReport> => ({
-    server: { release: '', slowRequests: Array.from({ length: 10 }, () => ({ ...SLOW, agoMs })) },
-  });
   assert.equal(verdict({}, slowAt(61_000)), 'healthy');
   assert.match(verdict({}, slowAt(1_000)), /^healthy; slow-requests: /);
   const round = roundWith({}, slowAt(1_000));

@@ -66,13 +66,16 @@ function figuresOf({ state, pendingMs, lastUploadMs, earliestMs, verifiedMs }: B
   ];
 }
 
-function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
-  const counter = (title: string, text: (backup: BackupView) => string): Column<MemberView> => ({
+function counter(title: string, text: (backup: BackupView) => string): Column<MemberView> {
+  return {
     title,
     kind: 'number',
     width: 104,
     cell: ({ figures }) => (figures?.backup ? text(figures.backup) : <Unknown />),
-  });
+  };
+}
+
+function columnsOf({ selfId }: Overview): readonly Column<MemberView>[] {
   return [
     { title: 'Member', cell: (member) => <MemberName member={member} selfId={selfId} /> },
     { title: 'Role', needs: 'wide', cell: (member) => <MemberState member={member} /> },
