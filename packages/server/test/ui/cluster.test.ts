@@ -17,13 +17,16 @@ async function firstWithWatchers(page: PageClient): Promise<StreamMessage> {
   }
 }
 
-test("only an administrator sees others' watches, and only a reader of every key sees their number", async (t) => {
+test("only those who may monitor see others' watches, and they or a reader of every key see the number of keys", async (t) => {
   const { page, store, address } = await runPage(t, { users: { ann: { 'ann/': 'read' }, bob: { 'secret/': 'read' } } });
   await store.kv.put('secret/a', 'b');
   const bob = await connect({ endpoints: [address], auth: { user: 'bob', password: PASSWORD } });
   await bob.watch({ prefix: 'secret/', startRevision: 1 })[Symbol.asyncIterator]().next();
   const ofRoot = await firstWithWatchers(await page.logIn('root'));
   const ofAnn = await firstWithWatchers(await page.logIn('ann'));
+  await store.auth.grantPermission('bob', 'read', { from: 'quorate:monitor', to: 'quorate:monitor' });
+  const ofMonitor = await firstWithWatchers(await page.logIn('bob'));
+  assert.deepEqual([ofMonitor.overview.keys, typeof ofMonitor.watchers], [1, 'object']);
   await bob.close({ timeoutMs: 0 });
   assert.ok(typeof ofRoot.watchers === 'object');
   const [watcher] = ofRoot.watchers;
