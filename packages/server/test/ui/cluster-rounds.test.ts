@@ -6,6 +6,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { directDoor, type MemberStore, type OpenOptions, open, type ServedDoor, UserDoor } from '@quorate/replica';
 import type { Reports } from '@quorate/replica/member/reports/reports';
+import { VERSIONS } from '@quorate/replica/wire/versions';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import type { MemberView, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
@@ -78,7 +79,8 @@ test('ten pages cause no more requests between members than one, no log entry, a
   const [leader, second, third] = await startThree(t);
   await waitUntil(
     () =>
-      leader.cluster.status().clusterVersion === 5 && reportsOf(second).versionWith(third.cluster.status().id) === 5,
+      leader.cluster.status().clusterVersion === VERSIONS.highest &&
+      reportsOf(second).versionWith(third.cluster.status().id) === VERSIONS.highest,
   );
   const [rounds, requests] = [
     t.mock.method(reportsOf(second), 'own').mock,
