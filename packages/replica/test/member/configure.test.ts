@@ -9,7 +9,7 @@ import { open } from '../../src/index.js';
 
 test('a full member writes again after configure() has raised its quota, and a wrong option changes nothing', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-configure-'));
-  const member = await open({ dir, quotaBytes: 100_000 });
+  const member = await open({ dir, quotaBytes: 100_000, peer: { listen: '127.0.0.1:0' } });
   t.after(async () => {
     await member.close();
     rmSync(dir, { recursive: true });
