@@ -73,6 +73,8 @@ export interface Reply<Response> {
 export interface DirectCall
   extends Pick<CallContext, 'metadata' | 'certificateName' | 'address'>,
     Omit<Reply<unknown>, 'list'> {
+  /** The key of a plain get, or the command of a plain put, which the handler has anyway. The log of slow requests reads the key from it. */
+  subject?: string | Uint8Array | undefined;
   /** Like Reply.ok(), but takes an encoded message. The caller may reuse the buffer once this method returns. */
   okEncoded(message: Uint8Array): void;
 }

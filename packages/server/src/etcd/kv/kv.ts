@@ -101,6 +101,7 @@ export class KvService {
   #getDirectly(request: Uint8Array, call: DirectCall): boolean {
     const get = plainGet(request);
     if (get === undefined) return false;
+    call.subject = get.operation.key;
     this.#readWithBackpressure(get.isSerializable, call, () => {
       const response = this.#store.range(get.operation);
       if (response.kind === 'error') call.fail(storeFailure(response.code));
@@ -153,6 +154,7 @@ export class KvService {
     if (request.length > this.#owner.settings.requestBytesMax) return false;
     const command = plainPutCommand(request);
     if (command === undefined) return false;
+    call.subject = command;
     this.#owner.door.put(command, new PlainPut(call, this.#owner.headers));
     return true;
   }

@@ -4,11 +4,11 @@ import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
 import { nodePlatform } from '@quorate/replica/adapters/system/platform';
 import type { RequestKind } from '@quorate/replica/member/reports/log-progress';
 import type { Phases } from '@quorate/replica/member/reports/traffic-report';
+import { PLAIN_PUT_HEAD } from '@quorate/store';
 import { NAME_BYTES_MAX, type Sender, type Traffic } from '../../traffic/traffic.js';
 import type { CallContext } from '../common/service.js';
 import { authorizationOf } from '../guards/services-by-caller.js';
 
-const KEY_TAG = 0x0a;
 const WAITING = /^(?:Lock|Campaign)$/;
 const WRITES =
   /^(?:Put|DeleteRange|Txn|Compact|Lease(?:Grant|Revoke)|Unlock|Proclaim|Resign|Auth(?:En|Dis)able|(?:User|Role)(?:Add|Delete|Change|Grant|Revoke).*)$/;
@@ -26,7 +26,8 @@ type Client = Pick<CallContext, 'metadata' | 'certificateName' | 'address'>;
 
 /** The facts that a transport keeps about a unary call, because the request's bytes are gone when the call ends. */
 export interface CallFacts {
-  key: string | undefined;
+  /** The start of the first key, or the command of a plain put. */
+  subject: string | Uint8Array | undefined;
   isReadOnly: boolean;
   readonly requestBytes: number;
   /** The phases until a list began. */
@@ -43,12 +44,11 @@ export interface CallEnd {
   readonly responseBytes: number;
 }
 
-/** Returns the start of the key of an encoded Range or Put request. */
-export function encodedKeyOf(request: Uint8Array): string | undefined {
-  const length = request[0] === KEY_TAG ? readVarint(request, 1, request.length) : -1;
-  if (length <= 0) return undefined;
-  const start = 1 + varintBytes(length);
-  return nodePlatform.latin1(request, start, Math.min(request.length, start + Math.min(length, NAME_BYTES_MAX)));
+function keyOf({ subject }: CallFacts): string | undefined {
+  if (typeof subject !== 'object') return subject;
+  const length = readVarint(subject, PLAIN_PUT_HEAD.length, subject.length);
+  const start = PLAIN_PUT_HEAD.length + varintBytes(length);
+  return nodePlatform.latin1(subject, start, start + Math.min(length, NAME_BYTES_MAX));
 }
 
 function hasWrites({ success, failure }: TxnRequest): boolean {
@@ -96,12 +96,11 @@ export class CallTraffic {
   received(facts: CallFacts, request: unknown): void {
     const isTxn = this.#method === 'Txn';
     if (isTxn) facts.isReadOnly = !hasWrites(request as TxnRequest);
-    if (facts.key !== undefined) return;
     // The `name` of a lock or an election has bytes. That of a user or role is a string, and no key.
     const fields = request as { readonly key?: unknown; readonly name?: unknown };
     const key = isTxn ? firstKeyOf(request as TxnRequest) : (fields.key ?? fields.name);
     if (key instanceof Uint8Array && key.length > 0)
-      facts.key = nodePlatform.latin1(key, 0, Math.min(key.length, NAME_BYTES_MAX));
+      facts.subject = nodePlatform.latin1(key, 0, Math.min(key.length, NAME_BYTES_MAX));
   }
 
   /** Call this when the member hands over a list, whose sending may take many turns. */
@@ -123,7 +122,7 @@ export class CallTraffic {
       method: this.#method,
       kind: this.#kindOf(facts),
       sender: senderOf(client),
-      key: facts.key,
+      key: keyOf(facts),
       outcome: CODE_NAMES.get(code) ?? String(code),
       hasResult: !WITHOUT_RESULT.has(ownCode),
       begunMs,

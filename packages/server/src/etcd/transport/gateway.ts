@@ -286,7 +286,7 @@ interface HttpReplyOptions<Response> {
 }
 
 class HttpReply<Response> implements Reply<Response>, CallFacts {
-  key: string | undefined = undefined;
+  subject: CallFacts['subject'] = undefined;
   isReadOnly = false;
   phases: CallFacts['phases'] = undefined;
   readonly #call: HttpCall;

@@ -14,7 +14,7 @@ import {
   type Served,
 } from '../common/service.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
-import { type CallFacts, encodedKeyOf } from './call-traffic.js';
+import type { CallFacts } from './call-traffic.js';
 import { GrpcList } from './grpc-list.js';
 
 export function grpcServer(served: readonly Served[], counts: CallCounts, options: GrpcServerOptions): GrpcServer {
@@ -26,10 +26,7 @@ export function grpcServer(served: readonly Served[], counts: CallCounts, option
       const { handler, direct } = one;
       server.unary(path, (call, bytes) => {
         const reply = new GrpcReply(call, response, count, bytes.length);
-        if (direct !== undefined) {
-          reply.key = encodedKeyOf(bytes);
-          if (direct(bytes, reply)) return;
-        }
+        if (direct?.(bytes, reply) === true) return;
         const message = decoded(request, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
         if (message === undefined) return;
         count.traffic?.received(reply, message);
@@ -148,7 +145,7 @@ const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);
 let writer = newWriter();
 
 class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
-  key: string | undefined = undefined;
+  subject: CallFacts['subject'] = undefined;
   isReadOnly = false;
   readonly requestBytes: number;
   phases: CallFacts['phases'] = undefined;
