@@ -4,7 +4,6 @@ import type { OpenOptions } from '@quorate/replica';
 import { BCRYPT_COSTS } from '@quorate/replica/adapters/system/passwords';
 import { printable } from '@quorate/server/common/printable';
 import { parseAddress } from '@quorate/server/config/address';
-import type { DiagnosisConfig } from '@quorate/server/config/diagnosis-settings';
 import { formatDurationMs, parseDurationMs } from '@quorate/server/config/duration';
 import { boolean, hostList, originList } from '@quorate/server/config/kinds';
 import { meaningOf } from '@quorate/server/config/readings';
@@ -189,7 +188,7 @@ function readPage(reader: Reader, env: Environment): UiConfig {
   };
 }
 
-function readDiagnosis(reader: Reader, env: Environment): DiagnosisConfig & Pick<Config, 'settingsFile'> {
+function readDiagnosis(reader: Reader, env: Environment): Partial<Config> {
   const defaults = keyApiDefaults();
   // As in etcd, a threshold of 0 selects the default.
   const threshold = (flag: string): number | undefined =>

@@ -6,7 +6,6 @@ import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
 import { type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { type CheckConfig, checkSettings } from './check-settings.js';
-import { type DiagnosisConfig, diagnosisSettings } from './diagnosis-settings.js';
 import { type HistoryConfig, historySettings } from './history-settings.js';
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
 import { type RepairConfig, repairSettings } from './repair-settings.js';
@@ -41,7 +40,6 @@ export interface Config
     AuthConfig,
     BackupConfig,
     CheckConfig,
-    DiagnosisConfig,
     HistoryConfig,
     RepairConfig,
     UiConfig {
@@ -87,6 +85,10 @@ export interface Config
   readonly origins: readonly string[];
   /** Host names under which clients reach the server. For the default, see listen/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
+  /** 0 turns this threshold off, and likewise the next. */
+  readonly slowRequestMs: number;
+  readonly slowApplyMs: number;
+  readonly diskTimeoutMs: number;
   readonly settingsFile: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
@@ -282,7 +284,24 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ...checkSettings,
   ...repairSettings,
   ...uiSettings,
-  ...diagnosisSettings,
+  slowRequestMs: setting(
+    'QUORATE_SLOW_REQUEST',
+    duration(0, HOUR_MS),
+    'a longer request is logged with its caller and phases; 0: none',
+    { default: 300 },
+  ),
+  slowApplyMs: setting(
+    'QUORATE_SLOW_APPLY',
+    duration(0, HOUR_MS),
+    'a request is also logged if applying or reading it takes longer; 0: none',
+    { default: 100 },
+  ),
+  diskTimeoutMs: setting(
+    'QUORATE_DISK_TIMEOUT',
+    duration(100, HOUR_MS),
+    'a longer operation on the data directory is logged, and fails /readyz until it ends',
+    { default: 10_000, option: 'diskTimeoutMs' },
+  ),
   settingsFile: setting(
     'QUORATE_SETTINGS_FILE',
     text('the path of a file, without quotes around it or control characters in it', FOLDER),

@@ -9,7 +9,7 @@ import type { ReportRequest, ServerReport } from '@quorate/replica/member/report
 import type { Reports } from '@quorate/replica/member/reports/reports';
 import type { Phases } from '@quorate/replica/member/reports/traffic-report';
 import { type Callers, type Credentials, textOf } from '../auth/callers.js';
-import type { DiagnosisConfig } from '../config/diagnosis-settings.js';
+import type { Config } from '../config/settings.js';
 import { Measurements } from './measurements.js';
 import { type SlowEntry, type SlowLog, SlowRequests } from './slow-requests.js';
 
@@ -40,7 +40,7 @@ export interface EndedRequest {
   readonly responseBytes: number;
 }
 
-type Thresholds = Pick<DiagnosisConfig, 'slowRequestMs' | 'slowApplyMs'>;
+type Thresholds = Pick<Config, 'slowRequestMs' | 'slowApplyMs'>;
 
 const NO_PHASES: Phases = { waitMs: 0, diskMs: 0, replicationMs: 0, applyMs: 0, responseMs: 0 };
 
