@@ -93,6 +93,8 @@ describe("an operator's cluster", () => {
     await change('QUORATE_SLOW_REQUEST=200ms');
     const position = leader.logPosition;
     follower.pause();
+    const leaving = new AbortController();
+    const left = fetch(`http://${leader.address}/key/left`, { method: 'DELETE', headers, signal: leaving.signal });
     const requests = Promise.all([
       client.call(KV.Range, { key: Buffer.from('slow/get') }, { metadata: headers }),
       put('slow/grpc'),
@@ -103,10 +105,12 @@ describe("an operator's cluster", () => {
       http(leader, 'POST', '/v3/lock/lock', { name: btoa('slow/lock') }),
     ]);
     await waitUntil(
-      async () => /proposals_pending [4-9]/.test(await http(leader, 'GET', '/metrics')),
+      async () => /proposals_pending [5-9]/.test(await http(leader, 'GET', '/metrics')),
       'the writes to arrive',
     );
     await delay(400);
+    leaving.abort();
+    await assert.rejects(left);
     follower.resume();
     await requests;
     const expected = [
@@ -123,6 +127,7 @@ describe("an operator's cluster", () => {
       const [, diskMs, replicationMs] = /diskMs=(\d+) replicationMs=(\d+)/.exec(line) ?? [];
       assert.ok(Number(diskMs) + Number(replicationMs) >= 200, line);
     }
+    await leader.waitLog(/key=left user=root address=127\.0\.0\.1:[1-9]/, position);
     assert.doesNotMatch(leader.logLines().join(), new RegExp(`${VALUE}|method=Lock`));
   });
 

@@ -28,6 +28,11 @@ export class Peer {
   }
 }
 
+/** Makes Node.js cache the client's address, which a closed socket cannot look up. A slow request often ends after its client has left. */
+export function keepAddress(socket: Socket): void {
+  void socket.remoteAddress;
+}
+
 /** Stores the client's identity from the TLS handshake. Every Peer that is later created for this socket reports that identity. */
 export function keepCertificate(socket: Socket, who: Certified): void {
   certified.set(socket, who);

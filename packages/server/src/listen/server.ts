@@ -12,7 +12,7 @@ import { Deadlines } from './deadlines.js';
 import { EarlyAnswers, type ForeignListener, originForm } from './early-responses.js';
 import { type Exchange, NodeExchange } from './exchange.js';
 import { isBrowser, OwnHosts } from './own-hosts.js';
-import { keepCertificate } from './peer.js';
+import { keepAddress, keepCertificate } from './peer.js';
 import { headersOf, type PlainFields } from './plain-request.js';
 import * as answers from './responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from './types.js';
@@ -170,6 +170,7 @@ export class HttpServer implements ConnectionsOwner {
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
       chooseProtocol: protocolOf,
       onSecure: (socket, { name, isMember }) => {
+        keepAddress(socket);
         keepCertificate(socket, { name: tls.namesUsers ? name : undefined, isMember });
         if (serves !== undefined) this.#entrances.set(socket, secure);
         this.#connections.serveSecure(socket, serves !== undefined);
@@ -239,6 +240,7 @@ export class HttpServer implements ConnectionsOwner {
       socket.destroy();
       return;
     }
+    keepAddress(socket);
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
     const isLimited = entrance?.serves !== undefined;
     if (entrance !== undefined && isLimited) this.#entrances.set(socket, entrance);
