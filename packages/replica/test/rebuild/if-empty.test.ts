@@ -149,6 +149,22 @@ for (const restore of ['if-empty', 'never'] as const) {
   });
 }
 
+it('waits while a member of the cluster that wrote the backup responds', async (t) => {
+  const site = new Site(t);
+  const [port] = await freePorts(1);
+  const old = await site.open('old', { peer: { listen: `127.0.0.1:${port}` } });
+  await old.kv.put('saved', 'yes');
+  await waitUntil(
+    () => old.cluster.status().backup?.state === 'ok' && old.cluster.status().backup?.pendingMs === 0,
+    'the upload',
+  );
+  const opening = site.open('new');
+  await site.saw(new RegExp(`new waiting-to-restore member .* still runs at 127.0.0.1:${port}`));
+  await old.kv.put('saved', 'at the last moment');
+  await old.close();
+  assert.equal(await saved(await opening), 'at the last moment');
+});
+
 it('waits while the backup grows', async (t) => {
   const site = new Site(t);
   const history = await site.save();
@@ -181,6 +197,16 @@ it('lets one member of a static cluster restore, and only when all are there', a
   await stores[0]?.close();
   rmSync(path.join(site.root, 'a'), { recursive: true });
   await assert.rejects(start('a'), /has already been bootstrapped/);
+});
+
+it('bootstraps a static cluster with a majority if there is no backup, and a late member joins it', async (t) => {
+  const site = new Site(t);
+  const start = await site.list();
+  const [b] = await Promise.all([start('b'), start('c')]);
+  await b.kv.put('saved', 'live');
+  await waitUntil(() => b.cluster.status().backup?.state === 'ok', 'the first full');
+  assert.equal(await saved(await start('a')), 'live');
+  assert.deepEqual(site.restorers, []);
 });
 
 it('needs a bucket', async () => {

@@ -1,0 +1,215 @@
+/** Tests `quorate backup` on the directory that an embedded member has backed up to. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { it, type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
+import { waitUntil } from '@quorate/testkit';
+import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+
+const REVISION_GAP = 1_000_000_000;
+
+class Site {
+  readonly root = mkdtempSync(path.join(tmpdir(), 'quorate-backup-commands-'));
+  readonly bucket = this.at('bucket');
+  readonly url = pathToFileURL(this.bucket).href;
+  readonly keyFile: string;
+
+  constructor(t: TestContext, { isEncrypted = true } = {}) {
+    t.after(() => rmSync(this.root, { recursive: true }));
+    this.keyFile = isEncrypted ? this.at('key') : 'none';
+    mkdirSync(this.bucket);
+    writeFileSync(this.at('key'), randomBytes(32).toString('hex'));
+    // The member's other settings need not be usable on the machine that restores.
+    const lines = [
+      `QUORATE_BACKUP_URL=${this.url}`,
+      `QUORATE_BACKUP_KEY_FILE=${this.keyFile}`,
+      'QUORATE_ROOT_PASSWORD_FILE=/lost',
+    ];
+    writeFileSync(this.at('env'), [...lines, `SERVICE_RAFT_STORE_DIR=${this.at('new')}`].join('\n'));
+  }
+
+  at(name: string): string {
+    return path.join(this.root, name);
+  }
+
+  /** Runs `work` on a member that has uploaded its first full, and uploads the rest. */
+  async member<T>(
+    dir: string,
+    work: (store: MemberStore) => Promise<T>,
+    options: Partial<OpenOptions> = {},
+  ): Promise<T> {
+    const backup = { url: this.url, keyFile: this.keyFile, intervalMs: 100 };
+    const store = await open({ dir: this.at(dir), backup, segmentBytes: 65_536, ...options });
+    try {
+      await waitUntil(() => store.cluster.status().backup?.state === 'ok', 'the first full');
+      return await work(store);
+    } finally {
+      await store.close({ timeoutMs: 30_000 });
+    }
+  }
+
+  /** Leaves a backup in which the key `a` has the values 1, 2 and 3 at the revisions 2, 3 and 4. */
+  async fill(): Promise<void> {
+    await this.member('old', async ({ kv }) => {
+      for (const value of ['1', '2', '3']) await kv.put('a', value);
+    });
+  }
+
+  run(line: string, ...more: readonly string[]): Promise<Ran> {
+    return quorate(['backup', ...line.split(' '), ...more, '--env-file', this.at('env')]);
+  }
+
+  async json<T>(line: string): Promise<T> {
+    const { code, out, err } = await this.run(line, '--json');
+    assert.equal(code, 0, err);
+    return JSON.parse(out) as T;
+  }
+
+  get files(): string[] {
+    const names = readdirSync(this.bucket, { recursive: true, encoding: 'utf8' });
+    return names.filter((name) => /(?:log|full[/\\][^/\\]+|timelines)[/\\][^/\\]+$/.test(name)).toSorted();
+  }
+}
+
+interface Listing {
+  readonly timelines: readonly { id: string; isCurrent: boolean; parent?: string; latest: { revision: number } }[];
+}
+
+it('restores a revision as a new cluster, which is compacted above the old one and backs up again', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  const { code, out, err } = await site.run('restore --revision 3');
+  assert.equal(code, 0, err);
+  assert.match(out, /^restored into .*new: member default of the new cluster [^]*revision +3, raised to 1000000004\n/);
+  assert.match(err, /jobs.*may run again/);
+  await site.member('new', async ({ kv, cluster }) => {
+    assert.equal(String((await kv.get('a'))?.value), '2');
+    assert.equal(cluster.status().compactRevision, REVISION_GAP + 4);
+    await kv.put('a', 'new');
+  });
+  const [old, current] = (await site.json<Listing>('list')).timelines;
+  assert.deepEqual([old?.isCurrent, old?.latest.revision], [false, 4]);
+  assert.deepEqual([current?.isCurrent, current?.parent, current?.latest.revision], [true, old?.id, REVISION_GAP + 5]);
+  // The restore has destroyed nothing: the old cluster's end is still there.
+  assert.equal((await site.json<{ revision: number }>('restore --revision 4 --dry-run')).revision, 4);
+  assert.match((await site.run('verify')).out, new RegExp(`^verified timeline ${current?.id}`));
+  assert.doesNotMatch((await site.run('list --fulls')).out.split('\n\n')[1] ?? '', /verified +never/);
+
+  assert.equal((await site.run('prune')).out, 'no timeline is old enough to be deleted\n');
+  const { files } = site;
+  assert.match((await site.run(`prune --timeline ${old?.id}`)).err, /for good.*add --yes/);
+  assert.match((await site.run(`prune --timeline ${old?.id} --dry-run`)).out, /^would delete timeline/);
+  assert.deepEqual(site.files, files);
+  assert.match((await site.run(`prune --timeline ${old?.id} --yes`)).out, /^deleted timeline/);
+  assert.equal((await site.json<Listing>('list')).timelines.length, 1);
+  assert.equal((await site.json<{ keys: number }>('restore --latest --dry-run')).keys, 1);
+});
+
+it('writes nothing in a dry run, over data, or from a backup that it cannot read whole', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  const dry = await site.run('restore --dry-run --at', '0s ago');
+  assert.match(dry.out, /^dry run.*\n[^]*revision +4, raised/);
+  assert.match(dry.err, /the backup ends at/);
+  assert.match((await site.run('restore --latest --data-dir', site.at('old'))).err, /data directory is not empty/);
+  assert.match((await site.run('restore --at', '1d ago')).err, /does not reach back to .*the earliest moment is/);
+  writeFileSync(site.at('other'), randomBytes(32).toString('hex'));
+  for (const line of ['restore --latest', 'verify', 'list']) {
+    const { code, err } = await site.run(line, '--key-file', site.at('other'));
+    assert.deepEqual([code, /\/done .*key/.test(err)], [1, true], err);
+  }
+  const last = site.files.findLast((name) => name.includes('log')) ?? '';
+  writeFileSync(path.join(site.bucket, last), readFileSync(path.join(site.bucket, last)).subarray(0, -1));
+  for (const line of ['restore --latest', 'verify']) {
+    const { code, err } = await site.run(line);
+    assert.deepEqual([code, err.includes(path.basename(last))], [1, true], err);
+  }
+  assert.match((await site.run('restore --latest')).err, /the last good moment is/);
+  assert.equal(existsSync(site.at('new')), false);
+});
+
+it('says what is missing from a command', async (t) => {
+  const site = new Site(t);
+  const refusals = [
+    [await site.run('restore'), 2, /--at, --revision or --latest/],
+    [await site.run('restore --latest --revision 2'), 2, /cannot be used with/],
+    [await site.run('restore --revision 0'), 2, /at least 1/],
+    [await site.run('restore --latest --peer-address nowhere'), 2, /host:port/],
+    [await site.run('list --url ftp://host'), 2, /s3:\/\/bucket\/prefix or file/],
+    [await site.run('list'), 1, /holds no backup/],
+    [await site.run('list --url', `${site.url}-unmounted`), 1, /does not exist/],
+    [await site.run('prune --timeline abc --yes'), 3, /has no timeline abc/],
+    [await quorate(['backup', 'list']), 2, /set QUORATE_BACKUP_URL/],
+  ] as const;
+  for (const [{ code, err }, expected, message] of refusals) {
+    assert.match(err, message);
+    assert.equal(code, expected, err);
+  }
+});
+
+it("restores a store that has passed its quota, without the old member's alarm", async (t) => {
+  const site = new Site(t);
+  const value = randomBytes(100_000);
+  const fillUp = async ({ kv }: MemberStore): Promise<number> => {
+    for (let keys = 0; ; keys++) {
+      const refusal = await kv.put(`key${keys}`, value).then(
+        () => undefined,
+        (error: { code: string }) => error,
+      );
+      if (refusal === undefined) continue;
+      assert.equal(refusal.code, 'no-space');
+      return keys;
+    }
+  };
+  const keys = await site.member('old', fillUp, { quotaBytes: 1_000_000 });
+  assert.equal((await site.json<{ keys: number }>('restore --latest')).keys, keys);
+  await site.member('new', ({ kv }) => kv.put('more', value));
+});
+
+it('deletes a key whose TTL has passed since the backup, and lets a granted lease run on', async (t) => {
+  const site = new Site(t);
+  const revision = await site.member('old', async ({ kv, leases }) => {
+    await kv.put('held', 'x', { lease: (await leases.grant({ ttlMs: 3_600_000 })).id });
+    const written = await kv.put('brief', 'x', { ttlMs: 200 });
+    await waitUntil(async () => (await kv.get('brief')) === undefined, 'the key ends');
+    return written.revision;
+  });
+  assert.equal((await site.json<{ keys: number }>(`restore --revision ${revision}`)).keys, 2);
+  await site.member('new', async ({ kv }) => {
+    await waitUntil(async () => (await kv.get('brief')) === undefined, 'the key ends again');
+    assert.ok((await kv.get('held'))?.lease);
+  });
+});
+
+for (const isEncrypted of [true, false]) {
+  it(`the bucket shows ${isEncrypted ? 'no secret and no value with a key' : 'them without one, so the search works'}`, async (t) => {
+    const site = new Site(t, { isEncrypted });
+    // Compression leaves random bytes as they are, and so do the short texts among them.
+    const [inFull, inLog] = [randomBytes(50_000), randomBytes(50_000)];
+    const auth = { rootPassword: 'the root password' };
+    const plain = await open({ dir: site.at('old'), auth });
+    await plain.kv.put('a/telling/name', inFull);
+    const { tokenKey, users } = plain.door.rights().auth;
+    await plain.close();
+    await site.member('old', ({ kv }) => kv.put('another/telling/name', inLog));
+    const all = Buffer.concat(
+      site.files.flatMap((name) => [Buffer.from(name), readFileSync(path.join(site.bucket, name))]),
+    );
+    const secrets = [
+      inFull.subarray(9_000, 9_016),
+      inLog.subarray(9_000, 9_016),
+      tokenKey,
+      users.get('root')?.passwordHash ?? '',
+      'telling',
+    ];
+    assert.deepEqual(
+      secrets.map((secret) => all.includes(secret)),
+      secrets.map(() => !isEncrypted),
+    );
+    assert.equal(all.includes(auth.rootPassword) || all.includes(readFileSync(site.at('key'), 'utf8')), false);
+  });
+}
