@@ -207,7 +207,7 @@ for (const isEncrypted of [true, false]) {
       'telling',
     ];
     assert.deepEqual(
-      secrets.map((secret) => all.includes(secret)),
+      secrets.map((secret) => all.includes(Buffer.from(secret))),
       secrets.map(() => !isEncrypted),
     );
     assert.equal(all.includes(auth.rootPassword) || all.includes(readFileSync(site.at('key'), 'utf8')), false);

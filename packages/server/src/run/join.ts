@@ -138,10 +138,13 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = expectedOf(options);
   // Bootstrap members do not wait for a silent address after their own, so they make sure that no slow member is there.
-  const unclear = async (reason: string): Promise<Attempt> => ({
-    kind: size !== undefined && (await isAlive(common)) ? 'member' : 'silent',
-    reason,
-  });
+  const unclear = async (reason: string): Promise<Attempt> =>
+    size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
+  // A member without a leader may hold the request until the attempt's timeout, while it waits for this very member.
+  const member = async (reason: string): Promise<Attempt> => {
+    const status = await statusAt({ ...common, token });
+    return { kind: 'member', reason, founders: readBootstrapList(status?.founders) };
+  };
   try {
     const answer = await send({
       ...common,
@@ -158,9 +161,7 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
     });
     const attempt = judgeAnswer(address, answer.status, answer.body, instance);
     if (attempt.kind === 'silent') return await unclear(attempt.reason);
-    if (attempt.kind !== 'member' || size === undefined) return attempt;
-    const status = await statusAt({ ...common, token });
-    return { ...attempt, founders: readBootstrapList(status?.founders) };
+    return attempt.kind === 'member' && size !== undefined ? await member(attempt.reason) : attempt;
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;
     const { kind, isTlsMismatch, message: reason } = error;

@@ -89,6 +89,15 @@ test('[M9] a live member counts although its join request fails', async (t) => {
   }
 });
 
+test('a bootstrap member finds its list at a member that holds the join request for lack of a leader', async (t) => {
+  const founders = [SELF, NO_CLUSTER].map(({ name, peerAddress, instance }) => ({ name, peerAddress, instance }));
+  const leaderless = createServer((request, response) => {
+    const isJoin = request.url === '/register-follower';
+    responding(isJoin ? 504 : 200, JSON.stringify({ members: [], founders }))(request, response);
+  });
+  assert.equal(await outcome(t, leaderless), 'bootstraps');
+});
+
 test('a load balancer without members does not hold up a bootstrap', async (t) => {
   for (const status of [404, 502, 503]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));

@@ -117,7 +117,12 @@ export function* meetListed(
   if (met === 'all-empty' && founding.restoring !== undefined) {
     const hasBackup = yield* founding.restoring.hasBackup();
     if (hasBackup === undefined) return undefined;
-    if (hasBackup) return yield* restoreListed(meeting, founding.restoring);
+    const turn = hasBackup ? yield* awaitRestore(meeting) : undefined;
+    // The list is still good. A new one would take long to get, because a restored member has no leader before the others join.
+    if (turn === 'begun') return yield* meetListed(seams, identity, list, founding);
+    if (turn === 'outdated') return undefined;
+    const restorer = { ...identity, memberId: self.id };
+    if (hasBackup) return yield* founding.restoring.restore(restorer, members.map(recordOf), question.own);
   }
   const founder = { ...identity, clusterId, memberId: self.id };
   return { identity: founder, batch: commonBootstrapBatch(members), peers: [], isListed: true };
@@ -142,13 +147,13 @@ function awaitListed(meeting: Meeting): Booting<Met> {
 }
 
 /**
- * Restores the cluster if this member is the first of its list, and otherwise waits until that member has done so. Unlike a bootstrap, a
+ * Returns `all-empty` only at the first member of the list, which restores. The others wait until that member is done. Unlike a bootstrap, a
  * restore needs a response from every listed member, because a silent one may have newer data than the backup.
  */
-function* restoreListed(meeting: Meeting, restoring: Restoring): Booting<Membership | undefined> {
-  const { seams, times, identity, list, self, question } = meeting;
+function awaitRestore(meeting: Meeting): Booting<Met> {
+  const { seams, times, list, self, question } = meeting;
   const [first] = list.members.map(({ name }) => name).toSorted();
-  const met = yield* consult(seams, times, question, (views, elapsedMs): Verdict<Met> => {
+  return consult(seams, times, question, (views, elapsedMs): Verdict<Met> => {
     if (views.some(({ isMember }) => isMember)) return { kind: 'go', value: 'begun' };
     const isEmpty = (id: number): boolean =>
       id === self.id || views.some((view) => view.memberId === id && view.clusterId === list.clusterId);
@@ -160,8 +165,6 @@ function* restoreListed(meeting: Meeting, restoring: Restoring): Booting<Members
         : `a restore from the backup needs all listed members: waiting for ${missing.join(', ')}`;
     return unlessOutdated(meeting, elapsedMs, { kind: 'wait', reason });
   });
-  if (met !== 'all-empty') return undefined;
-  return yield* restoring.restore({ ...identity, memberId: self.id }, list.members.map(recordOf), question.own);
 }
 
 function unlessOutdated(
