@@ -2,13 +2,13 @@
 import {
   ArchiveError,
   type Catalog,
-  chooseTimeline,
   deleteTimeline,
   type Moment,
   planPrune,
   readCatalog,
   type Timeline,
 } from '@quorate/archive';
+import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
 import { verify } from '@quorate/replica/rebuild/verify';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
@@ -39,7 +39,7 @@ export interface PruneFlags extends Flags {
 export async function list(io: CliIo, flags: ListFlags): Promise<void> {
   await withBucket(io, bucketSettings(io, flags), async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
-    const current = currentOf(catalog);
+    const current = currentTimeline(catalog);
     const timelines = catalog.timelines.map((timeline) => described(timeline, timeline === current));
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
@@ -47,15 +47,6 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
     const [problem] = current.latest === undefined ? current.problems : [];
     if (problem !== undefined) throw problem;
   });
-}
-
-function currentOf(catalog: Catalog): Timeline | ArchiveError {
-  try {
-    return chooseTimeline(catalog);
-  } catch (error) {
-    if (error instanceof ArchiveError) return error;
-    throw error;
-  }
 }
 
 interface Described extends Pick<Timeline, 'id' | 'earliest' | 'latest' | 'bytes' | 'gaps' | 'forks'> {

@@ -3,7 +3,7 @@ import type { Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions, restore } from '@quorate/replica';
 import { backupOf } from '@quorate/replica/member/door';
 import { checkRestore } from '@quorate/replica/member/start/restore';
-import { renew } from '@quorate/replica/rebuild/new-cluster';
+import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
 import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
 import { memberIdText } from '@quorate/server/common/member-id';
 import type { Config } from '@quorate/server/config/settings';
@@ -96,12 +96,14 @@ async function destinationOf(flags: RestoreFlags, config: Partial<Config>): Prom
 }
 
 async function write(
-  { state, clusterId: formerId }: Rebuilt,
+  rebuilt: Rebuilt,
   destination: Destination,
   progress: Progress,
 ): Promise<{ readonly clusterId: number; readonly memberId: number }> {
-  const snapshot = backupOf({ clusterId: formerId, memberId: 1 }, state);
-  progress.begin({ label: 'writing', unit: 'bytes', total: state.store.streamBytes });
+  const { position, store } = rebuilt.state;
+  const directory = branchingDirectory(rebuilt);
+  const snapshot = backupOf({ clusterId: rebuilt.clusterId, memberId: 1 }, { position, directory, store });
+  progress.begin({ label: 'writing', unit: 'bytes', total: store.streamBytes });
   function* pieces(): Generator<Uint8Array> {
     for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
       progress.add(piece.length);

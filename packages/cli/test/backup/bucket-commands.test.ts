@@ -109,6 +109,20 @@ it('restores a revision as a new cluster, which is compacted above the old one a
   assert.equal((await site.json<{ keys: number }>('restore --latest --dry-run')).keys, 1);
 });
 
+it('a second restore replaces the first, even with a moment that precedes the first', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  await site.json('restore --revision 2');
+  await site.member('new', ({ kv }) => kv.put('a', 'at the wrong moment'));
+  rmSync(site.at('new'), { recursive: true });
+  await site.json('restore --revision 3');
+  await site.member('new', async () => {});
+  const [, first, second] = (await site.json<Listing>('list')).timelines;
+  assert.deepEqual([second?.isCurrent, second?.parent], [true, first?.id]);
+  for (const revision of [4, REVISION_GAP + 5]) await site.json(`restore --dry-run --revision ${revision}`);
+  assert.equal((await site.json<{ revision: number }>('restore --dry-run --latest')).revision, 2 * REVISION_GAP + 5);
+});
+
 it('writes nothing in a dry run, over data, or from a backup that it cannot read whole', async (t) => {
   const site = new Site(t);
   await site.fill();

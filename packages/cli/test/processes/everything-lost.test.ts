@@ -34,7 +34,7 @@ const HOUR_MS = 3_600_000;
 const EMBEDDED_PROGRAM = `
 const { open } = await import(process.argv[1]);
 const store = await open(JSON.parse(process.argv[2]));
-await store.auth.addUser('anna', 'her password');
+await store.auth.addUser('anna');
 await store.queue('mail').add('hello');
 await store.kv.put('held', 'x', { lease: (await store.leases.grant({ ttlMs: ${HOUR_MS} })).id });
 const indexes = [];
@@ -69,8 +69,8 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
 
   it('three members with TLS and users come back with writes, leases and queues, and back up again', async (t) => {
     const tlsDir = path.join(root, 'tls');
-    await quorate(['certificates', 'node1', 'node2', 'node3', '--dir', tlsDir]);
-    const security = { QUORATE_TLS_DIR: tlsDir, QUORATE_ROOT_PASSWORD: 'the root password' };
+    await quorate(['certificates', 'node1', 'node2', 'node3', '--client', 'anna', '--dir', tlsDir]);
+    const security = { QUORATE_TLS_DIR: tlsDir, QUORATE_ROOT_CERTIFICATE: 'true' };
     const founding = { QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
     const env = { ...STEADY_ENV, ...security, ...founding, ...settingsFor('three') };
     const cluster = await ProcessCluster.create({ size: 3, command: shortLivedCommand, env });
@@ -79,7 +79,10 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     const asRoot = { QUORATE_TLS_DIR: tlsDir, QUORATE_ENDPOINTS: endpoints.join() };
     const startAll = async (): Promise<void> => {
       for (const member of cluster.members) member.start();
-      for (const member of cluster.members) await member.waitLog(/ ready/);
+      // Each step has its own time limit, because a start with TLS and a restore is long on a busy machine.
+      for (const step of [/ listening /, / recovered /, / role /, / ready /]) {
+        for (const member of cluster.members) await member.waitLog(step);
+      }
     };
     const statuses = async (): Promise<MemberStatus[]> => {
       const { out } = await quorate(['status', '--json'], asRoot);
@@ -96,15 +99,13 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
       );
     };
     const asAnna = async (): ReturnType<typeof connect> => {
-      const auth = { user: 'anna', password: 'her own password' };
       const store = await connect({
         endpoints: endpoints.map((address) => `https://${address}`),
         tls: {
           caFile: path.join(tlsDir, 'ca.crt'),
-          certFile: path.join(tlsDir, 'client.crt'),
-          keyFile: path.join(tlsDir, 'client.key'),
+          certFile: path.join(tlsDir, 'anna.crt'),
+          keyFile: path.join(tlsDir, 'anna.key'),
         },
-        auth,
       });
       t.after(() => store.close());
       return store;
@@ -114,7 +115,7 @@ describe('after the loss of every disk', { skip: SKIP_WITHOUT_S3 }, () => {
     for (const command of ['role add app', 'role grant-permission app readwrite --prefix app/']) {
       assert.equal((await quorate(command.split(' '), asRoot)).err, '');
     }
-    assert.equal((await quorate(['user', 'add', 'anna:her own password'], asRoot)).err, '');
+    assert.equal((await quorate(['user', 'add', 'anna', '--no-password'], asRoot)).err, '');
     assert.equal((await quorate(['user', 'grant-role', 'anna', 'app'], asRoot)).err, '');
     const old = await asAnna();
     const lease = await old.leases.grant({ ttlMs: HOUR_MS });

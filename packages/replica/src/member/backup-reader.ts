@@ -10,7 +10,8 @@ export function backupReader(settings: MemberSettings, trace: Tracer): StartOpti
   if (restore !== 'if-empty' || backup === undefined) return undefined;
   // An application without a listener would otherwise wait in open() without a word.
   const warn = (reason: string): void => {
-    if (settings.trace === undefined) process.emitWarning(`open() waits to restore: ${reason}`, 'QuorateWarning');
+    if (settings.trace === undefined)
+      process.emitWarning(`open() waits to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
   };
   let latest: LatestBackup | undefined;
   return async (isWhole) => {

@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises';
 import { ArchiveError } from '@quorate/archive';
 import { assert } from '@quorate/common/assert';
 import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
+import { Directory } from '../core/members/directory.js';
 import type { TraceEvents } from '../seams/trace.js';
 import type { Rebuilt } from './rebuild.js';
 
@@ -41,6 +42,14 @@ export async function renew(rebuilt: Rebuilt): Promise<TraceEvents['restored']> 
   while (store.sweep(SWEEP_KEYS)) await setImmediate();
   const at = new Date(moment.timeMs).toISOString();
   return { timeline, at, revision: moment.revision, raisedRevision, keys: store.keyCount, advice: ADVICE };
+}
+
+/**
+ * Returns a member directory that names the new cluster's parent. The parent is the timeline that the restore replaces, even if the state
+ * has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
+ */
+export function branchingDirectory({ state, timeline, replaced }: Rebuilt): Directory {
+  return Directory.of([], { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 });
 }
 
 function applyAsSystem(store: Store, operation: Command['operation']): void {

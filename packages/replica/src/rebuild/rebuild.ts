@@ -9,12 +9,14 @@ import {
   type Archive,
   ArchiveError,
   type Catalog,
+  chooseTimeline,
   type LogEntry,
   type Moment,
   Reading,
   type ReadOptions,
   readCatalog,
   type Target,
+  type Timeline,
 } from '@quorate/archive';
 import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
 import { commandIn } from '@quorate/store';
@@ -47,7 +49,9 @@ export interface Rebuilt {
   readonly state: StateMachine;
   readonly moment: Moment;
   readonly timeline: string;
-  /** Id of the cluster that wrote the timeline. */
+  /** The timeline that a restore replaces. That is a descendant of `timeline` if the moment precedes an earlier restore. */
+  readonly replaced: string;
+  /** Id of the cluster that wrote `timeline`. */
   readonly clusterId: number;
   /** The highest revision of any timeline in the bucket. */
   readonly highestRevision: number;
@@ -71,7 +75,20 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   const moment = await new Replay(state, lastRevision, pause, options.stops).run(reading);
   state.store.endExpecting();
   const { isPastEnd, warnings } = reading;
-  return { state, moment, timeline, clusterId, highestRevision: catalog.highestRevision, isPastEnd, warnings };
+  const current = currentTimeline(catalog);
+  const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
+  const { highestRevision } = catalog;
+  return { state, moment, timeline, replaced, clusterId, highestRevision, isPastEnd, warnings };
+}
+
+/** Returns the one timeline without children, or the reason why there is none. */
+export function currentTimeline(catalog: Catalog): Timeline | ArchiveError {
+  try {
+    return chooseTimeline(catalog);
+  } catch (error) {
+    if (error instanceof ArchiveError) return error;
+    throw error;
+  }
 }
 
 /** Passes the state's bytes in a full to `take`, and returns the full's header. */

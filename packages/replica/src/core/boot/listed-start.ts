@@ -138,7 +138,8 @@ function awaitListed(meeting: Meeting): Booting<Met> {
   return consult(seams, times, question, (views, elapsedMs, isRefused): Verdict<Met> => {
     const isLastCall = elapsedMs >= times.lastCallMs;
     if (restoring !== undefined && !hasBelonged && views.some(isRestored)) {
-      return unlessOutdated(meeting, elapsedMs, judgeJoining(joiningPlan(self, list), views, isLastCall));
+      const isComplete = isLastCall || views.length === question.others.length;
+      return unlessOutdated(meeting, elapsedMs, judgeJoining(joiningPlan(self, list), views, isComplete));
     }
     const verdict = mayBootstrap({ kind: 'listed', ...plan, views, isLastCall, isRefused }, hasBelonged);
     if (verdict.kind !== 'go') return unlessOutdated(meeting, elapsedMs, verdict);
