@@ -5,10 +5,11 @@ import { boolean } from '@quorate/server/config/kinds';
 import type { Reader } from './reader.js';
 
 const GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;
+type Comparison = Pick<CheckConfig, 'checkIntervalMs' | 'checkAtStart'>;
 type Gates = Partial<Record<(typeof GATES)[number], boolean>>;
 
 /** `variables` holds the values of the QUORATE_CHECK_* variables, which apply unless a flag asks for a check. */
-export function readChecks(reader: Reader, variables: CheckConfig): CheckConfig {
+export function readChecks(reader: Reader, variables: Comparison): Comparison {
   const gates = readGates(reader);
   const isCompactChecked = gates.CompactHashCheck ?? reader.boolean('experimental-compact-hash-check-enabled');
   const intervalsMs = [

@@ -8,7 +8,6 @@ import { type BackupConfig, backupOptions, backupSettings } from './backup-setti
 import { type CheckConfig, checkSettings } from './check-settings.js';
 import { type HistoryConfig, historySettings } from './history-settings.js';
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
-import { type RepairConfig, repairSettings } from './repair-settings.js';
 import { type Setting, setting } from './setting.js';
 import { type TlsConfig, tlsSettings } from './tls-settings.js';
 import { type UiConfig, uiSettings } from './ui-settings.js';
@@ -35,14 +34,7 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */
-export interface Config
-  extends TlsConfig,
-    AuthConfig,
-    BackupConfig,
-    CheckConfig,
-    HistoryConfig,
-    RepairConfig,
-    UiConfig {
+export interface Config extends TlsConfig, AuthConfig, BackupConfig, CheckConfig, HistoryConfig, UiConfig {
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -282,7 +274,6 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ...backupSettings,
   ...historySettings,
   ...checkSettings,
-  ...repairSettings,
   ...uiSettings,
   slowRequestMs: setting(
     'QUORATE_SLOW_REQUEST',
