@@ -9,11 +9,13 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
+import type { Store } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit';
 import { FileDisk } from '../../src/adapters/disk/file-disk.js';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { directDoor, type Member, open } from '../../src/index.js';
 import { recoverWal } from '../../src/wal/wal.js';
+import { VERSIONS } from '../../src/wire/versions.js';
 
 // Tests run from dist, but the fixtures are in the source directory.
 const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);
@@ -105,7 +107,7 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
       // The first snapshot that ends from now on may have begun before the grant.
       for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
       await member.close();
-      assert.equal(formats().at(-1), 6);
+      assert.equal(formats().at(-1), 7);
       member = await open({ dir, name: 'm' });
       assert.deepEqual(leasesOf(member), ['1', '2', '4', '6anna']);
       assert.deepEqual([(await member.kv.get('leased'))?.lease, (await member.kv.get('kept'))?.lease], [1n, 2n]);
@@ -123,7 +125,7 @@ test('the keys of version 0.4.0 keep their TTL, which from then on runs while th
   withFolder('leases-0.4.0.json.gz', async (dir) => {
     let member = await open({ dir, name: 'm' });
     try {
-      await waitUntil(() => member.cluster.status().clusterVersion === 5, 'the version rises');
+      await waitUntil(() => member.cluster.status().clusterVersion === VERSIONS.highest, 'the version rises');
       await member.kv.put('session', 'x', { ttlMs: 200 });
       await member.close();
       await sleep(250);
@@ -134,6 +136,33 @@ test('the keys of version 0.4.0 keep their TTL, which from then on runs while th
         const { remainingSeconds } = await member.leases.timeToLive((await member.kv.get(key))?.lease ?? 0n);
         assert.ok(remainingSeconds > 3_500 && remainingSeconds < 3_600, `${key} has ${remainingSeconds} s`);
       }
+    } finally {
+      await member.close();
+    }
+  }));
+
+/**
+ * This fixture's snapshot has format 6, two versions of `key`, and the key `leased`. Its log adds `session` with a TTL of a second, and
+ * `logged` at revision 8. The release recorded no dates of revisions.
+ */
+test('the data of version 0.5.0 opens whole, and only later changes get dates', () =>
+  withFolder('member-0.5.0.json.gz', async (dir) => {
+    let member = await open({ dir, name: 'm' });
+    try {
+      await waitUntil(() => member.cluster.status().clusterVersion === VERSIONS.highest, 'the version rises');
+      const startMs = Date.now();
+      const { revision } = await member.kv.put('key', 'latest');
+      await member.close();
+      member = await open({ dir, name: 'm' });
+      const { keyValues } = await member.kv.range({ prefix: '' });
+      assert.deepEqual(
+        keyValues.map(({ key, lease }) => `${key.toString()} ${lease !== 0n}`),
+        ['key false', 'leased true', 'logged false'],
+      );
+      assert.equal((await member.kv.get('key', { revision: 2 }))?.value.toString(), 'old');
+      const { dates } = directDoor(member.door).store() as Store;
+      assert.equal(dates.dateOf(8), undefined);
+      assert.ok((dates.dateOf(revision) ?? 0) > startMs - 1000);
     } finally {
       await member.close();
     }
