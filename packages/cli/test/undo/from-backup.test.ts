@@ -6,6 +6,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { open } from '@quorate/replica';
+import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { createLog, parseConfig, startServer } from '@quorate/server';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
@@ -41,14 +42,20 @@ async function backedUp(t: TestContext) {
   return { address: server.address, backup, cluster };
 }
 
+/** Waits for the next second to begin, and returns its start. */
+async function nextSecond(): Promise<number> {
+  const nextMs = 1000 * (Math.floor(Date.now() / 1000) + 1);
+  await waitUntil(() => Date.now() >= nextMs);
+  return nextMs;
+}
+
 test("an undo reads the cluster's own backup once the history is compacted, and no other backup", async (t) => {
   const [{ address, backup, cluster }, other] = await Promise.all([backedUp(t), backedUp(t)]);
   const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<Ran> =>
     quorate([...argv, '-e', address], env);
   for (const key of ['a/1', 'a/\udcff', 'b']) await run({}, 'put', key, 'old');
   const before = (await run({}, 'export', 'a/')).out;
-  const nextMs = 1000 * (Math.floor(Date.now() / 1000) + 1);
-  await waitUntil(() => Date.now() >= nextMs);
+  const nextMs = await nextSecond();
   await run({}, 'del', '--prefix', 'a/');
   await run({}, 'put', 'b', 'new');
   await run({}, 'compact');
@@ -67,4 +74,23 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
   assert.deepEqual([(await run({}, 'export', 'a/')).out, (await run({}, 'get', 'b')).out], [before, 'new\n']);
   const whole = await run(backup, 'undo', '--prefix', '', '--revision', '2', '--dry-run');
   assert.deepEqual(whole.out.match(/^. \S+/gm), ['- a/\\xff', '- b']);
+});
+
+test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
+  const { address, backup, cluster } = await backedUp(t);
+  const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address], backup);
+  const ahead = t.mock.method(systemCalendar, 'dateMs', () => Date.now() + 3_600_000);
+  await run('put', 'a/1', 'good');
+  ahead.mock.restore();
+  const nextMs = await nextSecond();
+  await run('put', 'a/1', 'bad');
+  await run('compact');
+  // After a compaction, the history takes its dates from the corrected clock.
+  await nextSecond();
+  await run('put', 'b', '');
+  const { appliedIndex } = cluster.status();
+  await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
+  const { code, err } = await run('undo', '--prefix', 'a/', '--at', new Date(nextMs).toISOString(), '--yes');
+  assert.deepEqual([code, (await run('get', 'a/1')).out], [1, 'bad\n']);
+  assert.match(err, /reading the backup\n.*clock is or was wrong; use --revision, 1 or later/);
 });

@@ -2,7 +2,7 @@
 import type { Dates } from '@quorate/store/write/revision-dates';
 
 /** Milliseconds by which the leader's clock may be ahead of this member's. */
-const AHEAD_MS_MAX = 60_000;
+export const AHEAD_MS_MAX = 60_000;
 
 export type Moment =
   | { readonly revision: number }
