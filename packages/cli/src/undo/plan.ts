@@ -81,7 +81,7 @@ export class Plan {
   }
 
   /** The differences in ascending order of keys, in groups that each fit into a transaction. */
-  *batches(): Generator<readonly Difference[]> {
+  *batches(): Generator<readonly Difference[], undefined> {
     for (const packed of this.#packed) yield unpack(packed);
   }
 

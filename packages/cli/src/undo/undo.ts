@@ -1,4 +1,5 @@
 /** `quorate undo`: compares a prefix with its past, shows the difference, asks, and writes it as new revisions. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientStore, op, StoreError } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { bytesOfArgument } from '../common/argument-bytes.js';
@@ -24,6 +25,9 @@ export interface UndoOptions extends ClientOptions, PastOptions {
 
 /** Number of keys of each kind that are shown before the question. */
 const SHOWN_MAX = 20;
+/** Milliseconds between attempts to write to a full store. */
+const RETRY_MS = 500;
+const FULL = 'the store has reached its quota: raise QUORATE_QUOTA_BYTES';
 
 interface Run {
   readonly context: Context;
@@ -153,8 +157,36 @@ async function confirm(io: CliIo, plan: Plan): Promise<void> {
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
 }
 
-async function carryOut({ context: { io }, options, store }: Run, { plan, ...revisions }: Comparison): Promise<void> {
-  let [written, conflicts, isStopped] = [0, 0, false];
+/**
+ * Returns the `mayRetry` of an undo. A full store compacts its history, and the undo's own writes add to that history, so the plan may be the
+ * last copy of the old values. The command then waits for room. It ends only if another run is as good: nothing is written, and the past is there.
+ */
+function waitingForRoom({ context, store, prefix }: Run, { source, revision }: Comparison, written: () => number) {
+  let isWaiting = false;
+  const isReadable = (): Promise<boolean> =>
+    store.kv.range({ prefix, revision, limit: 1, keysOnly: true }).then(
+      () => true,
+      () => false,
+    );
+  return async (error: unknown): Promise<boolean> => {
+    if (!(error instanceof StoreError) || error.code !== 'no-space' || source !== 'history') return false;
+    if (!isWaiting) {
+      if (written() === 0 && (await isReadable())) return false;
+      isWaiting = true;
+      context.io.err(
+        `quorate: ${FULL}; waiting for room, because this command may have the last copy of the old values\n`,
+      );
+    }
+    await sleep(RETRY_MS);
+    return true;
+  };
+}
+
+async function carryOut(run: Run, comparison: Comparison): Promise<void> {
+  const { context, options, store } = run;
+  const { io } = context;
+  const { plan, ...revisions } = comparison;
+  let [written, conflicts, tooLarge, isStopped] = [0, 0, 0, false];
   const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], () => {
     isStopped = true;
   });
@@ -171,28 +203,33 @@ async function carryOut({ context: { io }, options, store }: Run, { plan, ...rev
           progress.add(count + changed.length);
           for (const { key } of changed) io.err(`! ${keyText(key)}  skipped: changed meanwhile\n`);
         },
+        tooLarge: ({ key }) => {
+          tooLarge += 1;
+          io.err(`! ${keyText(key)}  skipped: too large for a transaction\n`);
+        },
+        mayRetry: waitingForRoom(run, comparison, () => written),
       }),
     );
   } catch (cause) {
     if (!(cause instanceof StoreError)) throw cause;
     const { exitCode, message } = storeFailure(cause);
     // The usual advice for a full store is a compaction, which would discard the state that the rest needs.
-    const reason =
-      cause.code === 'no-space'
-        ? 'the store has reached its quota: raise QUORATE_QUOTA_BYTES, and do not compact'
-        : message;
-    // The exit code for an unreachable cluster promises that nothing was changed.
-    throw new CliFailure(
-      written > 0 && exitCode === EXIT.unavailable ? EXIT.failed : exitCode,
-      `${reason}. ${rest()}`,
-      { cause },
-    );
+    const reason = cause.code === 'no-space' ? `${FULL}, and do not compact` : message;
+    // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost its response.
+    throw new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest()}`, { cause });
   } finally {
     removeHandlers();
   }
-  if (written + conflicts < plan.writes) throw new CliFailure(EXIT.failed, `interrupted. ${rest()}`);
+  if (written + conflicts + tooLarge < plan.writes) throw new CliFailure(EXIT.failed, `interrupted. ${rest()}`);
   const text = `put back ${written} keys; the state before this undo is revision ${revisions.presentRevision}\n`;
   print(io, options, { ...revisions, ...plan.counts, written, conflicts }, text);
+  if (tooLarge > 0) {
+    const values = `--revision ${revisions.revision} --dry-run --json lists their values`;
+    throw new CliFailure(
+      EXIT.failed,
+      `${tooLarge} keys are too large for a transaction, and need a plain put; ${values}`,
+    );
+  }
   if (conflicts > 0)
     throw new CliFailure(EXIT.failed, `${conflicts} keys were changed meanwhile, and keep that change`);
 }

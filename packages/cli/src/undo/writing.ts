@@ -1,5 +1,5 @@
 /** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
-import { type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
+import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { type Difference, isWrite, type Plan } from './plan.js';
 
 const AT_ONCE_MAX = 8;
@@ -10,25 +10,49 @@ export interface WritingListener {
   isStopped(): boolean;
   /** Called for each transaction, with the number of keys that are as they were, and the keys that somebody has changed meanwhile. */
   wrote(count: number, conflicts: readonly Difference[]): void;
+  /** Called for a key whose value fits into a put, but not into a transaction with its comparison. */
+  tooLarge(difference: Difference): void;
+  /** Called after an error, when no transaction is in progress. Resolves to true if the writing is to go on. */
+  mayRetry(error: unknown): Promise<boolean>;
 }
 
 /** Settles when no transaction is in progress any more. */
 export async function write(store: ClientStore, plan: Plan, listener: WritingListener): Promise<void> {
   const batches = plan.batches();
+  const returned: (readonly Difference[])[] = [];
   const errors: unknown[] = [];
+  const writeBatch = async (changes: readonly Difference[]): Promise<void> => {
+    const refused = await unmet(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
+    // An attempt whose response was lost may have written the key.
+    const conflicts = await unmet(store, refused, (one) => op.txn([isDone(one)], []));
+    listener.wrote(changes.length - conflicts.length, conflicts);
+  };
+  const failed = (changes: readonly Difference[], error: unknown): void => {
+    const half = changes.length >> 1;
+    if (!exceedsLimit(error)) {
+      returned.push(changes);
+      errors.push(error);
+    } else if (half > 0) returned.push(changes.slice(half), changes.slice(0, half));
+    else for (const one of changes) listener.tooLarge(one);
+  };
   const work = async (): Promise<void> => {
     while (errors.length === 0 && !listener.isStopped()) {
-      const step = batches.next();
-      if (step.done === true) return;
-      const changes = step.value.filter(isWrite);
-      const refused = await unmet(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
-      // An attempt whose response was lost may have written the key.
-      const conflicts = await unmet(store, refused, (one) => op.txn([isDone(one)], []));
-      listener.wrote(changes.length - conflicts.length, conflicts);
+      const changes = returned.pop() ?? batches.next().value?.filter(isWrite);
+      if (changes === undefined) return;
+      await writeBatch(changes).catch((error: unknown) => failed(changes, error));
     }
   };
-  await Promise.all(Array.from({ length: AT_ONCE_MAX }, () => work().catch((error: unknown) => errors.push(error))));
-  if (errors.length > 0) throw errors[0];
+  for (;;) {
+    await Promise.all(Array.from({ length: AT_ONCE_MAX }, work));
+    if (errors.length === 0) return;
+    const [error] = errors.splice(0);
+    if (!(await listener.mayRetry(error))) throw error;
+  }
+}
+
+/** A server may have lower limits than the defaults, for which the batches are made. */
+function exceedsLimit(error: unknown): boolean {
+  return error instanceof ClientError && (error.code === 'request-too-large' || error.etcdName === 'TooManyOps');
 }
 
 /** Runs a conditional transaction for each difference, all in one revision. Returns the differences whose condition was false. */

@@ -4,18 +4,23 @@ import { type TestContext, test } from 'node:test';
 import { type ClientStore, connect, op, StoreError } from '@quorate/client';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { runEtcd } from '@quorate/testkit/servers/server';
+import { type EtcdOptions, runEtcd } from '@quorate/testkit/servers/server';
 import type { CliIo } from '../../src/common/io.js';
 import { Plan } from '../../src/undo/plan.js';
 import { write } from '../../src/undo/writing.js';
 
-async function started(t: TestContext) {
-  const running = await runEtcd(t);
+async function started(t: TestContext, options: EtcdOptions = {}) {
+  const running = await runEtcd(t, options);
   const store = await connect({ endpoints: [running.address] });
   t.after(() => store.close());
   const undo = (revision: number, flags: readonly string[], io: Partial<CliIo> = {}, prefix = 'a/'): Promise<Ran> =>
     quorate(['undo', '--prefix', prefix, '--revision', String(revision), ...flags, '-e', running.address], {}, io);
-  return { ...running, store, undo };
+  const alarm = (action: 'activate' | 'deactivate'): void =>
+    running.member.door.execute(
+      { operation: { kind: 'alarm', action, alarm: 'no-space', member: 1 }, limits: undefined },
+      () => {},
+    );
+  return { ...running, store, undo, alarm };
 }
 
 /** Puts the keys, and returns the revision. */
@@ -134,12 +139,7 @@ test('binary keys and large values come back whole, and reach the terminal escap
 });
 
 test('a full store stops an undo with advice that keeps the history, and the next run does the rest', async (t) => {
-  const { store, member, undo } = await started(t);
-  const alarm = (action: 'activate' | 'deactivate'): void =>
-    member.door.execute(
-      { operation: { kind: 'alarm', action, alarm: 'no-space', member: 1 }, limits: undefined },
-      () => {},
-    );
+  const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(3));
   await store.kv.deleteRange({ prefix: 'a/' });
   alarm('activate');
@@ -149,6 +149,38 @@ test('a full store stops an undo with advice that keeps the history, and the nex
   alarm('deactivate');
   await undo(revision, ['--yes']);
   assert.deepEqual(await contents(store), many(3));
+});
+
+test('an undo that has the only copy of the old values waits for room in a full store', async (t) => {
+  const { store, undo, alarm } = await started(t);
+  const revision = await fill(store, many(250));
+  await store.kv.deleteRange({ prefix: 'a/' });
+  const ask = async (): Promise<string> => {
+    await store.kv.compact(await fill(store, { b: '' }));
+    alarm('activate');
+    return 'yes';
+  };
+  const err = (text: string): void => {
+    if (text.includes('waiting for room')) alarm('deactivate');
+  };
+  const { code, out } = await undo(revision, [], { ask, err });
+  assert.deepEqual([code, await contents(store)], [0, { ...many(250), b: '' }]);
+  assert.match(out, /put back 250 keys/);
+});
+
+test("an undo keeps to the server's limits, and a key that fits no transaction holds up no other", async (t) => {
+  const { store, undo, address } = await started(t, { requestBytesMax: 4_000, txnOperationsMax: 20 });
+  const values = { ...many(30), 'a/0003': 'x'.repeat(3_000), 'a/0004': 'x'.repeat(3_000) };
+  for (const [key, value] of Object.entries(values)) await store.kv.put(key, value);
+  const large = `a/0005${'k'.repeat(100)}`;
+  // The client's put is a transaction itself.
+  const body = JSON.stringify({ key: btoa(large), value: btoa('x'.repeat(3_850)) });
+  assert.equal((await fetch(`http://${address}/v3/kv/put`, { method: 'POST', body })).status, 200);
+  const revision = (await store.kv.deleteRange({ prefix: 'a/' })).revision - 1;
+  const { code, out, err } = await undo(revision, ['--yes']);
+  assert.deepEqual([code, await contents(store)], [1, values]);
+  assert.match(out, /put back 30 keys/);
+  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.* 1 keys .* --revision ${revision}`));
 });
 
 test('an interrupted undo finishes its transactions, and a lost response is no conflict', async (t) => {
@@ -178,7 +210,8 @@ test('an interrupted undo finishes its transactions, and a lost response is no c
   };
   let written = 0;
   const wrote = (count: number): void => void (written += count);
-  await write(losing as ClientStore, plan, { isStopped: () => written > 0, wrote });
+  const listener = { isStopped: () => written > 0, wrote, tooLarge: () => {}, mayRetry: async () => false };
+  await write(losing as ClientStore, plan, listener);
   assert.deepEqual([written, await contents(store)], [800, many(800)]);
   assert.match((await undo(revision, ['--yes'])).out, /put back 200 keys/);
 });
