@@ -166,7 +166,7 @@ browserTest(
     const page = await open('overview', { user: 'accessible' });
     await settled(page);
     const links = await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').all();
-    assert.equal(links.length, 10);
+    assert.equal(links.length, 13);
     for (const link of links) {
       await link.click();
       await settled(page);
