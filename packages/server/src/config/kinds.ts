@@ -5,6 +5,8 @@ import { formatDurationMs, parseDurationMs } from './duration.js';
 export interface Kind<T> {
   /** Allowed values, for help and errors. */
   readonly allowed: string;
+  /** Whether invalid text may contain a secret, as a URL with a password does. Errors leave such text out. */
+  readonly hidesInvalid?: boolean;
   /** Returns undefined for invalid text. */
   parse(text: string): T | undefined;
   format(value: T): string;

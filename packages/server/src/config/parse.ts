@@ -329,7 +329,8 @@ function valueOf(setting: Setting<unknown>, found: Found, errors: string[], warn
   const [text] = allowed;
   const shown = (value: string | undefined): string => (secret ? 'the value' : JSON.stringify(value));
   if (text === undefined) {
-    errors.push(`${name} (${origin}): ${shown(readings[0])} is not allowed; allowed: ${kind.allowed}`);
+    const invalid = kind.hidesInvalid === true ? 'the value' : shown(readings[0]);
+    errors.push(`${name} (${origin}): ${invalid} is not allowed; allowed: ${kind.allowed}`);
     return undefined;
   }
   if (allowed.length > 1 && line === undefined) {

@@ -69,6 +69,22 @@ test('settings that cannot work are refused, and those that do nothing cause a w
   assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^warned: no backup is taken/);
 });
 
+test('a secret in the place of a URL or a path is refused, and not repeated', () => {
+  for (const [name, value] of [
+    ['QUORATE_BACKUP_URL', 's3://id:hush@bucket/prefix'],
+    ['QUORATE_BACKUP_URL', 's3://bucket/prefix?secret=hush'],
+    ['QUORATE_BACKUP_S3_ENDPOINT', 'https://id:hush@s3.example.org'],
+    ['QUORATE_BACKUP_S3_ACCESS_KEY_ID', 'id hush'],
+    ['QUORATE_BACKUP_S3_CREDENTIALS_FILE', '[default]\naws_secret_access_key = hush'],
+    ['QUORATE_BACKUP_KEY_FILE', 'ab'.repeat(32)],
+    ['QUORATE_BACKUP_KEY_FILE', `${'hush'.repeat(10)}abc=`],
+  ] as const) {
+    const problems = problemsOf({ ...S3, [name]: value });
+    assert.ok(problems.startsWith(`${name} (environment): the value is not allowed`), problems);
+    assert.doesNotMatch(problems, /hush|abab/);
+  }
+});
+
 const FAILING: BackupStatus = {
   url: 's3://bucket',
   state: 'failing',
