@@ -1,5 +1,5 @@
 /**
- * Reads a bucket with the real reader, and compares what comes out with the reference model. The rule `backup` is broken if:
+ * Rebuilds states from a bucket as a restore does, and compares what comes out with the reference model. The rule `backup` is broken if:
  *
  * - the keys at any restored revision, or the leases and the time after any entry, differ from the model's;
  * - replaying the log from one full does not give the hash of the next;
@@ -7,9 +7,9 @@
  * - the log has a hole that no leader has reported as a gap.
  */
 import { createHash } from 'node:crypto';
-import { type Archive, ArchiveError, type Catalog, type Full, Reading, readCatalog } from '@quorate/archive';
-import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
-import { nodePlatform, SnapshotUnframer, StateMachine } from '@quorate/replica/internal';
+import { type Archive, ArchiveError, type Catalog, type Full, readCatalog } from '@quorate/archive';
+import type { StateMachine } from '@quorate/replica/internal';
+import { rebuild } from '@quorate/replica/rebuild/rebuild';
 import { rangeOf } from '@quorate/store';
 import { type ModelValue, showKeyValue, shown } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../checks/oracle.js';
@@ -49,6 +49,10 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
   return model.compared;
 }
 
+/** Ends a replay at the next full. */
+class Arrived extends Error {}
+
+/** Rebuilds from `full` as a restore does, and compares the state after each entry. */
 async function replay(
   archive: Archive,
   catalog: Catalog,
@@ -56,28 +60,23 @@ async function replay(
   lastIndex: number,
   model: ModelKeys,
 ): Promise<{ readonly state: StateMachine; readonly problem?: ArchiveError }> {
-  const reading = await Reading.open(archive, catalog, { kind: 'latest' }, { full: full.name });
-  const loader = StateMachine.loader(nodePlatform);
-  const unframer = new SnapshotUnframer(nodePlatform, full.name, (block) => loader.push(block));
-  for await (const part of reading.state()) unframer.push(part);
-  const state = loader.finish(unframer.finish().metadata);
-  model.compare(state);
-  if (state.appliedIndex === lastIndex) return { state };
+  const length = (catalog.timelines[0]?.lastIndex ?? 0) - full.index + 1;
+  const indexes = new Set(Array.from({ length }, (_, at) => full.index + at));
+  const seen: { state?: StateMachine } = {};
+  const visit = async (state: StateMachine): Promise<void> => {
+    seen.state = state;
+    model.compare(state);
+    if (state.appliedIndex === lastIndex) throw new Arrived();
+  };
   try {
-    for await (const { entries, moment } of reading.log()) {
-      for (const entry of entries) {
-        if (entry.type === 'normal') state.apply(entry);
-        else state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
-        model.compare(state);
-        if (entry.index === lastIndex) return { state };
-      }
-      require(moment.revision === state.store.revision, RULE, () => `the mark at ${moment.index} has a wrong revision`);
-    }
+    const options = { catalog, full: full.name, pause: () => Promise.resolve(), stops: { indexes, visit } };
+    return await rebuild(archive, { kind: 'latest' }, options);
   } catch (error) {
-    if (error instanceof ArchiveError) return { state, problem: error };
+    const { state } = seen;
+    if (state !== undefined && error instanceof Arrived) return { state };
+    if (state !== undefined && error instanceof ArchiveError) return { state, problem: error };
     throw error;
   }
-  return { state };
 }
 
 function hashOf(state: StateMachine): string {
