@@ -5,7 +5,7 @@ import { mapInParallel } from './common/prefetch.js';
 import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
 import type { Catalog } from './read/catalog.js';
-import { type Full, isFinished, isUsable, listFulls } from './read/fulls.js';
+import { type Full, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf } from './read/lineage.js';
 
 const FULLS_MIN = 2;
@@ -27,13 +27,32 @@ export interface RetentionPlan {
   readonly earliest: Moment | undefined;
 }
 
-/**
- * Keeps the newest usable full before the window, everything after that full, and always two usable fulls. `writer` is the caller's own id:
- * its unfinished fulls go as soon as a later one is usable. Another writer may still be finishing its full.
- */
-export function planRetention(fulls: readonly Full[], window: Window & { readonly writer?: string }): RetentionPlan {
+export interface RetentionWindow extends Window {
+  /** The caller's own id. Its unfinished fulls go as soon as a later one is usable. Another writer may still be finishing its full. */
+  readonly writer?: string;
+  /** The most milliseconds that count between two fulls, or after the newest. A clock that jumps ahead costs the window no more than that. */
+  readonly stepMsMax?: number;
+}
+
+/** Returns the newest of the fulls that lie before the window and leave FULLS_MIN of them. */
+function baseOf(
+  usable: readonly UsableFull[],
+  { nowMs, keepMs, stepMsMax = Infinity }: RetentionWindow,
+): UsableFull | undefined {
+  let laterMs = nowMs;
+  let ageMs = 0;
+  for (const [newer, full] of usable.toReversed().entries()) {
+    ageMs += Math.min(laterMs - full.record.timeMs, stepMsMax);
+    laterMs = full.record.timeMs;
+    if (ageMs >= keepMs && newer + 1 >= FULLS_MIN) return full;
+  }
+  return undefined;
+}
+
+/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. */
+export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
-  const base = usable.slice(0, 1 - FULLS_MIN).findLast(({ record }) => record.timeMs <= window.nowMs - window.keepMs);
+  const base = baseOf(usable, window);
   const isAbandoned = (full: Full): boolean =>
     !isFinished(full) && full.writer === window.writer && full.index < (usable.at(-1)?.index ?? 0);
   const oldest = base ?? usable[0];

@@ -17,6 +17,8 @@ import type { Branch } from '../../core/members/timeline.js';
 /** Number of entries before the applied index at which the search for the newest log file starts, and the factor of each further try. */
 const FIRST_DISTANCE = 256;
 const DISTANCE_GROWTH = 16;
+/** Milliseconds by which the clocks of two leaders may differ without a warning. */
+const SKEW_MS_MAX = 60_000;
 
 /** Returns the log file with the highest last index. That index is expected a little below `near`. */
 export async function newestLog(
@@ -87,6 +89,13 @@ export async function neighboursOf(archive: Archive, own: TimelineRecord, signal
       children[0] &&
       `timeline ${children[0]} continues this cluster's backup: a restored or copied cluster uses the same prefix`,
   };
+}
+
+/** Returns a warning if the backup's last date lies in the future. Marks never go back, so all later writes get that date too. */
+export function futureDates(lastMs: number, nowMs: number): string | undefined {
+  if (lastMs - nowMs <= SKEW_MS_MAX) return undefined;
+  const date = new Date(lastMs).toISOString();
+  return `a clock was ahead, or the leader's is behind: until ${date}, writes get that date and are not pruned, so restore by revision and not by time`;
 }
 
 /** Returns the error of a file that cannot be used. Another attempt would not help, unlike after an error of the bucket. */

@@ -26,10 +26,11 @@ import type { LeaderContext, MemberContext } from './context.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { LogUpload } from './log-upload.js';
 import type { Progress } from './progress.js';
-import { neighboursOf, newestFull, orFault, surveyLog } from './survey.js';
+import { futureDates, neighboursOf, newestFull, orFault, surveyLog } from './survey.js';
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
 type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune';
+type Subject = 'gap' | 'neighbours' | 'prune' | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
@@ -65,7 +66,7 @@ export class Uploader {
   #dates: Dates;
   #refusal: string | undefined;
   #fault: string | undefined;
-  readonly #warnings = new Map<'gap' | 'neighbours' | 'prune', string>();
+  readonly #warnings = new Map<Subject, string>();
   /** The timeline in which another writer has been found. */
   #forked: TimelineRecord | undefined;
   #isHurried = false;
@@ -321,8 +322,9 @@ export class Uploader {
   // ---- survey ----------------------------------------------------------------------------------------------------
 
   async #survey(record: TimelineRecord): Promise<void> {
-    const { archive, attempts, clock, limits } = this.#context;
+    const { archive, attempts, calendar, clock, limits } = this.#context;
     this.#surveyDueMs = clock.nowMs() + limits.surveyMs;
+    this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const fulls = await this.#checkBase(record);
     if (this.#record !== record) return;
     this.#context.changed();
@@ -373,7 +375,9 @@ export class Uploader {
 
   async #prune({ id }: TimelineRecord, fulls: readonly Full[]): Promise<void> {
     const { archive, attempts, calendar, limits } = this.#context;
-    const plan = planRetention(fulls, { nowMs: calendar.dateMs(), keepMs: limits.keepMs, writer: this.#writers[0] });
+    const { keepMs, fullMs, surveyMs } = limits;
+    const window = { nowMs: calendar.dateMs(), keepMs, stepMsMax: fullMs + surveyMs, writer: this.#writers[0] };
+    const plan = planRetention(fulls, window);
     this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
     try {
       const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);
@@ -385,7 +389,7 @@ export class Uploader {
     }
   }
 
-  #warn(subject: 'neighbours' | 'prune', text: string | undefined): void {
+  #warn(subject: Subject, text: string | undefined): void {
     if (text === undefined) this.#warnings.delete(subject);
     else this.#warnings.set(subject, text);
   }

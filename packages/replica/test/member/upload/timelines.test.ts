@@ -95,6 +95,22 @@ test('pruning deletes old files, and every moment of the window can still be res
   }
 });
 
+test('a clock that jumps far ahead does not prune the window, and leaves a warning when it is set back', async () => {
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 4_000, surveyMs: 3_000 } });
+  await backed.write(8, 2_100);
+  const files = backed.names('');
+  backed.leader.dateErrorMs = 365 * 86_400_000;
+  await backed.write(4, 2_100);
+  assert.deepEqual(
+    files.filter((name) => !backed.bucket.files.has(name)),
+    [],
+  );
+  assert.equal(backed.status().warning, undefined);
+  backed.leader.dateErrorMs = 0;
+  await backed.write(2, 2_100);
+  assert.match(backed.status().warning ?? '', /^a clock was ahead.*restore by revision/);
+});
+
 test('a bucket that refuses deletions causes only a warning', async () => {
   const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 } });
   backed.bucket.intercept = async (operation, _name, perform) => {
