@@ -37,7 +37,7 @@ export interface BackupStatus {
    * - `ok`: writes are being uploaded.
    * - `waiting`: the cluster's version is too low.
    * - `failing`: the bucket fails, or the leader does not upload to it.
-   * - `refused`: the prefix holds the backup of another cluster.
+   * - `refused`: the prefix holds the backup of another cluster, or an encrypted backup while the leader has no key.
    */
   readonly state: 'starting' | 'ok' | 'waiting' | 'failing' | 'refused';
   /** The reason for the states `waiting`, `failing` and `refused`. */

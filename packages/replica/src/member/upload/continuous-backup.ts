@@ -264,7 +264,13 @@ export class ContinuousBackup {
       };
     }
     if (heard.keyId === archive.keyId || heard.problem !== undefined) return undefined;
-    return { state: heard.state, warning: `the leader ${leader} encrypts with another key: a restore needs both keys` };
+    if (heard.keyId === undefined)
+      return { state: 'failing', problem: `the leader ${leader} uploads without encryption: give it the key file` };
+    const warning =
+      archive.keyId === undefined
+        ? `the leader ${leader} encrypts, and a member without the key file uploads nothing while it leads`
+        : `the leader ${leader} encrypts with another key: a restore needs both keys`;
+    return { state: heard.state, warning };
   }
 
   #send(progress: Progress): void {

@@ -56,16 +56,27 @@ export type Continuation =
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
   | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
   /** The bucket has entries that this cluster has not written. */
-  | { readonly kind: 'fork' };
+  | { readonly kind: 'fork' }
+  | { readonly kind: 'refused'; readonly problem: string };
+
+const KEYLESS: Continuation = {
+  kind: 'refused',
+  problem:
+    'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix',
+};
 
 /** Finds the end of the timeline in the bucket, and compares it with this member's log. */
 export async function findContinuation(context: LeaderContext, timeline: string): Promise<Continuation> {
   const { replica, archive, attempts } = context;
   const near = replica.state.appliedIndex;
+  // A member that lacks its key file would go on with a full in plain text.
+  const lacksKey = (problem: ArchiveError | undefined): boolean =>
+    problem?.kind === 'wrong-key' && archive.keyId === undefined;
   const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
   const read = (signal: AbortSignal) => listed && orFault(archive.readLog(listed, signal));
   const file = await attempts.repeated(async (signal) => await read(signal), transferMs(listed?.bytes ?? 0));
   if (file instanceof ArchiveError) {
+    if (lacksKey(file)) return KEYLESS;
     const isAhead = (listed?.last ?? 0) > replica.state.appliedIndex;
     return isAhead ? { kind: 'fork' } : { kind: 'anew', gap: file.message, timeMs: 0 };
   }
@@ -75,6 +86,7 @@ export async function findContinuation(context: LeaderContext, timeline: string)
     return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
   }
   const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal), context.limits.listingMs);
+  if (fulls.some(({ problem }) => lacksKey(problem))) return KEYLESS;
   const full = newestFull(fulls)?.record;
   if (full !== undefined) {
     const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;

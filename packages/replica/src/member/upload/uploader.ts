@@ -53,12 +53,14 @@ export class Uploader {
   #uploadedIndex = 0;
   /** No full may have an earlier date. */
   #timeMsMin = 0;
-  #newestFull: Pick<FullRecord, 'index' | 'timeMs' | 'clusterVersion'> | undefined;
+  #newestFull: Pick<FullRecord, 'index' | 'timeMs' | 'clusterVersion' | 'writer'> | undefined;
   /** Reading of the clock when this uploader began, or finished a full. It bounds the age of a full whose date lies in the future. */
   #fullMs: number;
   /** The result of the last listing, which saves reading the fulls' records again. */
   #fulls: readonly Full[] = [];
   #isKeyNew = false;
+  /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
+  #hasSeenDifference = false;
   #begunFullIndex = 0;
   /** Bytes of log after the newest full, minus `#log.bytes`. */
   #logBytesBefore = 0;
@@ -102,6 +104,7 @@ export class Uploader {
 
   /** Starts the tasks that are due. */
   poll(): void {
+    this.#hasSeenDifference ||= this.#context.replica.state.directory.check?.result === 'different';
     const record = this.#record;
     if (record === undefined) {
       this.#start('takeover', () => this.#takeOver());
@@ -200,15 +203,18 @@ export class Uploader {
     const { attempts, limits } = context;
     if (this.#forked !== undefined) return await this.#branch(this.#forked);
     const claim = await claimTimeline(context);
-    this.#refusal = claim.kind === 'refused' ? claim.problem : undefined;
-    if (claim.kind !== 'owned') {
+    if (claim.kind === 'refused') return await this.#refuse(claim.problem);
+    if (claim.kind === 'proposed') {
+      this.#refusal = undefined;
       context.changed();
       // A timeline that is applied ends this uploader, and its successor goes on.
-      if (claim.kind === 'proposed' && this.#last !== undefined) this.end();
-      return await attempts.sleep(claim.kind === 'refused' ? limits.refusedMs : limits.retryMsMax);
+      if (this.#last !== undefined) this.end();
+      return await attempts.sleep(limits.retryMsMax);
     }
     const { record } = claim;
     const next = await findContinuation(context, record.id);
+    if (next.kind === 'refused') return await this.#refuse(next.problem);
+    this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
     this.#record = record;
     if (next.kind === 'continue') {
@@ -224,6 +230,12 @@ export class Uploader {
     this.#loseBase(
       isLost ? 'the files of the previous leader are missing: do all members reach the same place?' : next.gap,
     );
+  }
+
+  async #refuse(problem: string): Promise<void> {
+    this.#refusal = problem;
+    this.#context.changed();
+    await this.#context.attempts.sleep(this.#context.limits.refusedMs);
   }
 
   /**
@@ -281,7 +293,7 @@ export class Uploader {
     const full = this.#newestFull;
     const { store, appliedIndex } = replica.state;
     if (full === undefined || this.#isHurried) return false;
-    if (this.#isKeyNew) return true;
+    if (this.#isKeyNew || (this.#hasSeenDifference && !this.#writers.includes(full.writer))) return true;
     const logBytes = this.#logBytesBefore + (this.#log?.bytes ?? 0);
     const isHeavy = logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
     const isOld = Math.max(calendar.dateMs() - full.timeMs, clock.nowMs() - this.#fullMs) >= limits.fullMs;

@@ -1,9 +1,11 @@
 /** Tests uploads across changes of leader, outages of the bucket, and stops. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { BackupKey, BucketError, type Interceptor, MemoryBucket } from '@quorate/archive';
 import { encodeCommand, SYSTEM } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import type { VirtualMember } from '../../core/virtual-cluster.js';
 import { BackedUpCluster } from './support.js';
 
 const working: Interceptor = async (_operation, _name, perform) => perform();
@@ -187,3 +189,75 @@ test('no full is taken while the alarm CORRUPT is active, but the log goes on', 
   alarm('deactivate');
   await backed.until(() => backed.fulls === 2);
 });
+
+/** Flips a bit of a value in the member's memory. */
+function flip({ store }: VirtualMember, key: string): void {
+  const { value } = store.get(key) ?? assert.fail('the key exists');
+  value[0] = (value[0] ?? 0) ^ 1;
+}
+
+test('a full of a leader that is later found to differ is followed by a sound one at once', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 15_000 } });
+  const { leader } = backed;
+  leader.halted = () => backed.cluster.after(0, () => leader.kill());
+  leader.put('key', 'value');
+  await backed.uploaded();
+  flip(leader, 'key');
+  await backed.until(() => backed.fulls === 2);
+  leader.replica?.checks.request(() => {});
+  await backed.until(() => backed.cluster.leader !== undefined && backed.cluster.leader !== leader);
+  await backed.run(5_000);
+  await backed.assertRestores();
+  assert.equal(backed.fulls, 3);
+});
+
+test('a leader gives up its full when it is found to differ', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 5_000 } });
+  const { leader, bucket } = backed;
+  leader.halted = () => backed.cluster.after(0, () => leader.kill());
+  leader.put('key', 'value');
+  flip(leader, 'key');
+  const held: { name: string; release(): void }[] = [];
+  bucket.intercept = async (operation, name, perform) => {
+    if (operation === 'put' && name.includes('/full/') && held.length === 0)
+      await new Promise<void>((release) => held.push({ name, release }));
+    return perform();
+  };
+  await backed.until(() => held.length > 0);
+  leader.replica?.checks.request(() => {});
+  backed.cluster.until(() => leader.replica?.checks.isInDoubt === true);
+  const [part] = held;
+  assert.ok(part && leader === backed.cluster.leader);
+  part.release();
+  // Virtual time stands still, so the member still leads when its part has arrived.
+  await setImmediate();
+  assert.deepEqual(backed.names(part.name.replace(/\d+$/, '')), [part.name]);
+});
+
+test('followers report a leader that does not encrypt', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { progressMs: 1_000 } });
+  const [follower] = backed.cluster.followers;
+  assert.ok(follower);
+  backed.configure(follower, { keys: [new BackupKey(new Uint8Array(32))] });
+  await backed.run(2_500);
+  const { state, problem = '' } = backed.status(follower);
+  assert.equal(state, 'failing');
+  assert.match(problem, /^the leader n\d uploads without encryption/);
+});
+
+for (const writes of [0, 2]) {
+  test(`a leader without a key adds nothing to an encrypted backup with ${writes} writes`, async () => {
+    const backed = new BackedUpCluster({ limits: { refusedMs: 1_000 } });
+    const keys = [new BackupKey(new Uint8Array(32))];
+    backed.configure(backed.leader, { keys });
+    await backed.uploaded();
+    await backed.write(writes, 1_500);
+    const files = backed.names('');
+    backed.configure(backed.leader, { keys: [] });
+    await backed.write(2, 1_500);
+    assert.deepEqual([backed.status().state, backed.names('')], ['refused', files]);
+    backed.configure(backed.leader, { keys });
+    await backed.uploaded();
+    assert.equal(backed.fulls, 1);
+  });
+}

@@ -1,7 +1,7 @@
 /** Tests when log files and fulls are uploaded, and what that costs in requests. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BackupKey } from '@quorate/archive';
+import { BackupKey, listFulls } from '@quorate/archive';
 import { BackedUpCluster, restored } from './support.js';
 
 test('a write is in the bucket within a second and a half, in one file a second', async () => {
@@ -97,6 +97,19 @@ test('a full is taken when the log outweighs the state, in parts', async () => {
   assert.equal(backed.fulls, 2);
   assert.notEqual(backed.names('/000002').length, 0);
   assert.equal((await restored(backed.archive, { kind: 'latest' })).store.revision, backed.leader.store.revision);
+});
+
+test('a new cluster version brings a full', async () => {
+  const backed = await BackedUpCluster.started();
+  const { archive, bucket, leader } = backed;
+  // Backups began with the latest version, so the full is made to look older.
+  const [full] = await listFulls(archive, backed.status().timeline ?? '');
+  const record = full?.record ?? assert.fail('a full exists');
+  const { name, bytes } = await archive.sealDone({ ...record, clusterVersion: record.clusterVersion - 1 });
+  bucket.files.set(name, bytes);
+  backed.configure(leader, {});
+  await backed.write(3, 2_000);
+  assert.equal(backed.fulls, 2);
 });
 
 test('a new key brings a full, and the old key still reads the log that it continues', async () => {
