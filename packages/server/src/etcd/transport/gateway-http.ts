@@ -8,6 +8,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { GRPC_CODES, httpStatusOf } from '@quorate/proto';
+import onDemand from '../../common/on-demand.cjs';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { Peer } from '../../listen/peer.js';
 import { JSON_TYPE } from '../../listen/types.js';
@@ -152,7 +153,14 @@ export function statusOfFailure({ code, httpStatus }: RpcFailure): number {
 /** Formats the error line that ends a failed stream. Includes the field names of both old and new etcd gateways. */
 export function streamErrorLine(failure: RpcFailure): string {
   const { code, message } = failure;
-  const error = { code, message, grpc_code: code, http_code: statusOfFailure(failure) };
+  const status = statusOfFailure(failure);
+  const error = {
+    code,
+    message,
+    grpc_code: code,
+    http_code: status,
+    http_status: onDemand.http().STATUS_CODES[status] ?? '',
+  };
   return `${JSON.stringify({ error })}\n`;
 }
 

@@ -2,6 +2,9 @@
  * Implements a streaming call of the JSON gateway. Each message to the client is one line, `{"result":…}`. If the call fails, the last
  * line is `{"error":…}`. The client sends its messages as consecutive JSON objects in the request body.
  *
+ * Each line is one HTTP chunk, as in etcd, because some clients (Python's etcd3gw) parse chunk by chunk. A large line is written in
+ * slices, and node:http would make a chunk of each, so this file frames the chunks itself.
+ *
  * Response headers are delayed until the first line, so that an early failure can still set the HTTP status.
  *
  * Backpressure works as in gRPC. send() returns false while the client has not read earlier data, and the caller must then wait for
@@ -54,6 +57,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #isPaused = false;
   #isEnded = false;
   #hasReceived = false;
+  /** False for a client of HTTP/1.0, which has no chunks. */
+  #isChunked = false;
   #receive: (request: unknown) => void = () => {};
   #halfClosed: () => void = () => {};
   #drained: () => void = () => {};
@@ -136,14 +141,9 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     }
     const { count } = this.#options;
     count.streamedOut += 1;
-    if (count.traffic?.isMeasured === true)
-      count.traffic.streamed(
-        this.call,
-        0,
-        result.reduce((sum, part) => sum + jsonPartLength(part), 0),
-      );
+    if (count.traffic?.isMeasured === true) count.traffic.streamed(this.call, 0, lengthOf(result));
     this.#writeHead(200);
-    this.#sender.send(lineOf(result));
+    this.#sendLine([BEFORE, ...result, AFTER]);
     return !this.#sender.isFull;
   }
 
@@ -176,8 +176,9 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     if (failure === undefined) this.#writeHead(200);
     else {
       this.#writeHead(statusOfFailure(failure));
-      this.#sender.send([{ bytes: Buffer.from(streamErrorLine(failure)), isBase64: false }]);
+      this.#sendLine([text(streamErrorLine(failure))]);
     }
+    if (this.#isChunked) this.#sender.send([LAST_CHUNK]);
     this.#sender.end();
     this.call.over();
   }
@@ -255,6 +256,16 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #writeHead(status: number): void {
     if (this.#outgoing.headersSent) return;
     writeHead(this.#outgoing, status, undefined, this.#options.isLast());
+    this.#isChunked = this.#outgoing.chunkedEncoding;
+    this.#outgoing.chunkedEncoding = false;
+  }
+
+  #sendLine(line: readonly JsonPart[]): void {
+    const parts = this.#isChunked ? [text(`${lengthOf(line).toString(16)}\r\n`), ...line, CHUNK_END] : line;
+    const isOneWrite = line.length <= PLAIN_LINE_PARTS && line.every(({ isBase64 }) => !isBase64);
+    this.#sender.send(
+      isOneWrite ? [{ bytes: Buffer.concat(parts.map(({ bytes }) => bytes)), isBase64: false }] : parts,
+    );
   }
 
   /** Runs a handler callback. If the callback throws, ends the stream instead of crashing the process. */
@@ -269,15 +280,17 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 }
 
-const BEFORE = Buffer.from('{"result":');
-const AFTER = Buffer.from('}\n');
+const BEFORE = text('{"result":');
+const AFTER = text('}\n');
+const CHUNK_END = text('\r\n');
+const LAST_CHUNK = text('0\r\n\r\n');
+/** Number of parts in the line of a message without large values: BEFORE, the message and AFTER. */
+const PLAIN_LINE_PARTS = 3;
 
-function lineOf(result: readonly JsonPart[]): readonly JsonPart[] {
-  const [only] = result;
-  if (only !== undefined && result.length === 1) return [text(Buffer.concat([BEFORE, only.bytes, AFTER]))];
-  return [text(BEFORE), ...result, text(AFTER)];
+function lengthOf(parts: readonly JsonPart[]): number {
+  return parts.reduce((sum, part) => sum + jsonPartLength(part), 0);
 }
 
-function text(bytes: Uint8Array): JsonPart {
-  return { bytes, isBase64: false };
+function text(content: string): JsonPart {
+  return { bytes: Buffer.from(content), isBase64: false };
 }

@@ -391,3 +391,34 @@ test('stopping ends streams with a reason and lets calls finish', async (t) => {
   assert.equal((await postJson(server, '/v3/watch', {})).status, 503);
   assert.equal(server.member.metrics().watchers, 0);
 });
+
+test('each message of a stream is one HTTP chunk, and the last error has the fields of etcd 3.4', async (t) => {
+  const server = await runEtcd(t);
+  const connection = await RawConnection.open(server.address);
+  t.after(() => connection.socket.destroy());
+  const body = JSON.stringify({ create_request: { key: FOO } });
+  connection.write(`POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  await connection.until(/"created"/);
+  const sizes = [100, 5000, 200_000];
+  for (const [index, size] of sizes.entries()) {
+    await server.member.kv.put('foo', 'x'.repeat(size));
+    await connection.until(new RegExp(`"version":"${index + 1}"[^\\n]*\\n\\r\\n`));
+  }
+  server.etcd.beginStop();
+  await connection.until(/\r\n0\r\n\r\n$/);
+  const { received } = connection;
+  const pieces = received.slice(received.indexOf('\r\n\r\n') + 4, -'\r\n0\r\n\r\n'.length).split('\r\n');
+  const messages = [];
+  for (let at = 0; at < pieces.length; at += 2) {
+    const [size = '', chunk = ''] = pieces.slice(at);
+    assert.equal(Number.parseInt(size, 16), chunk.length);
+    messages.push(JSON.parse(chunk));
+  }
+  assert.deepEqual(
+    messages.slice(1, -1).map(({ result }) => atob(result.events[0].kv.value).length),
+    sizes,
+  );
+  const message = 'etcdserver: server stopped';
+  const error = { code: 14, message, grpc_code: 14, http_code: 503, http_status: 'Service Unavailable' };
+  assert.deepEqual(messages.at(-1), { error });
+});
