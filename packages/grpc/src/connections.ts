@@ -9,6 +9,7 @@ import { type GrpcServerOptions, type Limits, resolveLimits } from './common/opt
 import { DeadlineWheel } from './grpc/deadline-wheel.js';
 import { MethodTable } from './grpc/method-table.js';
 import { Connection, type ConnectionOwner, type Counters } from './http2/connection.js';
+import type { HttpHandler } from './http2/http-stream.js';
 import { OutputPool } from './http2/output.js';
 import { QueuedMemory } from './http2/queued-memory.js';
 
@@ -66,14 +67,14 @@ export class Connections implements ConnectionOwner {
     return performance.now();
   }
 
-  accept(socket: Socket, head: Uint8Array | undefined, certificateName?: string): void {
+  accept(socket: Socket, head: Uint8Array | undefined, certificateName?: string, onHttp?: HttpHandler): void {
     if (this.#isClosing || this.#connections.size >= this.limits.connectionsMax || socket.destroyed) {
       this.#connectionsRefused += 1;
       socket.on('error', () => undefined);
       socket.destroy();
       return;
     }
-    const connection = new Connection(this, socket, certificateName);
+    const connection = new Connection(this, socket, certificateName, onHttp);
     this.#connections.add(connection);
     this.#ticker ??= setInterval(() => this.#tick(), this.tickMs).unref();
     connection.start(head);

@@ -13,4 +13,5 @@ export type {
 } from './grpc/api.js';
 export type { Metadata, MetadataFields } from './grpc/metadata.js';
 export { type HealthMethod, type HealthObserver, HealthService, ServingStatus } from './health.js';
+export type { HttpHandler, HttpStream } from './http2/http-stream.js';
 export { GrpcServer } from './server.js';

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import type { GrpcServerOptions } from './common/options.js';
 import { Connections, type GrpcServerStats } from './connections.js';
 import type { ServerStreamHandler, StreamHandler, UnaryHandler } from './grpc/api.js';
+import type { HttpHandler } from './http2/http-stream.js';
 
 export class GrpcServer {
   readonly #connections: Connections;
@@ -33,9 +34,11 @@ export class GrpcServer {
   /**
    * Serves gRPC on a `net.Socket`, or on a `tls.TLSSocket` that has negotiated `h2`. The socket must have no `data` listener. `head` holds
    * any bytes already read from the socket. `certificateName` is the common name in the client's verified certificate.
+   *
+   * `onHttp` serves the connection's requests that are not gRPC. Without it, they are refused as grpc-go refuses them.
    */
-  accept(socket: Socket, head?: Uint8Array, certificateName?: string): void {
-    this.#connections.accept(socket, head, certificateName);
+  accept(socket: Socket, head?: Uint8Array, certificateName?: string, onHttp?: HttpHandler): void {
+    this.#connections.accept(socket, head, certificateName, onHttp);
   }
 
   /**

@@ -413,6 +413,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   /** Delivers the complete messages between `start` and `end`. Returns the offset of the first incomplete message. */
   private parse(bytes: Buffer, start: number, end: number): number {
+    if (this.head.isHttp) return this.passOn(bytes, start, end);
     const max = this.owner.limits.messageBytesMax;
     let from = start;
     while (end - from >= PREFIX_BYTES && this.isReceiving && !this.isEnding) {
@@ -434,6 +435,14 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     }
     // If the call is ending, report all bytes as consumed, so that the rest of the input is dropped.
     return this.isEnding ? end : from;
+  }
+
+  /** Like parse(), for the body of an HTTP request, which is not divided into messages. */
+  private passOn(bytes: Buffer, start: number, end: number): number {
+    if (this.isEnding) return end;
+    if (!this.isReceiving) return start;
+    this.deliver(bytes.subarray(start, end));
+    return end;
   }
 
   private deliver(message: Uint8Array): void {

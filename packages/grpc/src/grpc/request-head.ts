@@ -22,6 +22,8 @@ interface RequestHeadInit {
   /** Timeout in milliseconds, or Infinity if the call has no deadline. */
   readonly timeoutMs: number;
   readonly isGzip: boolean;
+  /** True if the content type is not gRPC's. `refusal` then applies only on a connection that serves nothing but gRPC. */
+  readonly isHttp: boolean;
   /** Value of `content-length`, or -1 if the header is absent. */
   readonly contentLength: number;
   readonly method: MethodEntry | undefined;
@@ -33,40 +35,49 @@ export class RequestHead implements RequestHeadInit {
   readonly authority: string;
   readonly timeoutMs: number;
   readonly isGzip: boolean;
+  readonly isHttp: boolean;
   readonly contentLength: number;
   readonly method: MethodEntry | undefined;
   readonly refusal: Refusal | undefined;
-  readonly #fields: readonly string[];
+  readonly fields: readonly string[];
   #lazyMetadata: Metadata | undefined;
 
   constructor(fields: readonly string[], init: RequestHeadInit) {
-    this.#fields = fields;
+    this.fields = fields;
     this.path = init.path;
     this.authority = init.authority;
     this.timeoutMs = init.timeoutMs;
     this.isGzip = init.isGzip;
+    this.isHttp = init.isHttp;
     this.contentLength = init.contentLength;
     this.method = init.method;
     this.refusal = init.refusal;
   }
 
   get metadata(): Metadata {
-    this.#lazyMetadata ??= new Metadata(this.#fields);
+    this.#lazyMetadata ??= new Metadata(this.fields);
     return this.#lazyMetadata;
   }
 }
+
+const GRPC_TYPE = /^application\/grpc([+;]|$)/i;
+
+/** An HTTP request is read like a bidirectional call. The connection starts its handler. */
+const HTTP_METHOD: MethodEntry = { kind: 'stream', handler: () => {} };
 
 function requestHead(fields: readonly string[], request: RequestFields, methods: MethodTable): RequestHead {
   const timeoutMs = request.timeout === undefined ? Infinity : parseTimeoutMs(request.timeout);
   const refusal = refuseProtocol(request, timeoutMs === undefined);
   const method = refusal === undefined ? methods.find(request.path) : undefined;
+  const isHttp = refusal !== undefined && !GRPC_TYPE.test(request.contentType);
   return new RequestHead(fields, {
     path: request.path,
     authority: request.authority,
     timeoutMs: timeoutMs ?? Infinity,
     isGzip: request.encoding === 'gzip',
+    isHttp,
     contentLength: request.contentLength,
-    method,
+    method: isHttp ? HTTP_METHOD : method,
     refusal: refusal ?? (method === undefined ? refuseMethod(request.path, methods) : refuseEncoding(request)),
   });
 }
@@ -78,6 +89,7 @@ export function tooLargeHead(listBytes: number, listBytesMax: number): RequestHe
     authority: '',
     timeoutMs: Infinity,
     isGzip: false,
+    isHttp: false,
     contentLength: -1,
     method: undefined,
     refusal: {
@@ -242,7 +254,7 @@ function refuseProtocol(request: RequestFields, isTimeoutMalformed: boolean): Re
     const message = `Received a HEADERS frame with :method "${request.method}" which should be POST`;
     return { httpStatus: 405, code: GrpcStatus.internal, message };
   }
-  if (!/^application\/grpc([+;]|$)/i.test(request.contentType)) {
+  if (!GRPC_TYPE.test(request.contentType)) {
     const message = `invalid gRPC request content-type "${request.contentType}"`;
     return { httpStatus: 415, code: GrpcStatus.invalidArgument, message };
   }

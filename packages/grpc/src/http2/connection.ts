@@ -26,6 +26,7 @@ import { CallTable } from './call-table.js';
 import { ClosedStreams, Ending } from './closed-streams.js';
 import { ControlWriter } from './control-writer.js';
 import { FrameReader } from './frame-reader.js';
+import { type HttpHandler, HttpStream } from './http-stream.js';
 import { Output, type OutputOwner, type OutputPool } from './output.js';
 import type { QueuedMemory } from './queued-memory.js';
 import { Receiver, type ReceiverOwner } from './receiver.js';
@@ -112,6 +113,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly certificateName: string | undefined;
   readonly #owner: ConnectionOwner;
   readonly #socket: Socket;
+  readonly #onHttp: HttpHandler | undefined;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder = new ResponseEncoder();
   readonly #receiver: Receiver;
@@ -148,7 +150,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #resetsDue = 0;
   #isChangingWindows = false;
 
-  constructor(owner: ConnectionOwner, socket: Socket, certificateName?: string) {
+  constructor(owner: ConnectionOwner, socket: Socket, certificateName?: string, onHttp?: HttpHandler) {
+    this.#onHttp = onHttp;
     this.#owner = owner;
     this.limits = owner.limits;
     this.methods = owner.methods;
@@ -228,6 +231,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     const call = new ServerCall(this, streamId, head, this.#nowMs);
     call.isRemoteClosed = isLast;
     this.calls.add(call);
+    if (head.isHttp && this.#onHttp !== undefined) return this.#beginHttp(call, headBytes, this.#onHttp);
     let refusal = head.refusal;
     if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) refusal ??= TOO_MUCH_BUFFERED;
     if (refusal !== undefined) {
@@ -237,6 +241,12 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (call.deadlineMs !== Infinity) this.#owner.deadlines.add(call);
     call.begin();
     if (isLast && !call.isGone) call.receiveEnd();
+  }
+
+  #beginHttp(call: ServerCall, headBytes: number, onHttp: HttpHandler): void {
+    const stream = new HttpStream(call, this.sender);
+    if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) stream.refuse();
+    else onHttp(stream);
   }
 
   applySettings(settings: PeerSettings): void {
@@ -334,7 +344,12 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   /** Asks the client not to send the rest of its request, since the response is complete (RFC 9113 8.1). */
   stopClient(call: ServerCall): void {
-    this.control.resetStream(call.id, ErrorCode.noError);
+    this.abandon(call, ErrorCode.noError);
+  }
+
+  /** Resets a stream for a reason of the server's own, which does not count against the client. */
+  abandon(call: ServerCall, code: number): void {
+    this.control.resetStream(call.id, code);
     this.#remove(call, Ending.resetByUs);
   }
 

@@ -52,6 +52,7 @@ export interface SenderOwner {
   readonly memory: QueuedMemory;
 
   resetStream(call: ServerCall, code: number): void;
+  abandon(call: ServerCall, code: number): void;
 }
 
 export class Sender implements CallSender {
@@ -171,10 +172,27 @@ export class Sender implements CallSender {
 
   /** Sends the final status after all queued messages. */
   end(call: ServerCall, trailers: Trailers): void {
+    // Only an aborted HTTP request gets a gRPC status, and its client would not understand one.
+    if (call.head.isHttp) return this.resetHttp(call, ErrorCode.internalError);
     // Encode the trailers before changing any state. If the handler's metadata is invalid, encoding throws and the call stays open.
     call.trailers = trailerFields(trailers);
     call.isEnding = true;
     if (call.bytesQueued === 0) this.#writeTrailers(call);
+  }
+
+  sendHttpHead(call: ServerCall, fields: readonly (readonly [string, string])[]): void {
+    this.#writeHeaders(call.id, this.#encoder.fields(fields), Flag.none);
+  }
+
+  /** Ends an HTTP response after its queued bytes. */
+  endHttp(call: ServerCall): void {
+    call.isEnding = true;
+    if (call.bytesQueued === 0) this.#writeTrailers(call);
+  }
+
+  resetHttp(call: ServerCall, code: number): void {
+    call.isEnding = true;
+    this.#owner.abandon(call, code);
   }
 
   /** Rejects a call before it reaches a handler, with a gRPC "Trailers-Only" response. */
@@ -362,6 +380,11 @@ export class Sender implements CallSender {
   }
 
   #writeTrailers(call: ServerCall): void {
+    if (call.head.isHttp) {
+      const out = this.#output.reserve(FRAME_HEADER_BYTES);
+      this.#output.offset = writeFrameHeader(out, this.#output.offset, 0, FrameType.data, Flag.endStream, call.id);
+      return this.#closeLocal(call);
+    }
     // Encode the headers before the trailers, because HPACK blocks must be encoded in the order in which they are sent.
     const head = call.hasSentHead ? undefined : this.#encoder.head();
     const trailers = call.trailers === undefined ? this.#encoder.okTrailers() : this.#encoder.begin(call.trailers);

@@ -4,9 +4,11 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import type { HttpHandler } from '@quorate/grpc';
 import type { TlsAcceptor } from '@quorate/replica/tls';
 import onDemand from '../common/on-demand.cjs';
 import { detectProtocol } from './first-bytes.js';
+import { Http2Requests } from './http2-requests.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
 
@@ -17,6 +19,9 @@ export interface ConnectionsOwner extends PlainConnectionOwner {
   onOverflow(incoming: IncomingMessage, outgoing: ServerResponse): void;
 }
 
+/** Serves an HTTP/2 connection. `head` is the data read so far. Over TLS, `onHttp` takes the requests that are not gRPC. */
+export type Http2Listener = (socket: Socket, head: Buffer, onHttp: HttpHandler | undefined) => void;
+
 const HEADER_BYTES_MAX = 16 * 1024;
 const HEADERS_TIMEOUT_MS = 10_000;
 
@@ -26,7 +31,8 @@ export class Connections {
   /** Number of open connections. */
   count = 0;
   readonly #owner: ConnectionsOwner;
-  readonly #http2: ((socket: Socket, head: Buffer) => void) | undefined;
+  readonly #http2: Http2Listener | undefined;
+  readonly #http2Requests: Http2Requests;
   /** node:http's original `connection` listener. */
   readonly #serveByNode: (socket: Socket) => void;
   readonly #plain: Set<PlainConnection> = new Set();
@@ -34,7 +40,7 @@ export class Connections {
   readonly #fresh: Set<Socket> = new Set();
   readonly #pipelines: Pipelines = new Pipelines();
 
-  constructor(owner: ConnectionsOwner, http2: ((socket: Socket, head: Buffer) => void) | undefined) {
+  constructor(owner: ConnectionsOwner, http2: Http2Listener | undefined, connectionsMax: number) {
     this.#owner = owner;
     this.#http2 = http2;
     this.server = onDemand.http().createServer({
@@ -50,6 +56,11 @@ export class Connections {
     answerHalfClosed(this.server);
     const [serve] = this.server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
     this.#serveByNode = (socket) => serve?.call(this.server, socket);
+    this.#http2Requests = new Http2Requests({
+      requestsMax: connectionsMax,
+      headerBytesMax: HEADER_BYTES_MAX,
+      serve: this.#serveByNode,
+    });
     this.server.removeAllListeners('connection');
     this.server.on('request', (incoming, outgoing) => this.#enter(incoming, outgoing));
     // Defer `100 Continue` until the exchange starts reading the body.
@@ -91,10 +102,15 @@ export class Connections {
         this.#serveByNode(socket);
       } else {
         this.#fresh.delete(socket);
-        if (protocol === 'http2' && this.#http2 !== undefined) this.#http2(socket, head);
+        if (protocol === 'http2' && this.#http2 !== undefined) this.#http2(socket, head, this.#httpHandler(socket));
         else this.#servePlain(socket, head);
       }
     });
+  }
+
+  /** Without TLS, HTTP/2 serves only gRPC, as in etcd: no protocol is negotiated there, so other clients speak HTTP/1.1. */
+  #httpHandler(socket: Socket): HttpHandler | undefined {
+    return 'encrypted' in socket ? (stream) => this.#http2Requests.accept(stream, socket) : undefined;
   }
 
   #servePlain(socket: Socket, head: Buffer): void {

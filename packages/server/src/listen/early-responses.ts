@@ -17,6 +17,7 @@ import type { HttpResponse } from './types.js';
 
 const METHODS = 'POST, GET, OPTIONS, PUT, DELETE';
 const HEADERS = 'accept, content-type, authorization';
+const GRPC_TYPE = /^application\/grpc([+;]|$)/i;
 
 /** Called when a request is rejected because its `Origin` or `Host` header has a value that is not allowed. */
 export type ForeignListener = (incoming: IncomingMessage, header: 'Origin' | 'Host', value: string) => void;
@@ -50,6 +51,7 @@ export class EarlyAnswers {
       this.#onForeign?.(incoming, 'Host', host);
       return answers.foreignHost(host);
     }
+    if ('encrypted' in socket && GRPC_TYPE.test(headers['content-type'] ?? '')) return answers.GRPC_NEEDS_HTTP2;
     if (method === 'OPTIONS') return answers.OPTIONS;
     const cleaned = cleanedTarget(url);
     return cleaned === url ? undefined : answers.redirect(cleaned);

@@ -33,6 +33,11 @@ export function keepAddress(socket: Socket): void {
   void socket.remoteAddress;
 }
 
+/** Gives a socket that stands in for `real` the same identity. */
+export function shareCertificate(real: Socket, standIn: Socket): void {
+  certified.set(standIn, certified.get(real) ?? NOBODY);
+}
+
 /** Stores the client's identity from the TLS handshake. Every Peer that is later created for this socket reports that identity. */
 export function keepCertificate(socket: Socket, who: Certified): void {
   certified.set(socket, who);

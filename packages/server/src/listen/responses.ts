@@ -51,6 +51,10 @@ export const PAGE_NOT_FOUND: HttpResponse = textError(404, '404 page not found')
 export const HTTPS_ONLY: HttpResponse = textError(400, HTTPS_ONLY_TEXT, {
   connection: 'close',
 });
+/** A proxy that connected while the member was starting got HTTP/1.1. The status makes its client retry, and the proxy reconnects. */
+export const GRPC_NEEDS_HTTP2: HttpResponse = textError(503, 'gRPC needs HTTP/2, but this connection has HTTP/1.1', {
+  connection: 'close',
+});
 export const NO_LEADER: HttpResponse = textError(503, 'no leader', RETRY_SOON);
 export const STARTING: HttpResponse = textError(503, 'starting', RETRY_SOON);
 export const STOPPING: HttpResponse = textError(503, 'this member is stopping', RETRY_SOON);

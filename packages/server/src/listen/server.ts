@@ -7,7 +7,7 @@ import { Server as NetServer, type Socket } from 'node:net';
 import { listenAtHost } from '@quorate/replica/adapters/tcp/listen';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { type Address, parseAddress } from '../config/address.js';
-import { Connections, type ConnectionsOwner } from './connections.js';
+import { Connections, type ConnectionsOwner, type Http2Listener } from './connections.js';
 import { Deadlines } from './deadlines.js';
 import { EarlyAnswers, type ForeignListener, originForm } from './early-responses.js';
 import { type Exchange, NodeExchange } from './exchange.js';
@@ -51,8 +51,10 @@ export interface HttpServerOptions {
    * the connection first.
    */
   readonly keepAliveMs?: number;
-  /** Serves an HTTP/2 connection. `head` is the data read so far. If this option is unset, HTTP/2 is rejected as a malformed request. */
-  readonly http2?: (socket: Socket, head: Buffer) => void;
+  /** If this option is unset, HTTP/2 is rejected as a malformed request. */
+  readonly http2?: Http2Listener;
+  /** Whether `http2` takes connections now. Only then does a TLS client that also offers HTTP/1.1 get HTTP/2. */
+  readonly isHttp2Ready?: () => boolean;
   /**
    * Called before the API handler. If this function returns true, it has taken over the request. It must then also handle
    * `Expect: 100-continue` itself.
@@ -135,7 +137,7 @@ export class HttpServer implements ConnectionsOwner {
     this.#earlyAnswers = new EarlyAnswers(origins, this.#hosts, options.onForeign);
     this.#reads = new Deadlines(options.requestTimeoutMs, monotonicMs);
     this.#writes = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
-    this.#connections = new Connections(this, options.http2);
+    this.#connections = new Connections(this, options.http2, options.connectionsMax);
     this.#connections.server.on('connection', (socket) => this.#greet(socket, this.#firstEntrance));
   }
 
@@ -168,7 +170,7 @@ export class HttpServer implements ConnectionsOwner {
     const secure: Entrance = { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined, isForOperators };
     const acceptor = tls.accept({
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
-      chooseProtocol: protocolOf,
+      chooseProtocol: (offered) => this.#protocolOf(offered, serves === undefined),
       onSecure: (socket, { name, isMember }) => {
         keepAddress(socket);
         keepCertificate(socket, { name: tls.namesUsers ? name : undefined, isMember });
@@ -179,6 +181,15 @@ export class HttpServer implements ConnectionsOwner {
     this.#acceptors.push(acceptor);
     const refusal = servesPlainly === serves ? answers.PAGE_NOT_FOUND : answers.HTTPS_ONLY;
     return { serves: servesPlainly, refusal, tls: acceptor, isForOperators };
+  }
+
+  /**
+   * Prefers HTTP/2, as etcd does, because a proxy offers both protocols and gRPC needs HTTP/2. Prefers HTTP/1.1 where and when no gRPC is
+   * served, so that probes reach a member that is still starting.
+   */
+  #protocolOf(offered: readonly string[], servesAll: boolean): string | undefined {
+    const isReady = servesAll && this.#options.isHttp2Ready?.() === true;
+    return (isReady ? ['h2', 'http/1.1'] : ['http/1.1', 'h2']).find((protocol) => offered.includes(protocol));
   }
 
   readsBody(method: string, path: string): boolean {
@@ -278,11 +289,6 @@ export class HttpServer implements ConnectionsOwner {
     (exchange.isWrite ? this.#writes : this.#reads).add(exchange);
     exchange.start();
   }
-}
-
-/** Prefers HTTP/1.1 in ALPN, because HTTP/2 serves only gRPC here. gRPC clients offer only h2; browsers and curl offer both. */
-function protocolOf(offered: readonly string[]): string | undefined {
-  return ['http/1.1', 'h2'].find((protocol) => offered.includes(protocol));
 }
 
 function monotonicMs(): number {

@@ -188,7 +188,8 @@ function assemble(
   const http = new HttpServer(api, {
     ...httpSettings(config),
     tls: tls.http,
-    http2: (socket, head) => etcd.accept(socket, head),
+    http2: (socket, head, onHttp) => etcd.accept(socket, head, onHttp),
+    isHttp2Ready: () => etcd.isAccepting,
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
     page: (incoming, outgoing) => page.take(incoming, outgoing),
     observe,

@@ -183,7 +183,7 @@ test('clients that say nothing, or stop within the handshake, do not keep others
   assert.equal(await get(address, '/a', { ca: ca.pair.cert }), 200);
 });
 
-test('clients of gRPC get HTTP/2, all others HTTP/1.1', async (t) => {
+test('a port that serves no gRPC prefers HTTP/1.1', async (t) => {
   const ca = new TestCa(t);
   const { address } = await secured(t, ca.issue('n1', 'server'));
   const protocols = [];

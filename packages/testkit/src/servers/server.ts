@@ -108,7 +108,8 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     requestsMax: 100,
     connectionsMax: 100,
     tls,
-    http2: (socket, head) => etcd.accept(socket, head),
+    http2: (socket, head, onHttp) => etcd.accept(socket, head, onHttp),
+    isHttp2Ready: () => etcd.isAccepting,
     gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
   });
   const address = formatAddress(await http.listen('localhost:0', { tls: true }));

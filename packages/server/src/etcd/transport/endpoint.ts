@@ -3,7 +3,14 @@
  * clients retry.
  */
 import type { Socket } from 'node:net';
-import { type GrpcServer, type HealthMethod, type HealthObserver, HealthService, ServingStatus } from '@quorate/grpc';
+import {
+  type GrpcServer,
+  type HealthMethod,
+  type HealthObserver,
+  HealthService,
+  type HttpHandler,
+  ServingStatus,
+} from '@quorate/grpc';
 import type { MethodKind } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type StoreRights } from '@quorate/replica';
@@ -128,14 +135,19 @@ export class EtcdEndpoint {
     this.gateway.serve(this.#services);
   }
 
+  /** Whether accept() serves a connection instead of closing it. */
+  get isAccepting(): boolean {
+    return this.#server !== undefined && !this.#isStopping;
+  }
+
   /** Takes over a gRPC connection. `head` contains the bytes already read from the socket. */
-  accept(socket: Socket, head: Buffer): void {
-    if (this.#server === undefined || this.#isStopping) {
+  accept(socket: Socket, head: Buffer, onHttp?: HttpHandler): void {
+    if (!this.isAccepting) {
       socket.destroy();
       return;
     }
     readDirectly(socket);
-    this.#server.accept(socket, head, new Peer(socket).certificateName);
+    this.#server?.accept(socket, head, new Peer(socket).certificateName, onHttp);
   }
 
   /** Ends long-lived streams such as watches. Calls in flight may finish. */
