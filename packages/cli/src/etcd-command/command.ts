@@ -8,7 +8,7 @@ import { readFile, runServer, type ServeModules } from '../serve/serve.js';
 import { readArguments } from './arguments.js';
 import { helpText } from './help.js';
 import { notifyReady } from './notify.js';
-import { planServer, type UrlDoubt } from './plan.js';
+import { type Plan, planServer, type UrlDoubt } from './plan.js';
 import { haveSameAddresses } from './same-addresses.js';
 
 /** A directory contains member data if this file exists in it. */
@@ -44,6 +44,11 @@ export async function runEtcdCommand(
     return EXIT.failed;
   }
   const plan = planServer(chosen.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env);
+  const advice = await adviceForEtcdData(plan);
+  if (advice !== undefined) {
+    io.err(advice);
+    return EXIT.failed;
+  }
   for (const warning of [...chosen.warnings, ...plan.warnings]) io.err(`quorate-etcd: warning: ${warning}\n`);
   const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
   if (!plan.ok || errors.length > 0) {
@@ -66,6 +71,17 @@ export async function runEtcdCommand(
     io.err(`quorate-etcd: ${error.message}\n`);
     return error.exitCode;
   }
+}
+
+/** Returns the commands that move this member, if its directory holds etcd's data and none of Quorate's. */
+async function adviceForEtcdData(plan: Plan): Promise<string | undefined> {
+  if (!plan.ok) return undefined;
+  const { raftStoreDir: dir = '', raftNodeId: name = '' } = plan.config;
+  const { cluster } = plan.etcdOptions.member;
+  const database = path.join(dir, 'member', 'snap', 'db');
+  if (cluster === undefined || !existsSync(database) || existsSync(path.join(dir, IDENTITY_FILE))) return undefined;
+  const { moveAdvice } = await import('./move-advice.js');
+  return moveAdvice({ dir, database, name, token: cluster.token, listed: cluster.members });
 }
 
 async function doubtful(doubt: UrlDoubt | undefined): Promise<readonly string[]> {

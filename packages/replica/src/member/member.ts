@@ -24,6 +24,7 @@ import { peerTransport } from './peer-transport.js';
 import { withRepair } from './repair/repair.js';
 import { Journal } from './reports/journal.js';
 import { DISK_GRACE_MS, RunningMember } from './running-member.js';
+import { guardFromEtcd } from './start/etcd-guard.js';
 import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
 import { start } from './start/start.js';
@@ -112,6 +113,8 @@ async function openIn(
     { ...settings, disk: folder.disk, transport, trace },
     () => start(booting(), { ...settings, folder, transport, listen: addresses, readBackup }),
   );
+  // Write the guard only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
+  guardFromEtcd(folder.path);
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(
     {

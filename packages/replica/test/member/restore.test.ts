@@ -271,6 +271,8 @@ describe('a restored directory', () => {
     await restore({ source: source(), dir });
     assert.deepEqual(readdirSync(left), ['snapshots']);
     await assert.rejects(open({ ...QUICK, dir: left }), { message: /restore again/ });
+    assert.ok(readdirSync(dir).includes('member'), 'the guard against etcd');
+    cpSync(path.join(dir, 'member'), path.join(left, 'member'));
     assert.equal((await restore({ source: whole, dir: left })).keys, 302);
     const member = await open({ ...QUICK, dir: left });
     assert.deepEqual((await member.kv.get('c'))?.value, big);

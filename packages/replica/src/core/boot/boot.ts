@@ -125,8 +125,8 @@ function* initialise(seams: BootSeams, { identity, batch, restored }: Membership
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
 const ETCD_DATA =
-  "the data directory holds etcd's data (member/snap/db or member/wal), which Quorate cannot read, and an empty store would hide it. " +
-  'Start Quorate on another directory, and copy the data from the running etcd with `quorate migrate` (docs/operating/replacing-etcd.md)';
+  "the data directory holds etcd's data (member/snap/db or member/wal), on which Quorate cannot start, and an empty store would hide it. " +
+  'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/replacing-etcd.md)';
 
 function holdsEtcdData(disk: Disk): boolean {
   try {

@@ -12,13 +12,17 @@ const IN_USE_ADVICE = '; stop the member that uses it, or choose another directo
 const LOOKS_PER_TIMEOUT = 10;
 
 export class OpenDirectory {
+  /** The directory's absolute path. */
+  readonly path: string;
   readonly disk: FileDisk;
   readonly #lock: DirectoryLock;
   #looking: NodeJS.Timeout | undefined;
   /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the directory. */
   escaped: (error: unknown) => void = () => {};
 
-  private constructor(lock: DirectoryLock, disk: FileDisk) {
+  private constructor(lock: DirectoryLock, path: string) {
+    const disk = new FileDisk(path);
+    this.path = path;
     disk.guardBy(lock);
     disk.escaped = (error) => this.escaped(error);
     this.#lock = lock;
@@ -37,7 +41,7 @@ export class OpenDirectory {
       await makeFolder(root);
       let folder: OpenDirectory | undefined;
       const lock = await lockDirectory(root, { mayAttach, lost: (error) => folder?.escaped(error) });
-      folder = new OpenDirectory(lock, new FileDisk(root));
+      folder = new OpenDirectory(lock, root);
       return folder;
     } catch (error) {
       throw unusable(error, error instanceof DirectoryInUse ? IN_USE_ADVICE : '');

@@ -30,6 +30,7 @@ import {
 import { QuorateError } from '../interface/api.js';
 import { done, unusable } from '../interface/data-directory.js';
 import { PIECE_BYTES, piecesOf } from './backup-pieces.js';
+import { ETCD_GUARD_FILE, guardFromEtcd, isEtcdGuard } from './etcd-guard.js';
 import { SavedStateReader } from './saved-state.js';
 
 export interface SnapshotSummary {
@@ -61,7 +62,7 @@ export interface RestoreResult {
 const DIGEST_MISSING =
   "the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
 /** Names of the files and directories that restore() creates. */
-const WRITTEN = [SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
+const WRITTEN = [ETCD_GUARD_FILE, SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 const DIGEST_DIGITS = 8;
 /** Maximum number of pieces that wait for the disk. The queue lets the restore go on reading while the disk syncs. */
 const WRITES_MAX = 16;
@@ -219,6 +220,7 @@ class Target {
 
   async finish(): Promise<void> {
     await Promise.all(this.#writing);
+    guardFromEtcd(this.#plan.dir);
     await written((callback) => this.#open?.folder.finish(callback));
     await this.#close();
   }
@@ -284,10 +286,10 @@ async function claim(dir: string): Promise<DirectoryLock> {
   }
 }
 
-/** Throws unless the directory is empty. Ignores `lost+found` and the leftovers of an interrupted restore. */
+/** Throws unless the directory is empty. Ignores `lost+found`, the guard against etcd, and the leftovers of an interrupted restore. */
 function requireEmpty(dir: string): void {
   const [first, ...others] = readdirSync(dir).filter(
-    (name) => name !== 'lost+found' && !isClaim(name) && !isUnfinished(dir, name),
+    (name) => name !== 'lost+found' && !isClaim(name) && !isEtcdGuard(dir, name) && !isUnfinished(dir, name),
   );
   if (first === undefined) return;
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;

@@ -1,0 +1,87 @@
+/**
+ * The text that `quorate-etcd` prints when it finds etcd's data. All of it can be pasted into a shell: values appear only in commands, and
+ * the comments have no character that matters to a shell which takes them for commands, as zsh does.
+ */
+import { closeSync, existsSync, fstatSync, openSync, realpathSync } from 'node:fs';
+import { BoltReader } from '@quorate/replica/etcd/bolt-reader';
+import { FileWindow } from '@quorate/replica/etcd/file-window';
+import type { ListedMember } from '@quorate/server/config/urls';
+
+export interface MovingMember {
+  readonly dir: string;
+  /** Path of etcd's database. */
+  readonly database: string;
+  readonly name: string;
+  readonly token: string;
+  /** The members in --initial-cluster. */
+  readonly listed: readonly ListedMember[];
+}
+
+const SNAPSHOT_FILE = 'etcd-snapshot.db';
+
+const REFUSAL = [
+  'quorate-etcd does not start: the data directory holds the data of etcd, which must be restored first.',
+  'Run the commands as the user of this member. If it runs in a container, run them on the host, with the paths of the host.',
+  'They keep the directory of etcd under a new name. The whole procedure is in docs/operating/replacing-etcd.md',
+];
+const ALONE = ['Stop whatever restarts this member, run this, and start the member again:'];
+const SEVERAL = [
+  'The cluster has several members, and all must restore one and the same snapshot file.',
+  '1. Start etcd again, and stop all programs that write to it.',
+  `2. At one member only, run: etcdctl snapshot save ${SNAPSHOT_FILE}`,
+  '3. Copy that file to every member, and stop etcd on all of them.',
+  '4. Check that the list below names every member. Run this at each, with its own name and directory, and start them all:',
+];
+
+export function moveAdvice({ dir: given, database, name, token, listed }: MovingMember): string {
+  // The flag names the members of the day on which this one joined. On kubeadm's first node, it lists that node alone.
+  const stored = storedMembers(database);
+  const members = stored.some((member) => member.name === name) ? stored : listed;
+  const isAlone = members.length === 1;
+  const list = members.flatMap((member) => member.peerUrls.map((url) => `${member.name}=${url}`)).join(',');
+  const dir = realpathSync(given);
+  const [restored, kept] = [unused(`${dir}.quorate`), unused(`${dir}.before-quorate`)];
+  const flags = [
+    `--data-dir=${restored}`,
+    `--name=${name}`,
+    `--initial-cluster=${list}`,
+    `--initial-cluster-token=${token}`,
+  ];
+  const commands = [
+    ['quorate', 'snapshot', 'restore', isAlone ? dir : SNAPSHOT_FILE, ...flags],
+    ['mv', dir, kept],
+    ['mv', restored, dir],
+  ];
+  const comments = [...REFUSAL, ...(isAlone ? ALONE : SEVERAL)].map((line) => `# ${line}\n`);
+  return `${comments.join('')}${commands.map((words) => words.map(quoted).join(' ')).join(' &&\n')}\n`;
+}
+
+/** Reads etcd's list of members, sorted by name. Returns none if the database is unreadable; the restore then names the cause. */
+function storedMembers(database: string): readonly ListedMember[] {
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(database, 'r');
+    const bolt = new BoltReader(new FileWindow(descriptor, fstatSync(descriptor).size));
+    const members = Array.from(bolt.rows('members'), (row) => {
+      const { name = '', peerURLs } = JSON.parse(bolt.valueOf(row).toString()) as { name?: string; peerURLs: string[] };
+      return { name, peerUrls: [...peerURLs] };
+    });
+    // A member without a name was added, but has never started.
+    return members.filter(({ name }) => name !== '').toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  } catch {
+    return [];
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+}
+
+/** `mv` would move a directory into an existing one. */
+function unused(path: string): string {
+  let free = path;
+  for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;
+  return free;
+}
+
+function quoted(word: string): string {
+  return /^[\w./:,=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
