@@ -67,7 +67,7 @@ package: build ## make the archive that `npm install` takes, and print its path
 	@node tools/dist/assemble.js
 	@node tools/dist/pack.js
 
-image: build ## make a container image without a container engine, and print its path; NODE=path names the Node.js in it
+image: build ## make both container images without a container engine, and print their paths; NODE=path names the Node.js in them
 	@$(or $(NODE),node) tools/dist/image.js
 
 simulate: build ## run clusters under virtual time and faults, from a fresh seed, for a minute; failures print how to replay them

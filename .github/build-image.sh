@@ -1,13 +1,18 @@
 #!/usr/bin/env bash
-# build-image.sh NAME [OPTION...]: builds deploy/Dockerfile with these options of `docker build`, and checks that a member in the image
-# stores a key.
+# build-image.sh TARGET NAME [OPTION...]: builds the stage TARGET (quorate or etcd) of deploy/Dockerfile with these options of
+# `docker build`, and checks that a member in the image stores a key.
 set -euo pipefail
-image=$1
-shift
+target=$1
+image=$2
+shift 2
 
-docker build --tag "$image" --file deploy/Dockerfile "$@" .
-container=$(docker run --detach --env QUORATE_EXPECT=1 --env SERVICE_RAFT_NODE_ID=node1 \
-  --env QUORATE_ADVERTISE_ADDRESS=localhost:2379 --env QUORATE_RAFT_ADVERTISE_ADDRESS=localhost:2380 "$image")
+docker build --target "$target" --tag "$image" --file deploy/Dockerfile "$@" .
+if [ "$target" = etcd ]; then
+  container=$(docker run --detach --env QUORATE_ENDPOINTS=localhost:2379 "$image" etcd --data-dir=/var/lib/etcd)
+else
+  container=$(docker run --detach --env QUORATE_EXPECT=1 --env SERVICE_RAFT_NODE_ID=node1 \
+    --env QUORATE_ADVERTISE_ADDRESS=localhost:2379 --env QUORATE_RAFT_ADVERTISE_ADDRESS=localhost:2380 "$image")
+fi
 trap 'docker logs "$container"; docker rm --force --volumes "$container"' EXIT
 
 for _ in {1..30}; do

@@ -1,5 +1,6 @@
 # The image of a member: docker build -t quorate -f deploy/Dockerfile .
-# `make image` writes one of the same shape without a container engine; a test keeps their settings equal.
+# The image for etcd's place: docker build -t quorate-etcd --target etcd -f deploy/Dockerfile .
+# `make image` writes both in the same shape without a container engine; a test keeps their settings equal.
 ARG NODE=24-bookworm
 
 FROM node:${NODE} AS build
@@ -8,11 +9,25 @@ COPY . .
 RUN make package \
  && npm install --global --ignore-scripts --no-fund --no-audit --prefix /out ./archives/quorate-*.tgz
 
-FROM node:${NODE}-slim
+FROM node:${NODE}-slim AS programs
 COPY --from=build /out/lib/node_modules/quorate /opt/quorate
 RUN ln -s /opt/quorate/dist/programs/quorate.js /usr/local/bin/quorate \
- && ln -s /opt/quorate/dist/programs/quorate-etcd.js /usr/local/bin/quorate-etcd \
- && install -d -o 65532 -g 65532 /data
+ && ln -s /opt/quorate/dist/programs/quorate-etcd.js /usr/local/bin/quorate-etcd
+
+# Manifests for etcd's image, such as kubeadm's, call `etcd` and mount keys and a data directory that belong to root.
+FROM programs AS etcd
+RUN ln -s /opt/quorate/dist/programs/quorate-etcd.js /usr/local/bin/etcd
+WORKDIR /var/lib/etcd
+EXPOSE 2379 2380
+STOPSIGNAL SIGTERM
+LABEL org.opencontainers.image.title="quorate-etcd" \
+      org.opencontainers.image.licenses="Apache-2.0"
+ENTRYPOINT []
+CMD ["/usr/local/bin/etcd"]
+
+# The last stage is the default.
+FROM programs AS quorate
+RUN install -d -o 65532 -g 65532 /data
 # Other members need the address by which they reach this one: QUORATE_ADVERTISE_ADDRESS and QUORATE_RAFT_ADVERTISE_ADDRESS.
 ENV SERVER_ADDRESS=:2379 \
     SERVICE_RAFT_ADDR=:2380 \

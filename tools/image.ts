@@ -1,6 +1,7 @@
 /**
- * Writes a container image without a container engine, and prints its path. The image holds the Node.js that runs this file, its shared
- * libraries, and the package's files. The archive is an OCI layout that `docker load` also accepts:
+ * Writes the two container images of deploy/Dockerfile without a container engine. Prints the path of the ordinary one, and on standard
+ * error that of the one for etcd's place. An image holds the Node.js that runs this file, its shared libraries, and the package's files.
+ * Each archive is an OCI layout that `docker load` also accepts:
  *
  *     index.json, oci-layout    for skopeo, podman, containerd, kind
  *     manifest.json             for docker
@@ -32,6 +33,7 @@ const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..')
 const USER = 65_532;
 /** OCI architecture names that differ from Node.js's names. */
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64' };
+const HOME = 'opt/quorate';
 const PROGRAMS = ['quorate', 'quorate-etcd'] as const;
 /** Libraries that glibc versions before 2.34 load at run time to resolve host names. ldd does not list them. */
 const LOOKUP_LIBRARIES = ['libnss_files.so.2', 'libnss_dns.so.2', 'libresolv.so.2'];
@@ -59,10 +61,16 @@ interface Blob {
   readonly size: number;
 }
 
-/** A directory that becomes a layer of the container image. All files in the layer have the same owner. */
 interface Layer {
-  readonly folder: string;
-  readonly owner: number;
+  readonly compressed: Buffer;
+  /** Digest of the uncompressed layer. */
+  readonly diffId: string;
+}
+
+interface Image {
+  readonly name: string;
+  readonly settings: object;
+  readonly layers: readonly Layer[];
 }
 
 function readManifest(file: string): Manifest {
@@ -128,16 +136,23 @@ function layDependencies(manifestFile: string, modules: string, done: Set<string
 }
 
 function layPackage(root: string): void {
-  const home = 'opt/quorate';
   const programs = path.join(ROOT, 'packages', 'server', 'dist', 'programs');
   if (!existsSync(programs)) throw new Error('build first: make build');
-  cpSync(programs, path.join(root, home, 'dist', 'programs'), { recursive: true });
-  for (const file of ['package.json', 'LICENSE']) place(path.join(ROOT, file), root, path.join(home, file));
-  layDependencies(path.join(ROOT, 'package.json'), path.join(root, home, 'node_modules'), new Set());
-  for (const name of PROGRAMS) {
-    const program = `#!/usr/local/bin/node\nimport('/${home}/dist/programs/${name}.js');\n`;
-    write(root, `usr/local/bin/${name}`, program, 0o755);
-  }
+  cpSync(programs, path.join(root, HOME, 'dist', 'programs'), { recursive: true });
+  for (const file of ['package.json', 'LICENSE']) place(path.join(ROOT, file), root, path.join(HOME, file));
+  layDependencies(path.join(ROOT, 'package.json'), path.join(root, HOME, 'node_modules'), new Set());
+  for (const name of PROGRAMS) layProgram(root, name, name);
+}
+
+function layProgram(root: string, name: string, program: string): void {
+  const text = `#!/usr/local/bin/node\nimport('/${HOME}/dist/programs/${program}.js');\n`;
+  write(root, `usr/local/bin/${name}`, text, 0o755);
+}
+
+function layEtcd(root: string): void {
+  layProgram(root, 'etcd', 'quorate-etcd');
+  // A restore from a pipe needs a temporary directory.
+  for (const folder of ['var/lib/etcd', 'tmp']) mkdirSync(path.join(root, folder), { recursive: true });
 }
 
 /** Packs a directory. Timestamps, owners and file order are fixed, so that equal files give equal archives. */
@@ -170,24 +185,33 @@ function blobPath({ digest }: Blob): string {
   return `blobs/${digest.replace(':', '/')}`;
 }
 
-function settingsOf(manifest: Manifest): object {
+const PATH = 'PATH=/usr/local/bin:/usr/bin:/bin';
+
+const QUORATE_SETTINGS = {
+  User: `${USER}:${USER}`,
+  Env: [
+    PATH,
+    'SERVER_ADDRESS=:2379',
+    'SERVICE_RAFT_ADDR=:2380',
+    'SERVICE_RAFT_STORE_DIR=/data/member',
+    'QUORATE_ENDPOINTS=localhost:2379',
+  ],
+  Entrypoint: ['/usr/local/bin/quorate'],
+  Cmd: ['serve'],
+  Volumes: { '/data': {} },
+  WorkingDir: '/data',
+};
+
+/** Like etcd's image, this one names no user, and so runs as root. */
+const ETCD_SETTINGS = { Env: [PATH], Entrypoint: [], Cmd: ['/usr/local/bin/etcd'], WorkingDir: '/var/lib/etcd' };
+
+function settingsOf({ name, settings }: Image, manifest: Manifest): object {
   return {
-    User: `${USER}:${USER}`,
+    ...settings,
     ExposedPorts: { '2379/tcp': {}, '2380/tcp': {} },
-    Env: [
-      'PATH=/usr/local/bin:/usr/bin:/bin',
-      'SERVER_ADDRESS=:2379',
-      'SERVICE_RAFT_ADDR=:2380',
-      'SERVICE_RAFT_STORE_DIR=/data/member',
-      'QUORATE_ENDPOINTS=localhost:2379',
-    ],
-    Entrypoint: ['/usr/local/bin/quorate'],
-    Cmd: ['serve'],
-    Volumes: { '/data': {} },
-    WorkingDir: '/data',
     StopSignal: 'SIGTERM',
     Labels: {
-      'org.opencontainers.image.title': 'quorate',
+      'org.opencontainers.image.title': name,
       'org.opencontainers.image.description': manifest.description,
       'org.opencontainers.image.version': manifest.version,
       'org.opencontainers.image.licenses': manifest.license,
@@ -195,18 +219,25 @@ function settingsOf(manifest: Manifest): object {
   };
 }
 
+/** Makes a layer of the files that `lay` writes. All of them get the same owner. */
+function layerOf(folder: string, owner: number, lay: (root: string) => void): Layer {
+  const root = mkdtempSync(path.join(folder, 'layer-'));
+  lay(root);
+  const packed = pack(root, owner);
+  return { compressed: gzipSync(packed, COMPRESSION), diffId: `sha256:${hash(packed)}` };
+}
+
 const TYPE = 'application/vnd.oci.image';
 
-function writeLayout(layout: string, layers: readonly Layer[], manifest: Manifest): void {
+function writeLayout(layout: string, made: Image, manifest: Manifest): void {
   mkdirSync(path.join(layout, 'blobs', 'sha256'), { recursive: true });
-  const packed = layers.map(({ folder, owner }) => pack(folder, owner));
-  const blobs = packed.map((archive) => addBlob(layout, gzipSync(archive, COMPRESSION)));
+  const blobs = made.layers.map(({ compressed }) => addBlob(layout, compressed));
   const platform = { architecture: ARCHITECTURES[process.arch] ?? process.arch, os: 'linux' };
   const config = addBlob(layout, {
     created: '1970-01-01T00:00:00Z',
     ...platform,
-    config: settingsOf(manifest),
-    rootfs: { type: 'layers', diff_ids: packed.map((archive) => `sha256:${hash(archive)}`) },
+    config: settingsOf(made, manifest),
+    rootfs: { type: 'layers', diff_ids: made.layers.map(({ diffId }) => diffId) },
   });
   const image = addBlob(layout, {
     schemaVersion: 2,
@@ -221,34 +252,34 @@ function writeLayout(layout: string, layers: readonly Layer[], manifest: Manifes
     manifests: [{ mediaType: `${TYPE}.manifest.v1+json`, ...image, platform, annotations }],
   };
   const forDocker = [
-    { Config: blobPath(config), RepoTags: [`quorate:${manifest.version}`], Layers: blobs.map(blobPath) },
+    { Config: blobPath(config), RepoTags: [`${made.name}:${manifest.version}`], Layers: blobs.map(blobPath) },
   ];
   write(layout, 'oci-layout', JSON.stringify({ imageLayoutVersion: '1.0.0' }));
   write(layout, 'index.json', JSON.stringify(index));
   write(layout, 'manifest.json', JSON.stringify(forDocker));
 }
 
+/** Returns the path of the archive. */
+function writeImage(folder: string, image: Image): string {
+  const manifest = readManifest(path.join(ROOT, 'package.json'));
+  const layout = path.join(folder, image.name);
+  writeLayout(layout, image, manifest);
+  const archive = path.join(ROOT, 'archives', `${image.name}-${manifest.version}-image-${process.arch}.tar`);
+  mkdirSync(path.dirname(archive), { recursive: true });
+  writeFileSync(archive, pack(layout, 0));
+  return archive;
+}
+
 if (process.platform !== 'linux') throw new Error('an image holds the Node.js that makes it: make it on Linux');
 requireSupportedNode();
 const folder = mkdtempSync(path.join(tmpdir(), 'quorate-image-'));
 try {
-  const [node = '', quorate = '', data = '', layout = ''] = ['node', 'quorate', 'data', 'layout'].map((name) =>
-    path.join(folder, name),
-  );
-  layNode(node);
-  layPackage(quorate);
-  mkdirSync(path.join(data, 'data'), { recursive: true });
-  const manifest = readManifest(path.join(ROOT, 'package.json'));
-  const layers = [
-    { folder: node, owner: 0 },
-    { folder: quorate, owner: 0 },
-    { folder: data, owner: USER },
-  ];
-  writeLayout(layout, layers, manifest);
-  const archive = path.join(ROOT, 'archives', `quorate-${manifest.version}-image-${process.arch}.tar`);
-  mkdirSync(path.dirname(archive), { recursive: true });
-  writeFileSync(archive, pack(layout, 0));
-  process.stdout.write(`${archive}\n`);
+  const shared = [layerOf(folder, 0, layNode), layerOf(folder, 0, layPackage)];
+  const data = layerOf(folder, USER, (root) => mkdirSync(path.join(root, 'data')));
+  const quorate = { name: 'quorate', settings: QUORATE_SETTINGS, layers: [...shared, data] };
+  const etcd = { name: 'quorate-etcd', settings: ETCD_SETTINGS, layers: [...shared, layerOf(folder, 0, layEtcd)] };
+  process.stdout.write(`${writeImage(folder, quorate)}\n`);
+  process.stderr.write(`for etcd's place: ${writeImage(folder, etcd)}\n`);
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }

@@ -80,21 +80,26 @@ jobs:
     env:
       VERSION: ${{ needs.build.outputs.version }}
       IMAGE: ${{ needs.build.outputs.image }}:${{ needs.build.outputs.version }}-${{ matrix.arch }}
+      ETCD_IMAGE: ${{ needs.build.outputs.image }}/etcd:${{ needs.build.outputs.version }}-${{ matrix.arch }}
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: |
-          .github/build-image.sh "$IMAGE" \
-            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
-            --label "org.opencontainers.image.revision=$GITHUB_SHA" \
+          labels=(
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+            --label "org.opencontainers.image.revision=$GITHUB_SHA"
             --label "org.opencontainers.image.version=$VERSION"
-      - name: Push the image
+          )
+          .github/build-image.sh quorate "$IMAGE" "${labels[@]}"
+          .github/build-image.sh etcd "$ETCD_IMAGE" "${labels[@]}"
+      - name: Push the images
         env:
           TOKEN: ${{ github.token }}
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
           docker push "$IMAGE"
+          docker push "$ETCD_IMAGE"
 
   image-and-chart:
     needs: [build, image]
@@ -108,13 +113,15 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: archives
-      - name: Join both images under one tag
+      - name: Join the images for both CPUs under one tag
         env:
           IMAGE: ${{ needs.build.outputs.image }}
           TOKEN: ${{ github.token }}
         run: |
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
-          docker buildx imagetools create --tag "$IMAGE:$VERSION" --tag "$IMAGE:latest" "$IMAGE:$VERSION-amd64" "$IMAGE:$VERSION-arm64"
+          for name in "$IMAGE" "$IMAGE/etcd"; do
+            docker buildx imagetools create --tag "$name:$VERSION" --tag "$name:latest" "$name:$VERSION-amd64" "$name:$VERSION-arm64"
+          done
       - name: Push the chart
         env:
           CHARTS: ${{ needs.build.outputs.charts }}

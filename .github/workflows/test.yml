@@ -86,4 +86,5 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - run: .github/build-image.sh quorate
+      - run: .github/build-image.sh quorate quorate
+      - run: .github/build-image.sh etcd quorate-etcd
