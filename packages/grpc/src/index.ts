@@ -13,5 +13,6 @@ export type {
 } from './grpc/api.js';
 export type { Metadata, MetadataFields } from './grpc/metadata.js';
 export { type HealthMethod, type HealthObserver, HealthService, ServingStatus } from './health.js';
+/** @internal */
 export type { HttpHandler, HttpStream } from './http2/http-stream.js';
 export { GrpcServer } from './server.js';

@@ -6,6 +6,7 @@ import type { Sender } from './sender.js';
 /** Takes over a request. The handler must respond to the stream or reset it. */
 export type HttpHandler = (stream: HttpStream) => void;
 
+/** The server's side of one HTTP request and its response. */
 export class HttpStream {
   /** Header names and values in turn, including the pseudo-header fields. No value contains NUL, CR or LF. */
   readonly fields: readonly string[];

@@ -63,7 +63,7 @@ export class Http2Requests {
     const [near, far] = StreamSocket.pair(socket);
     let request: ClientRequest;
     try {
-      request = onDemand.http().request({ ...head, setHost: false, createConnection: () => near as unknown as Socket });
+      request = onDemand.http().request({ ...head, setHost: false, createConnection: () => near });
     } catch {
       // node:http refuses a method, path or header that HTTP/1.1 cannot carry.
       return respondEmpty(stream, 400);

@@ -56,6 +56,10 @@ async function responseOf(stream: ClientHttp2Stream): Promise<[status: number, b
   return [headers[':status'], await text(stream)];
 }
 
+async function statusOf(stream: ClientHttp2Stream): Promise<number> {
+  return (await responseOf(stream))[0];
+}
+
 function watch(session: ClientHttp2Session): ClientHttp2Stream {
   const stream = post(session, '/v3/watch').on('error', () => {});
   stream.write(JSON.stringify({ create_request: { key: base64('k') } }));
@@ -95,7 +99,6 @@ test("a request has its client's certificate and address", async (t) => {
 
 test('origins, sizes and malformed requests are refused as over HTTP/1.1', async (t) => {
   const { session } = await scene(t);
-  const statusOf = async (stream: ClientHttp2Stream): Promise<number> => (await responseOf(stream))[0];
   assert.equal(await statusOf(post(session, '/v3/kv/put', { origin: 'https://other.test' }).end('{}')), 403);
   assert.equal(await statusOf(post(session, '/key').end('x'.repeat(3000))), 413);
   assert.equal(await statusOf(post(session, '/key', { 'x-long': 'x'.repeat(20_000) }).end()), 431);
