@@ -435,10 +435,10 @@ function readLimits(reader: Reader): EtcdOptions['settings'] {
 }
 
 /** Defaults for the settings that have no etcd flag. The limits of the HTTP API at /key are raised to fit etcd's keys and values. */
-function keyApiDefaults(): Config {
+function keyApiDefaults(): Required<Config> {
   const defaults = Object.fromEntries(Object.entries(settings).map(([key, setting]) => [key, setting.default]));
   return {
-    ...(defaults as unknown as Config),
+    ...(defaults as unknown as Required<Config>),
     keyBytesMax: KEY_BYTES_CEILING,
     valueBytesMax: VALUE_BYTES_CEILING,
     keysMax: 1_000_000_000,

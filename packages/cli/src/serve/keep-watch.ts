@@ -2,14 +2,14 @@
 import path from 'node:path';
 import { WatchedFiles } from '@quorate/replica/adapters/system/watched-files';
 import { errorFields } from '@quorate/server/common/error-fields';
-import type { Config } from '@quorate/server/config/settings';
+import { type Config, withDefaults } from '@quorate/server/config/settings';
 import { DURATION_MARK, logBlockedThread } from '@quorate/server/live/blocked-thread';
 import type { LiveSettings } from '@quorate/server/live/live-settings';
 import { createLog, type Log } from '@quorate/server/run/log';
 
 /** Returns a function that ends the watch on the file. */
 export function keepWatch(config: Config, live: LiveSettings, log: Log): () => void {
-  const { raftStoreDir, settingsFile, diskTimeoutMs, logLevel: level, logFormat: format } = config;
+  const { raftStoreDir, settingsFile, diskTimeoutMs, logLevel: level, logFormat: format } = withDefaults(config);
   if (raftStoreDir !== undefined) {
     const write = (line: string): void =>
       logBlockedThread(diskTimeoutMs, line, (error) =>

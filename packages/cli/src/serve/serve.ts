@@ -126,7 +126,7 @@ export async function runServer(
       ending = await run();
     }
     // The next start repairs a member that differs. That start fails if the last repair was less than a day ago.
-    while (config.repair && foundItselfDiffering(ending) && !stop.signal.aborted) ending = await run();
+    while (config.repair !== false && foundItselfDiffering(ending) && !stop.signal.aborted) ending = await run();
     const { error } = ending;
     if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });
   } catch (error) {

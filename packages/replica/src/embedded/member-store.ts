@@ -22,7 +22,7 @@ import { MemberAuth } from './member-auth.js';
 export class MemberStore extends Store implements Member {
   declare readonly kv: MemberKv;
   /** The cluster's status and membership. */
-  readonly cluster: Cluster;
+  readonly cluster: Required<Cluster>;
   /** Users and roles. */
   readonly auth: MemberAuth;
   /** The low-level interface, for backups and for servers that translate a protocol. */
@@ -39,7 +39,7 @@ export class MemberStore extends Store implements Member {
     member.door.onStop(() => backend.end());
     this.#member = member;
     this.#backend = backend;
-    this.cluster = member.cluster;
+    this.cluster = member.cluster as Required<Cluster>;
     this.auth = new MemberAuth(member);
     this.door = member.door;
     this.stopped = member.stopped;

@@ -222,11 +222,7 @@ export class ReplicaDoor implements ServedDoor {
     return () => this.#stopListeners.delete(listener);
   }
 
-  snapshot(): StateSnapshot {
-    return backupOf(this.#options, this.#replica.state);
-  }
-
-  snapshotAs(encode: StateEncoder): StateSnapshot {
+  snapshot(encode?: StateEncoder): StateSnapshot {
     return backupOf(this.#options, this.#replica.state, encode);
   }
 

@@ -247,8 +247,7 @@ export class Standalone implements BareMember {
         else this.#stopListeners.add(listener);
         return () => this.#stopListeners.delete(listener);
       },
-      snapshot: () => backupOf(IDS, this.#savedState(store)),
-      snapshotAs: (encode) => backupOf(IDS, this.#savedState(store), encode),
+      snapshot: (encode) => backupOf(IDS, this.#savedState(store), encode),
     };
   }
 
@@ -308,7 +307,7 @@ class AloneCluster implements Cluster {
     return Promise.resolve(this.status().members);
   }
 
-  check(): ReturnType<Cluster['check']> {
+  check(): ReturnType<Required<Cluster>['check']> {
     const { id, name, appliedIndex, revision } = this.status();
     return Promise.resolve(loneCheck({ id, name }, appliedIndex, revision, Date.now()));
   }

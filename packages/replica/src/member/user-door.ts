@@ -25,6 +25,7 @@ import type { Result } from '../core/common/failure.js';
 import { permissionDenied } from '../core/requests/admin.js';
 import type { Behind } from '../core/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
+import type { StateEncoder } from '../core/state/framed-state.js';
 import type { LiveOptions } from './arguments/live-options.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
 import type { Reports } from './reports/reports.js';
@@ -44,7 +45,8 @@ export interface Caller {
 }
 
 /** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
-export type ServedStore = StoreReader & Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'dates'>;
+export type ServedStore = StoreReader &
+  Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse'> & { readonly dates?: Store['dates'] | undefined };
 
 type Done = (result: Result<Response>) => void;
 
@@ -62,6 +64,8 @@ export interface ServedDoor extends MemberDoor {
   /** Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this method. @internal */
   configure?(changes: LiveOptions): void;
   store(): ServedStore;
+  /** `encode` selects another format than Quorate's. */
+  snapshot(encode?: StateEncoder): ReturnType<MemberDoor['snapshot']>;
   /** A large response may go to `long` instead of to `done`. */
   execute(command: Command, done: Done, long?: LongListener): void;
   put(command: Uint8Array, waiter: LongWaiter): void;
@@ -277,12 +281,8 @@ export class UserDoor implements ServedDoor {
     return this.#door.onStop(listener);
   }
 
-  snapshot(): ReturnType<MemberDoor['snapshot']> {
-    return this.#door.snapshot();
-  }
-
-  snapshotAs(encode: Parameters<MemberDoor['snapshotAs']>[0]): ReturnType<MemberDoor['snapshot']> {
-    return this.#door.snapshotAs(encode);
+  snapshot(encode?: StateEncoder): ReturnType<MemberDoor['snapshot']> {
+    return this.#door.snapshot(encode);
   }
 }
 

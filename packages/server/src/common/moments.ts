@@ -14,11 +14,11 @@ export type Moment =
 
 /** Returns the revision that was current when the second of `dateMs` began, or the reason why it is not known. */
 export function momentAt(
-  { dates, revision: latest }: { readonly dates: Dates; readonly revision: number },
+  { dates, revision: latest }: { readonly dates?: Dates | undefined; readonly revision: number },
   dateMs: number,
 ): Moment {
-  const { earliestMs } = dates;
-  if (earliestMs === undefined) {
+  const earliestMs = dates?.earliestMs;
+  if (dates === undefined || earliestMs === undefined) {
     const message =
       'this cluster has no dates of revisions yet; they begin at cluster version 6, once all members run release 0.6.0';
     return { error: 'no-dates', message };

@@ -33,8 +33,17 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 /** Worst-case JSON expansion: a single byte may be escaped as six characters, such as `\u0000`. */
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
-/** The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. */
-export interface Config extends TlsConfig, AuthConfig, BackupConfig, CheckConfig, HistoryConfig, UiConfig {
+/**
+ * The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. parseConfig() fills in
+ * every default. A program that builds this object may leave out the optional fields, so a new setting must be optional.
+ */
+export interface Config
+  extends TlsConfig,
+    AuthConfig,
+    Partial<BackupConfig>,
+    Partial<CheckConfig>,
+    Partial<HistoryConfig>,
+    UiConfig {
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -62,7 +71,7 @@ export interface Config extends TlsConfig, AuthConfig, BackupConfig, CheckConfig
   readonly advertiseAddress: string;
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
-  readonly electionPriority: number;
+  readonly electionPriority?: number;
   readonly snapshotLogBytesMin: number;
   readonly segmentBytes: number;
   readonly awaitDisk: 'brief' | 'never';
@@ -78,10 +87,10 @@ export interface Config extends TlsConfig, AuthConfig, BackupConfig, CheckConfig
   /** Host names under which clients reach the server. For the default, see listen/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
   /** 0 turns this threshold off, and likewise the next. */
-  readonly slowRequestMs: number;
-  readonly slowApplyMs: number;
-  readonly diskTimeoutMs: number;
-  readonly settingsFile: string | undefined;
+  readonly slowRequestMs?: number;
+  readonly slowApplyMs?: number;
+  readonly diskTimeoutMs?: number;
+  readonly settingsFile?: string | undefined;
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
 }
@@ -315,6 +324,12 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
 };
 
 export const settingKeys: readonly SettingKey[] = Object.keys(settings) as SettingKey[];
+
+/** Adds the default of each setting that `config` lacks. */
+export function withDefaults(config: Config): Required<Config> {
+  const missing = settingKeys.filter((key) => config[key] === undefined).map((key) => [key, settings[key].default]);
+  return { ...config, ...Object.fromEntries(missing) } as Required<Config>;
+}
 
 /** The settings that a running server can change. docs/operating/changing-settings.md lists them too. */
 export const LIVE_KEYS: readonly SettingKey[] = [

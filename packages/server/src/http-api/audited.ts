@@ -42,7 +42,7 @@ const KV: Descriptions<Kv> = {
   execute: ({ operation }) => operation,
 };
 
-export const CLUSTER_CHANGES: Descriptions<Cluster> = {
+export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
   status: undefined,
   members: undefined,
   join: (request) => request,
@@ -62,12 +62,12 @@ export function noting(kv: Kv, cluster: Cluster, note: Note): readonly [Kv, Clus
       name,
       (...given: readonly unknown[]) => {
         if (describe !== undefined) note(describe(...given));
-        return (api[name as keyof Api] as Method)(...given);
+        return (api[name as keyof Api] as Method | undefined)?.(...given);
       },
     ]);
     return Object.fromEntries(methods) as Api;
   };
-  return [wrap(kv, KV), wrap(cluster, CLUSTER_CHANGES)];
+  return [wrap(kv, KV), wrap(cluster as Required<Cluster>, CLUSTER_CHANGES)];
 }
 
 /** Serves a request, and records it. `serve` must use handlers whose APIs come from noting(). */

@@ -161,7 +161,9 @@ export class ClusterCalls {
 
   async check(): Promise<HttpResponse> {
     try {
-      return answers.json(200, await this.#cluster.check());
+      const status = await this.#cluster.check?.();
+      if (status === undefined) return answers.jsonError(501, 'unsupported', 'this member has no checks');
+      return answers.json(200, status);
     } catch (error) {
       return this.#answerTo(error);
     }

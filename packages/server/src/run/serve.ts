@@ -18,7 +18,7 @@ import type { Cofounder } from '@quorate/replica/core/boot/may-bootstrap';
 import { errorFields } from '../common/error-fields.js';
 import { VERSION_BODY } from '../common/version.js';
 import { type Address, formatAddress } from '../config/address.js';
-import { type Config, memberOptions } from '../config/settings.js';
+import { type Config, memberOptions, withDefaults } from '../config/settings.js';
 import { ETCD_DEFAULTS } from '../etcd/common/settings.js';
 import { EtcdEndpoint } from '../etcd/transport/endpoint.js';
 import { Admission } from '../http-api/admission.js';
@@ -123,11 +123,12 @@ export async function startServer(
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
   const { log } = modules;
+  const whole = withDefaults(config);
   const opened: Opened = {};
-  const users = await openUsers(config, log, () => opened.member, etcdOptions?.bcryptCost);
-  const tls = await openTls(config, log, etcdOptions, users.audit);
+  const users = await openUsers(whole, log, () => opened.member, etcdOptions?.bcryptCost);
+  const tls = await openTls(whole, log, etcdOptions, users.audit);
   try {
-    return await startWith({ tls, users, opened }, config, modules, etcdOptions);
+    return await startWith({ tls, users, opened }, whole, modules, etcdOptions);
   } catch (error) {
     tls.close();
     throw error;

@@ -64,9 +64,9 @@ export const memberAddresses: Check<readonly MemberAddress[]> = checks.listOf(
 );
 
 export class CheckedCluster implements Cluster {
-  readonly #cluster: Cluster;
+  readonly #cluster: Required<Cluster>;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Required<Cluster>) {
     this.#cluster = cluster;
   }
 

@@ -188,10 +188,6 @@ export class CheckedDoor implements MemberDoor {
     return this.#door.snapshot();
   }
 
-  snapshotAs(encode: Parameters<MemberDoor['snapshotAs']>[0]): StateSnapshot {
-    return this.#door.snapshotAs(encode);
-  }
-
   #copiesOf(from: readonly WatchEvent[]): readonly WatchEvent[] {
     if (this.#copied?.from !== from) this.#copied = { from, events: Object.freeze(this.#copies.of(from)) };
     return this.#copied.events;

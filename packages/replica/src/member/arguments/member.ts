@@ -23,7 +23,7 @@ export class CheckedMember implements BareMember {
   /** `owner` is the member's door for the process that owns the member. */
   constructor(member: BareMember, owner: MemberDoor) {
     this.#member = member;
-    this.cluster = new CheckedCluster(member.cluster);
+    this.cluster = new CheckedCluster(member.cluster as Required<Cluster>);
     this.door = new CheckedDoor(owner, member.door);
     this.stopped = member.stopped;
   }

@@ -17,7 +17,6 @@ import type {
 } from '@quorate/store';
 import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
 import type { CheckResult, CheckStatus } from '../../core/members/check-record.js';
-import type { StateEncoder } from '../../core/state/framed-state.js';
 import type { BackupStatus } from './backup.js';
 import type { FileMetrics } from './files.js';
 
@@ -287,8 +286,9 @@ export interface Cluster {
   /**
    * Compares the states of all members now, and resolves when the slowest member has hashed its state. A member that differs from a
    * majority is stopped for repair, and the lack of a majority raises the alarm `corrupt`. A lone member resolves with `not-checked`.
+   * Every member of open() has this method. A program's own implementation of this interface may leave it out.
    */
-  check(): Promise<CheckStatus>;
+  check?(): Promise<CheckStatus>;
 }
 
 /** Header fields that etcd's protocol includes in every response. They are cheap to read. */
@@ -419,8 +419,6 @@ export interface MemberDoor {
    */
   onStop(listener: () => void): () => void;
   snapshot(): StateSnapshot;
-  /** Like snapshot(), in another format. @internal */
-  snapshotAs(encode: StateEncoder): StateSnapshot;
 }
 
 export interface Member {

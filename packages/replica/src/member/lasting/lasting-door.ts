@@ -140,14 +140,9 @@ export class LastingDoor implements Required<Omit<ServedDoor, 'user' | 'awaitsRe
     this.#configured = { ...this.#configured, ...changes };
   }
 
-  snapshot(): StateSnapshot {
+  snapshot(encode?: Parameters<ServedDoor['snapshot']>[0]): StateSnapshot {
     if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', LATE.message);
-    return this.#door.snapshot();
-  }
-
-  snapshotAs(encode: Parameters<ServedDoor['snapshotAs']>[0]): StateSnapshot {
-    if (this.#waiting !== undefined) throw new QuorateError('busy', 'rejected', LATE.message);
-    return this.#door.snapshotAs(encode);
+    return this.#door.snapshot(encode);
   }
 
   get behind(): Behind | undefined {

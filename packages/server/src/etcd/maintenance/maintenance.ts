@@ -62,7 +62,7 @@ export class MaintenanceService {
   #snapshot(call: CallContext): StateSnapshot {
     const { door, settings } = this.#owner;
     const isForEtcd = settings.hasEtcdSnapshots === true && call.metadata('user-agent') !== undefined;
-    return isForEtcd ? door.snapshotAs(etcdDatabaseOf) : door.snapshot();
+    return door.snapshot(isForEtcd ? etcdDatabaseOf : undefined);
   }
 
   #status(): StatusResponse {

@@ -57,7 +57,8 @@ export function contextOf({ rules, cluster, isOwner, callers, ...plain }: Contex
 function guarded(cluster: Cluster, { mayWrite, trail }: DoorRules): Cluster {
   type Method<Value> = (...given: readonly unknown[]) => Value;
   const descriptions = Object.entries(CLUSTER_CHANGES as Record<string, Method<object> | undefined>);
-  const methods = descriptions.map(([name, describe]) => {
+  const present = descriptions.filter(([name]) => cluster[name as keyof Cluster] !== undefined);
+  const methods = present.map(([name, describe]) => {
     const call = (cluster[name as keyof Cluster] as Method<Promise<unknown>>).bind(cluster);
     if (describe === undefined) return [name, call];
     const change: Method<Promise<unknown>> = async (...given) => {
