@@ -92,7 +92,8 @@ export class CallerGate {
   }
 
   async #judgeWhenOpen(request: HttpRequest, need: Need, serve: Serve): Promise<HttpResponse> {
-    const purpose = need === 'user' || need === 'monitor' ? 'status' : 'data';
+    // The load names keys and users of other members, so a member whose users may be out of date must not show it.
+    const purpose = need === 'user' ? 'status' : 'data';
     const result = await new Promise<Result<undefined>>((resolve) => this.#gate.pass(purpose, resolve));
     if (result.ok) return await this.#judge(request, need, serve);
     if (need !== 'keys') return answers.jsonError(503, result.code, result.message);

@@ -2,10 +2,13 @@
 import * as answers from '../listen/responses.js';
 import type { HttpResponse } from '../listen/types.js';
 import { type LoadSource, measureCluster } from '../traffic/cluster-load.js';
-import { MEASUREMENT_MS_MAX } from '../traffic/measurements.js';
+import { MEASUREMENT_MS_MAX, MEASUREMENTS_MAX } from '../traffic/measurements.js';
 
 const SECONDS_MIN = 0.1;
 const DEPTH_MAX = 16;
+
+/** Number of measurements that each member is leading. Each one makes all members write two reports, even if its client has left. */
+const leading = new WeakMap<LoadSource, number>();
 
 export async function top(reports: LoadSource | undefined, query: string): Promise<HttpResponse> {
   if (reports === undefined) return answers.jsonError(501, 'unsupported', 'this member gives no reports');
@@ -19,5 +22,14 @@ export async function top(reports: LoadSource | undefined, query: string): Promi
   if (!(Number.isInteger(depth) && depth >= 1 && depth <= DEPTH_MAX)) {
     return answers.jsonError(400, 'invalid-argument', `depth is not a whole number from 1 to ${DEPTH_MAX}`);
   }
-  return answers.json(200, await measureCluster(reports, seconds * 1000, depth));
+  const count = leading.get(reports) ?? 0;
+  if (count >= MEASUREMENTS_MAX) {
+    return answers.jsonError(503, 'busy', `this member runs ${MEASUREMENTS_MAX} measurements already`);
+  }
+  leading.set(reports, count + 1);
+  try {
+    return answers.json(200, await measureCluster(reports, seconds * 1000, depth));
+  } finally {
+    leading.set(reports, (leading.get(reports) ?? 1) - 1);
+  }
 }

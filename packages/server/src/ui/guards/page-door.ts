@@ -38,6 +38,11 @@ export class PageDoor extends UserDoor {
     if (code !== undefined) throw storeError({ kind: 'error', code });
   }
 
+  /** Watchers and slow requests name keys and users of other members, so users that may be out of date do not decide who sees them. */
+  override stillMay(demand: Demand): boolean {
+    return (demand.kind !== 'monitor' || this.#rules.isOpen()) && super.stillMay(demand);
+  }
+
   override execute(command: Command, done: (result: Result<Response>) => void, long?: LongListener): void {
     const { mayWrite, trail } = this.#rules;
     if (!mayWrite) throw NO_WRITES;

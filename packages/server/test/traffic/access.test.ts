@@ -1,0 +1,65 @@
+/** Tests when a member refuses to show or to measure the load. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { directDoor, type Member, openStandalone, type ServedDoor } from '@quorate/replica';
+import { failure } from '@quorate/replica/core/common/failure';
+import { PageClient } from '@quorate/testkit/servers/page-calls';
+import { doorWith } from '@quorate/testkit/servers/server';
+import { parseConfig } from '../../src/config/parse.js';
+import { top } from '../../src/http-api/top.js';
+import { createLog } from '../../src/run/log.js';
+import { startServer } from '../../src/run/serve.js';
+import { MEASUREMENTS_MAX } from '../../src/traffic/measurements.js';
+
+test('a member that may have missed `auth enable` shows its status, but no names of keys and users', async (t) => {
+  const store = openStandalone();
+  const noLeader = failure('no-leader', 'rejected', 'no leader');
+  const door = doorWith(directDoor(store.door), {
+    behind: 'restarted',
+    hasLeader: () => false,
+    read: (_: unknown, done: (result: typeof noLeader) => void) => done(noLeader),
+  } as Partial<ServedDoor>);
+  const { kv, cluster, stopped } = store;
+  const member: Member = {
+    kv,
+    cluster,
+    door,
+    stopped,
+    metrics: () => store.metrics(),
+    ready: () => store.ready(),
+    close: () => store.close(),
+  };
+  const open = (): Promise<Member> => Promise.resolve(member);
+  const parsed = parseConfig({
+    flags: { serverAddress: '127.0.0.1:0', debug: 'true' },
+    env: {},
+    readFile: () => undefined,
+  });
+  assert.ok(parsed.ok);
+  const log = createLog({ level: 'silent', format: 'json' });
+  const server = await startServer(parsed.config, { log, openMember: open, openStandalone: open });
+  t.after(() => server.close());
+  const statusOf = async (path: string): Promise<number> => (await fetch(`http://${server.address}${path}`)).status;
+  const stream = await new PageClient(`http://${server.address}/ui/`).stream('stream', {
+    watchers: true,
+    slowRequests: true,
+  });
+  const { watchers, slowRequests } = await stream.next();
+  stream.close();
+  assert.deepEqual(
+    [await statusOf('/cluster/status'), await statusOf('/cluster/top?seconds=0.1'), watchers, slowRequests],
+    [200, 503, 'denied', 'denied'],
+  );
+});
+
+test('a member leads a bounded number of measurements', async (t) => {
+  const store = openStandalone();
+  // A measurement's timer does not keep the process alive.
+  const alive = setInterval(() => {}, 1000);
+  t.after(() => clearInterval(alive));
+  t.after(() => store.close());
+  const measure = async (): Promise<number> =>
+    (await top((directDoor(store.door) as ServedDoor).reports, 'seconds=0.1')).status;
+  const statuses = await Promise.all(Array.from({ length: MEASUREMENTS_MAX + 1 }, measure));
+  assert.deepEqual([statuses.lastIndexOf(200), statuses.at(-1), await measure()], [MEASUREMENTS_MAX - 1, 503, 200]);
+});
