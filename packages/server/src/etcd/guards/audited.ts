@@ -107,7 +107,7 @@ export function audited(
     return {
       ...one,
       handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-        one.handler(watched(duplex, name, begin(name, call, callers, audit).record), call),
+        one.handler(watched(duplex, name, audit, begin(name, call, callers, audit).record), call),
     };
   });
 }
@@ -213,7 +213,12 @@ function nestedOf({ responses }: TxnResponse): readonly boolean[] {
 }
 
 /** Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log. */
-function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorder): Duplex<unknown, unknown> {
+function watched(
+  duplex: Duplex<unknown, unknown>,
+  name: string,
+  audit: Audit,
+  report: Recorder,
+): Duplex<unknown, unknown> {
   // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request is answered before
   // the next request is read.
   let about: object | undefined;
@@ -222,7 +227,7 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
     if (canceled) {
       if (cancelReason !== '') report(cancelReason, { about: created ? about : watches.get(watchId) }, true);
       if (!created) watches.delete(watchId);
-    } else if (created) watches.set(watchId, about);
+    } else if (created && about !== undefined) watches.set(watchId, about);
   };
   // A backup begins with its first response, because the caller's permission is checked after the request.
   let isUnreportedBackup = name === 'Snapshot';
@@ -236,7 +241,10 @@ function watched(duplex: Duplex<unknown, unknown>, name: string, report: Recorde
         // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission error could be logged
         // with the fields of the wrong request.
         if (name !== 'LeaseKeepAlive')
-          about = brieflyAbout(fieldsOf((request as WatchRequest).createRequest ?? request));
+          about =
+            audit.isOff === true
+              ? undefined
+              : brieflyAbout(fieldsOf((request as WatchRequest).createRequest ?? request));
         listener(request);
       }),
     onHalfClose: (listener) => duplex.onHalfClose(listener),

@@ -1,7 +1,7 @@
 /** Puts a guard, such as auditing, around the services only while the guard is on. Otherwise calls keep their fast paths. */
-import type { CallContext, Duplex, Served } from '../common/service.js';
+import type { Served } from '../common/service.js';
 
-/** `guard` must return the methods in their order. A stream keeps the choice of its beginning. */
+/** `guard` must return the methods in their order. A stream always gets the guard, because a client keeps its stream while the guard is turned on. */
 export function switched(
   served: readonly Served[],
   state: { readonly isOff?: boolean },
@@ -9,14 +9,7 @@ export function switched(
 ): readonly Served[] {
   const guarded = guard(served);
   return served.map((plain, index): Served => {
-    if (plain.kind === 'stream') {
-      const other = guarded[index] as typeof plain;
-      return {
-        ...plain,
-        handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-          (state.isOff === true ? plain : other).handler(duplex, call),
-      };
-    }
+    if (plain.kind === 'stream') return guarded[index] as Served;
     const other = guarded[index] as typeof plain;
     const { direct } = plain;
     return {
