@@ -1,4 +1,5 @@
 /** The watches that last as long as a server's process: on its settings file, and on its main thread. */
+import { statSync } from 'node:fs';
 import path from 'node:path';
 import { WatchedFiles } from '@quorate/replica/adapters/system/watched-files';
 import { errorFields } from '@quorate/server/common/error-fields';
@@ -6,6 +7,9 @@ import { type Config, withDefaults } from '@quorate/server/config/settings';
 import { DURATION_MARK, logBlockedThread } from '@quorate/server/live/blocked-thread';
 import type { LiveSettings } from '@quorate/server/live/live-settings';
 import { createLog, type Log } from '@quorate/server/run/log';
+
+/** Milliseconds for which an empty settings file counts as unfinished. */
+const EMPTY_MS = 30_000;
 
 /** Returns a function that ends the watch on the file. */
 export function keepWatch(config: Config, live: LiveSettings, log: Log): () => void {
@@ -23,6 +27,19 @@ export function keepWatch(config: Config, live: LiveSettings, log: Log): () => v
     };
     createLog({ level, format, bindings: log.bindings(), write }).error(fields, 'disk-hangs');
   }
-  const watched = settingsFile === undefined ? undefined : new WatchedFiles([settingsFile], () => live.reload(false));
-  return () => watched?.close();
+  if (settingsFile === undefined) return () => {};
+  const watched = new WatchedFiles([settingsFile], () => {
+    if (!isBeingWritten(settingsFile)) live.reload(false);
+  });
+  return () => watched.close();
+}
+
+/** `COMMAND > FILE` empties the file long before it writes. Applying that state would turn off the audit log and the limits meanwhile. */
+export function isBeingWritten(file: string, dateMs: number = Date.now()): boolean {
+  try {
+    const { size, mtimeMs } = statSync(file);
+    return size === 0 && Math.abs(dateMs - mtimeMs) < EMPTY_MS;
+  } catch {
+    return false;
+  }
 }

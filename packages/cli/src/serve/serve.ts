@@ -1,5 +1,5 @@
 /** `quorate serve`: reads the configuration, runs the server and handles signals. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 import { errorFields } from '@quorate/server/common/error-fields';
@@ -51,7 +51,10 @@ export interface ServeModules {
 export async function serve(io: CliIo, options: ServeOptions, load: () => Promise<ServeModules>): Promise<void> {
   const { flags, envFile } = options;
   const isTerminal = isatty(2);
-  const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn, isTerminal });
+  // A reload must not touch the data directory, whose disk may hang.
+  const names = new Map<string, string | undefined>();
+  const nameIn = (dir: string): string | undefined => (names.has(dir) ? names : names.set(dir, memberIn(dir))).get(dir);
+  const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn: nameIn, isTerminal });
   const result = read();
   for (const warning of result.warnings) io.err(`quorate: warning: ${warning}\n`);
   if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
@@ -211,9 +214,16 @@ function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) 
   };
 }
 
+/** The texts of pipes. A second read would find no settings, or would block the member until somebody writes again. */
+const pipes = new Map<string, string>();
+
 export function readFile(file: string): string | undefined {
+  if (pipes.has(file)) return pipes.get(file);
   try {
-    return decodeTextFile(readFileSync(file));
+    const isPipe = !statSync(file).isFile();
+    const text = decodeTextFile(readFileSync(file));
+    if (isPipe) pipes.set(file, text);
+    return text;
   } catch (error) {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
     throw error;

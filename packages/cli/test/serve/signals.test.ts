@@ -2,9 +2,14 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { waitUntil } from '@quorate/testkit';
 import { SAME_REQUEST_MS } from '../../src/common/signals.js';
+import { isBeingWritten } from '../../src/serve/keep-watch.js';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
 const SIGNALS = fileURLToPath(new URL('../../src/common/signals.js', import.meta.url));
@@ -70,4 +75,28 @@ test('a server without a terminal outlives the one that it was started from', { 
   await logged(child, '"signal":"SIGHUP"');
   child.kill('SIGTERM');
   assert.deepEqual(await once(child, 'exit'), [0, null]);
+});
+
+test('SIGHUP keeps the settings of an env file that was a pipe', { skip: POSIX }, async (t) => {
+  const script = 'exec "$0" "$1" serve --env-file <(echo QUORATE_AUDIT_LOG=stderr)';
+  const env = { ...process.env, SERVER_ADDRESS: 'localhost:0', SERVICE_DEBUG: 'true' };
+  const child = spawn('bash', ['-c', script, process.execPath, BIN], { stdio: ['ignore', 'pipe', 'pipe'], env });
+  t.after(() => child.kill('SIGKILL'));
+  await logged(child, '"msg":"ready"');
+  let log = '';
+  child.stderr.on('data', (chunk) => (log += String(chunk)));
+  child.kill('SIGHUP');
+  await waitUntil(() => /nothing has changed|settings changed/.test(log), 'the reload');
+  assert.match(log, /settings read again: nothing has changed/);
+});
+
+test('a settings file that a shell has just emptied is not applied yet', (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-settings-'));
+  t.after(() => rmSync(dir, { recursive: true }));
+  const file = path.join(dir, 'settings.env');
+  const isUnfinished = (text: string, afterMs: number): boolean => {
+    writeFileSync(file, text);
+    return isBeingWritten(file, statSync(file).mtimeMs + afterMs);
+  };
+  assert.deepEqual([isUnfinished('', 200), isUnfinished('', 60_000), isUnfinished('A=b', 200)], [true, false, false]);
 });

@@ -11,12 +11,16 @@ import { forget, later, repeatedly } from './timers.js';
 const LOOK_MS = 60_000;
 /** Delay after a change, so that the writer can finish updating all the files. */
 const DEBOUNCE_MS = 200;
+/** Limit on that delay, because another file of the directory, such as a log, may change all the time. */
+const DEBOUNCE_MS_MAX = 2000;
 
 export class WatchedFiles {
   readonly #onChange: () => void;
   readonly #watchers: FSWatcher[] = [];
   readonly #look: NodeJS.Timeout;
   #debouncing: NodeJS.Timeout | undefined;
+  /** The time of the first change that has not been reported. */
+  #changedMs: number | undefined;
 
   /** Calls `onChange` when files may have changed, and every minute. */
   constructor(files: readonly string[], onChange: () => void) {
@@ -36,8 +40,14 @@ export class WatchedFiles {
   }
 
   #debounce(): void {
+    const nowMs = performance.now();
+    this.#changedMs ??= nowMs;
+    if (nowMs - this.#changedMs > DEBOUNCE_MS_MAX) return;
     forget(this.#debouncing);
-    this.#debouncing = later(this.#onChange, DEBOUNCE_MS).unref();
+    this.#debouncing = later(() => {
+      this.#changedMs = undefined;
+      this.#onChange();
+    }, DEBOUNCE_MS).unref();
   }
 
   close(): void {

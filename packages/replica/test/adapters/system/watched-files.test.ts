@@ -43,3 +43,16 @@ test('a file that is written, renamed, or behind a link that Kubernetes swaps, i
     await waitUntil(() => changes === done + 1);
   }
 });
+
+test('a log in the same directory does not hold back the notice', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-watched-'));
+  let isNoticed = false;
+  const watched = new WatchedFiles([path.join(dir, 'settings.env')], () => (isNoticed = true));
+  const logging = setInterval(() => writeFileSync(path.join(dir, 'log'), 'line'), 50);
+  t.after(() => {
+    clearInterval(logging);
+    watched.close();
+    rmSync(dir, { recursive: true });
+  });
+  await waitUntil(() => isNoticed);
+});
