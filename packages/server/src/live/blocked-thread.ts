@@ -1,6 +1,6 @@
 /**
  * Logs a disk that hangs under a write of the main thread (QUORATE_AWAIT_DISK=brief). That thread can log nothing until the write ends, so
- * a small worker thread writes the line. The worker starts at the first such write, and so never on a slow disk.
+ * a small worker thread writes the line. The worker runs only while such writes are frequent, and so never on a slow disk.
  */
 import { Worker } from 'node:worker_threads';
 import { observeBlockingWrites } from '@quorate/replica/adapters/disk/blocking-writes';
@@ -8,6 +8,8 @@ import { observeBlockingWrites } from '@quorate/replica/adapters/disk/blocking-w
 /** Stands for the duration in the prepared line. */
 export const DURATION_MARK = 987_654_321_012;
 const REPEAT_MS = 60_000;
+/** The worker ends after this many timeouts without a write. */
+const IDLE_TIMEOUTS = 6;
 
 /** The worker's program. It is text, so that it needs no file of its own in a bundle. */
 const PROGRAM = String.raw`
@@ -18,8 +20,10 @@ const stepMs = timeoutMs / 10;
 for (let seen = 0, waitedMs = 0, dueMs = timeoutMs; ; waitedMs += stepMs) {
   Atomics.wait(idle, 0, 0, stepMs);
   const count = Atomics.load(counter, 0);
-  if (count !== seen || count % 2 === 0) [seen, waitedMs, dueMs] = [count, 0, timeoutMs];
-  if (waitedMs < dueMs) continue;
+  if (count !== seen) [seen, waitedMs, dueMs] = [count, 0, timeoutMs];
+  const isIdle = count % 2 === 0;
+  if (isIdle && waitedMs >= ${IDLE_TIMEOUTS} * timeoutMs && Atomics.compareExchange(counter, 0, count, count + 1) === count) break;
+  if (isIdle || waitedMs < dueMs) continue;
   dueMs += ${REPEAT_MS};
   const now = new Date().toISOString();
   const timed = line.replace(/(\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\d\.\d{3}/, (_, date) => now.slice(date ? 0 : 11, 23));

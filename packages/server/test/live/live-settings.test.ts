@@ -89,13 +89,24 @@ test('a reload is all or nothing, names what needs a restart, and does not repea
   assert.deepEqual([applied, log.level, live.hasFailed, live.restartNeeded], [[6, 5], 'silent', false, []]);
 });
 
-test('a main thread that a disk blocks is logged by another thread', async (t) => {
+test('a main thread that a disk blocks is logged by another thread, which runs only while writes are frequent', async (t) => {
   const line = `${JSON.stringify({ time: new Date(0), milliseconds: DURATION_MARK })}\n`;
   const program = `
     const { logBlockedThread } = await import(${JSON.stringify(new URL('../../src/live/blocked-thread.js', import.meta.url))});
-    const { beginBlockingWrite } = await import(${JSON.stringify(import.meta.resolve('@quorate/replica/adapters/disk/blocking-writes'))});
+    const { beginBlockingWrite, endBlockingWrite, FREQUENT_WRITES } = await import(${JSON.stringify(import.meta.resolve('@quorate/replica/adapters/disk/blocking-writes'))});
     logBlockedThread(100, ${JSON.stringify(line)}, console.error);
-    beginBlockingWrite();
+    const { equal } = await import('node:assert');
+    const { once } = await import('node:events');
+    const writeUntilBlocking = () => {
+      for (let write = 1; write < FREQUENT_WRITES; write += 1) equal(beginBlockingWrite(0), false);
+      equal(beginBlockingWrite(0), true);
+    };
+    setInterval(() => {}, 1000);
+    const started = once(process, 'worker');
+    writeUntilBlocking();
+    endBlockingWrite();
+    await once((await started)[0], 'exit');
+    writeUntilBlocking();
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60000);`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
     stdio: ['ignore', 'ignore', 'pipe'],

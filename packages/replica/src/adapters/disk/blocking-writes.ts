@@ -1,24 +1,49 @@
-/** Tells another thread whether the main thread is waiting for a disk, because the main thread cannot say so itself. */
+/**
+ * Tells another thread whether the main thread is waiting for a disk, because the main thread cannot say so itself.
+ *
+ * That thread costs several megabytes, so it runs only while writes are frequent. Rare writes gain little from blocking, and go to the
+ * thread pool instead.
+ */
 
-/** Counts the beginnings and ends of blocking writes, so it is odd during a write. */
+/** The observer begins after this many writes within PERIOD_MS. */
+export const FREQUENT_WRITES = 100;
+const PERIOD_MS = 10_000;
+
+let observe: ((counter: Int32Array) => void) | undefined;
+/** Counts the beginnings and ends of blocking writes, so it is odd during a write. Undefined while nobody observes. */
 let counter: Int32Array | undefined;
-let onFirst: ((counter: Int32Array) => void) | undefined;
+/** The value that this thread last gave the counter. */
+let count = 0;
+let periodMs = 0;
+let writes = 0;
 
-/** Calls `listener` before the next blocking write of this process, with a counter in shared memory. */
+/**
+ * Calls `listener` with a counter in shared memory whenever writes become frequent. To stop observing, raise an even counter with
+ * Atomics.compareExchange().
+ */
 export function observeBlockingWrites(listener: (counter: Int32Array) => void): void {
-  onFirst = listener;
+  observe = listener;
 }
 
-export function beginBlockingWrite(): void {
-  if (onFirst !== undefined) {
-    const listener = onFirst;
-    onFirst = undefined;
-    counter = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    listener(counter);
-  }
-  endBlockingWrite();
+/** Returns false if the write must not block, because nobody would notice its hang. */
+export function beginBlockingWrite(nowMs: number): boolean {
+  if (observe === undefined || advance()) return true;
+  if (nowMs - periodMs > PERIOD_MS) [periodMs, writes] = [nowMs, 0];
+  writes += 1;
+  if (writes < FREQUENT_WRITES) return false;
+  [counter, count, writes] = [new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)), 0, 0];
+  observe(counter);
+  return advance();
 }
 
 export function endBlockingWrite(): void {
-  if (counter !== undefined) Atomics.add(counter, 0, 1);
+  advance();
+}
+
+/** Returns false if nobody observes the counter. */
+function advance(): boolean {
+  const next = (count + 1) | 0;
+  if (counter !== undefined && Atomics.compareExchange(counter, 0, count, next) !== count) counter = undefined;
+  count = next;
+  return counter !== undefined;
 }

@@ -343,7 +343,7 @@ export class FileDisk implements Disk {
       return;
     }
     const begunMs = performance.now();
-    if (!this.#pace.isQuick || !this.#waiting.mayWait()) {
+    if (!this.#pace.isQuick || !this.#waiting.mayWait() || !beginBlockingWrite(begunMs)) {
       writeAll(fd, offset, chunks, (error) => {
         this.#pace.add(performance.now() - begunMs);
         finished(error);
@@ -351,7 +351,6 @@ export class FileDisk implements Disk {
       return;
     }
     let written = 0;
-    beginBlockingWrite();
     try {
       written = writeSync(fd, only, 0, only.length, offset);
     } catch (error) {
