@@ -20,6 +20,8 @@ export interface Http2RequestsOptions {
 const STARTS_PER_TURN = 32;
 /** Headers that HTTP/2 forbids (RFC 9113 8.2.2). */
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding']);
+/** node:http's client would turn `delete` into DELETE and an empty method into GET, past a proxy's rules for those methods. */
+const METHOD = /^[A-Z-]+$/;
 
 export class Http2Requests {
   readonly #options: Http2RequestsOptions;
@@ -60,6 +62,7 @@ export class Http2Requests {
   #start(stream: HttpStream, socket: Socket): void {
     const head = headOf(stream, this.#options.headerBytesMax);
     if (head === undefined) return respondEmpty(stream, 431);
+    if (!METHOD.test(head.method)) return respondEmpty(stream, 400);
     const [near, far] = StreamSocket.pair(socket);
     let request: ClientRequest;
     try {
@@ -76,7 +79,7 @@ export class Http2Requests {
       near.destroy();
       far.destroy();
     });
-    request.on('error', () => stream.abort());
+    request.on('error', () => relayFailure(stream, far));
     request.on('continue', () => stream.respond(100));
     request.on('response', (response) => relayResponse(response, stream, far));
     request.on('drain', () => stream.resume());
@@ -129,6 +132,13 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, far: Strea
   response.on('data', (bytes: Buffer) => void (stream.write(bytes) || far.destroyed || response.pause()));
   response.on('end', () => stream.end());
   response.on('error', () => stream.abort());
+}
+
+/** node:http destroys the connection of a request that it cannot parse, and its response is lost with it. This function repeats it. */
+function relayFailure(stream: HttpStream, far: StreamSocket): void {
+  const code = (far.errored as NodeJS.ErrnoException | null)?.code ?? '';
+  if (code.startsWith('HPE_')) respondEmpty(stream, code === 'HPE_HEADER_OVERFLOW' ? 431 : 400);
+  else stream.abort();
 }
 
 function respondEmpty(stream: HttpStream, status: number): void {

@@ -103,6 +103,10 @@ test('origins, sizes and malformed requests are refused as over HTTP/1.1', async
   assert.equal(await statusOf(post(session, '/key').end('x'.repeat(3000))), 413);
   assert.equal(await statusOf(post(session, '/key', { 'x-long': 'x'.repeat(20_000) }).end()), 431);
   assert.equal(await statusOf(session.request({ ':path': '/key/a HTTP/1.1' })), 400);
+  for (const method of ['delete', 'UNKNOWN']) {
+    assert.equal(await statusOf(session.request({ ':method': method, ':path': '/key/a' }).end()), 400, method);
+  }
+  assert.equal(await statusOf(session.request({ ':path': '/key/\u00fc' })), 400);
   const expecting = post(session, '/v3/kv/range', { expect: '100-continue' });
   await once(expecting, 'continue');
   assert.equal(await statusOf(expecting.end(JSON.stringify({ key: base64('k') }))), 200);
