@@ -23,6 +23,7 @@ const REFUSAL = [
   'quorate-etcd does not start: the data directory holds the data of etcd, which must be restored first.',
   'Run the commands as the user of this member. If it runs in a container, run them on the host, with the paths of the host.',
   'They keep the directory of etcd under a new name. The whole procedure is in docs/operating/replacing-etcd.md',
+  'If the directory is a mount point, mv fails and nothing is lost. Restore into a new subdirectory of it instead, and start on that.',
 ];
 const ALONE = ['Stop whatever restarts this member, run this, and start the member again:'];
 const SEVERAL = [
@@ -36,7 +37,7 @@ const SEVERAL = [
 export function moveAdvice({ dir: given, database, name, token, listed }: MovingMember): string {
   // The flag names the members of the day on which this one joined. On kubeadm's first node, it lists that node alone.
   const stored = storedMembers(database);
-  const members = stored.some((member) => member.name === name) ? stored : listed;
+  const members = stored.length > 1 || stored[0]?.name === name ? stored : listed;
   const isAlone = members.length === 1;
   const list = members.flatMap((member) => member.peerUrls.map((url) => `${member.name}=${url}`)).join(',');
   const dir = realpathSync(given);
@@ -48,6 +49,8 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Moving
     `--initial-cluster-token=${token}`,
   ];
   const commands = [
+    // Pasted a second time, the commands would put the old snapshot in the place of the member's newer data.
+    ['test', '-d', `${dir}/member`],
     ['quorate', 'snapshot', 'restore', isAlone ? dir : SNAPSHOT_FILE, ...flags],
     ['mv', dir, kept],
     ['mv', restored, dir],

@@ -1,6 +1,6 @@
 /** Tests the two accidents of a move: quorate-etcd on etcd's data directory, and etcd on Quorate's. */
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -16,7 +16,7 @@ function folderOf(t: TestContext): string {
   return folder;
 }
 
-/** Pastes the refusal into a shell, and returns the arguments that `quorate` gets there. */
+/** Pastes the refusal into a shell, and returns the arguments that `quorate` gets there. A second paste must do nothing. */
 async function pasteAdvice(dir: string, ...flags: string[]): Promise<readonly string[]> {
   let text = '';
   const print = (more: string): void => void (text += more);
@@ -24,8 +24,11 @@ async function pasteAdvice(dir: string, ...flags: string[]): Promise<readonly st
   const argv = [`--data-dir=${dir}`, '--snapshot-count=10000', ...flags];
   assert.equal(await runEtcdCommand(argv, io as never, () => assert.fail('no server may start')), 1);
   const quorate = `quorate() { printf '%s\\n' "$@"; mkdir "\${4#--data-dir=}"; }`;
-  const { status, stdout, stderr } = spawnSync('sh', ['-c', `${quorate}\n${text}`], { encoding: 'utf8' });
+  const paste = (): SpawnSyncReturns<string> => spawnSync('sh', ['-c', `${quorate}\n${text}`], { encoding: 'utf8' });
+  const { status, stdout, stderr } = paste();
   assert.deepEqual([status, stderr], [0, '']);
+  const again = paste();
+  assert.deepEqual([again.status, again.stdout], [1, '']);
   return stdout.trimEnd().split('\n');
 }
 
@@ -52,9 +55,12 @@ test('members that only the database of etcd names are restored too, from one sn
   const servers = await EtcdServers.start({ command: ['etcd'], members: 2 });
   t.after(() => servers.stop());
   for (const member of servers.members.toReversed()) await member.kill('SIGTERM');
-  const { 'data-dir': dir = '', 'initial-cluster': list } = servers.flagsOf(0);
-  const words = await pasteAdvice(dir, '--name=m0');
-  assert.deepEqual([words[2], words[5]], ['etcd-snapshot.db', `--initial-cluster=${list}`]);
+  // A wrong name must not make a member pass for the only one.
+  for (const [index, name] of ['m0', 'misspelt'].entries()) {
+    const { 'data-dir': dir = '', 'initial-cluster': list } = servers.flagsOf(index);
+    const words = await pasteAdvice(dir, `--name=${name}`);
+    assert.deepEqual([words[2], words[5]], ['etcd-snapshot.db', `--initial-cluster=${list}`]);
+  }
 });
 
 test('etcd refuses the directory of a member, also one that an earlier release made', async (t) => {
