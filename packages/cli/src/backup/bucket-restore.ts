@@ -1,5 +1,5 @@
 /** `quorate backup restore`: rebuilds a moment of the continuous backup, and writes it as the data directory of a new cluster's first member. */
-import type { Target } from '@quorate/archive';
+import { readCatalog, type Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions, restore } from '@quorate/replica';
 import { backupOf } from '@quorate/replica/member/door';
 import { checkRestore } from '@quorate/replica/member/start/restore';
@@ -10,7 +10,7 @@ import type { Config } from '@quorate/server/config/settings';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import { type Progress, withProgress } from '../common/progress.js';
-import { type BucketFlags, bucketSettings, warn, withBucket } from './bucket.js';
+import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from './bucket.js';
 
 export interface RestoreFlags extends BucketFlags {
   readonly at?: number;
@@ -35,12 +35,15 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
   const { timeline, writer: writers, full } = flags;
   const { rebuilt, report, ids } = await withBucket(io, config, (archive) =>
     withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) => {
+      const catalog = await readCatalog(archive);
       const read = await rebuild(archive, target, {
+        catalog,
         timeline,
         writers,
         full,
         progress: (done, total) => progress.set(done, total),
       });
+      if (target.kind === 'time') requireSoundDates(catalog, read);
       return {
         rebuilt: read,
         report: await renew(read),

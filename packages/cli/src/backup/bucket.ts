@@ -1,6 +1,15 @@
 /** Opens the bucket that a member's settings name, for the commands that read a continuous backup. */
 import { readFileSync } from 'node:fs';
-import { type Archive, ArchiveError, type ArchiveErrorKind, BucketError, openArchive } from '@quorate/archive';
+import {
+  type Archive,
+  ArchiveError,
+  type ArchiveErrorKind,
+  BucketError,
+  type Catalog,
+  openArchive,
+} from '@quorate/archive';
+import type { Rebuilt } from '@quorate/replica/rebuild/rebuild';
+import { AHEAD_MS_MAX } from '@quorate/server/common/moments';
 import {
   type BackupConfig,
   backupOptions,
@@ -11,6 +20,7 @@ import { parseSettings } from '@quorate/server/config/parse';
 import type { Config, SettingKey } from '@quorate/server/config/settings';
 import { decodeTextFile } from '@quorate/server/config/text-file';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { momentOf } from '../common/moment.js';
 
 export interface BucketFlags {
   readonly envFile?: string | undefined;
@@ -63,6 +73,15 @@ export async function withBucket<T>(
     const exitCode = cause.kind === 'invalid-setting' ? EXIT.usage : EXIT.failed;
     throw new CliFailure(exitCode, `${cause.message}${ADVICE[cause.kind] ?? ''}`, { cause });
   }
+}
+
+/** Refuses a state that was chosen by time from a backup whose dates a wrong clock has spoilt. */
+export function requireSoundDates({ timelines }: Catalog, { timeline, moment }: Rebuilt): void {
+  const endMs = timelines.find(({ id }) => id === timeline)?.latest?.timeMs ?? 0;
+  if (endMs <= Date.now() + AHEAD_MS_MAX) return;
+  // Dates never go back, so every time since the clock's jump would name the state from before the jump.
+  const problem = `the backup ends at ${momentOf(endMs)}, which is in the future, so a member's clock is or was wrong`;
+  throw new CliFailure(EXIT.failed, `${problem}; use --revision, ${moment.revision} or later`);
 }
 
 export function warn(io: CliIo, warnings: readonly string[]): void {

@@ -4,10 +4,9 @@ import { readCatalog, type Target } from '@quorate/archive';
 import type { MemberStatus } from '@quorate/replica';
 import { rebuild } from '@quorate/replica/rebuild/rebuild';
 import { memberIdText } from '@quorate/server/common/member-id';
-import { AHEAD_MS_MAX } from '@quorate/server/common/moments';
 import { rangeOf, type Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
-import { type BucketFlags, bucketSettings, warn, withBucket } from '../backup/bucket.js';
+import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import type { Progress } from '../common/progress.js';
@@ -46,7 +45,7 @@ export async function readBackup(
   }
   io.err(`${shortfall}; reading the backup\n`);
   progress.begin({ label: 'reading the backup', unit: 'bytes' });
-  const { state, moment, isPastEnd, warnings, endMs } = await withBucket(io, config, async (archive) => {
+  const { state, moment, isPastEnd, warnings } = await withBucket(io, config, async (archive) => {
     const catalog = await readCatalog(archive);
     // The timeline is a random id in the cluster's own state. Its ancestors hold the time before a restore.
     if (!catalog.timelines.some(({ id, record }) => id === timeline && record?.clusterId === live.clusterId)) {
@@ -58,14 +57,10 @@ export async function readBackup(
     }
     const options = { catalog, timeline, progress: (done: number, total: number) => progress.set(done, total) };
     const rebuilt = await rebuild(archive, target, options);
-    return { ...rebuilt, endMs: catalog.timelines.find(({ id }) => id === rebuilt.timeline)?.latest?.timeMs ?? 0 };
+    if (target.kind === 'time') requireSoundDates(catalog, rebuilt);
+    return rebuilt;
   });
   warn(io, warnings);
-  if (target.kind === 'time' && endMs > Date.now() + AHEAD_MS_MAX) {
-    // Dates never go back, so every time since the clock's jump would name the state from before the jump.
-    const problem = `the backup ends at ${momentOf(endMs)}, which is in the future, so a member's clock is or was wrong`;
-    throw new CliFailure(EXIT.failed, `${problem}; use --revision, ${moment.revision} or later`);
-  }
   if (isPastEnd) {
     // The backup may lack writes from before that time, which the undo would then take back too.
     const end = `${momentOf(moment.timeMs)}, revision ${moment.revision}`;

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
+import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { waitUntil } from '@quorate/testkit';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 
@@ -144,6 +145,17 @@ it('writes nothing in a dry run, over data, or from a backup that it cannot read
   }
   assert.match((await site.run('restore --latest')).err, /the last good moment is/);
   assert.equal(existsSync(site.at('new')), false);
+});
+
+it('restores no time from a backup that a wrong clock has dated', async (t) => {
+  const site = new Site(t);
+  await site.member('old', async ({ kv }) => {
+    t.mock.method(systemCalendar, 'dateMs', () => Date.now() + 3_600_000);
+    await kv.put('a', '1');
+  });
+  const { code, err } = await site.run('restore --at', '0s ago');
+  assert.deepEqual([code, existsSync(site.at('new'))], [1, false]);
+  assert.match(err, /clock is or was wrong; use --revision, 1 or later/);
 });
 
 it('says what is missing from a command', async (t) => {
