@@ -77,8 +77,8 @@ test('a server without a terminal outlives the one that it was started from', { 
   assert.deepEqual(await once(child, 'exit'), [0, null]);
 });
 
-test('SIGHUP keeps the settings of an env file that was a pipe', { skip: POSIX }, async (t) => {
-  const script = 'exec "$0" "$1" serve --env-file <(echo QUORATE_AUDIT_LOG=stderr)';
+test('SIGHUP keeps the settings of a file that was a pipe', { skip: POSIX }, async (t) => {
+  const script = 'exec "$0" "$1" serve --env-file /dev/null --quorate-settings-file <(echo QUORATE_AUDIT_LOG=stderr)';
   const env = { ...process.env, SERVER_ADDRESS: 'localhost:0', SERVICE_DEBUG: 'true' };
   const child = spawn('bash', ['-c', script, process.execPath, BIN], { stdio: ['ignore', 'pipe', 'pipe'], env });
   t.after(() => child.kill('SIGKILL'));
