@@ -7,20 +7,22 @@
 #     install-test-tools.sh chromium      Debian's programs, and Chromium with two fonts, unless it is on the PATH
 #     install-test-tools.sh s3            Debian's programs, and SeaweedFS as an S3 server (needs micromamba)
 #     install-test-tools.sh benchmarks    Debian's programs, and an optimized etcd 3.7 in .tools/benchmarks (needs Go)
+#     install-test-tools.sh kubernetes    Debian's programs, kubeadm, kubectl and the API server (needs micromamba), and etcd 3.7 (needs Go)
 #     install-test-tools.sh redis         Redis (needs micromamba) and its libraries for Node.js, which `make bench-jobs` measures
 #
 # A program that cannot be installed is reported, but is no error here: each test decides whether it skips or fails.
 set -eu
 
 ETCD_VERSION=v3.7.5
+KUBERNETES_VERSION=1.34
 SEAWEEDFS_VERSION=4.18
 DOWNLOAD_TIMEOUT_SECONDS=30
 BUILD_TIMEOUT_SECONDS=600
 
 case "${1:-}" in
-'' | benchmarks | chromium | redis | s3) ;;
+'' | benchmarks | chromium | kubernetes | redis | s3) ;;
 *)
-  echo "install-test-tools: unknown argument '$1'; give 'benchmarks', 'chromium', 'redis', 's3' or nothing" >&2
+  echo "install-test-tools: unknown argument '$1'; give 'benchmarks', 'chromium', 'kubernetes', 'redis', 's3' or nothing" >&2
   exit 2
   ;;
 esac
@@ -136,6 +138,10 @@ seaweedfs() {
   conda_environment seaweedfs "seaweedfs=$SEAWEEDFS_VERSION" && ln -sf ../seaweedfs/bin/weed "$tools/bin/"
 }
 
+kubernetes() {
+  conda_environment kubernetes "kubernetes-server=$KUBERNETES_VERSION" "kubernetes-client=$KUBERNETES_VERSION"
+}
+
 redis_server() {
   conda_environment redis redis-server=7
 }
@@ -197,6 +203,9 @@ esac
 
 if [ "${1:-}" = benchmarks ]; then
   has_new_etcd benchmarks || attempt "etcd $ETCD_VERSION" go etcd_for_benchmarks
+elif [ "${1:-}" = kubernetes ]; then
+  [ -x "$tools/kubernetes/bin/kube-apiserver" ] || attempt Kubernetes micromamba kubernetes
+  has_new_etcd etcd-3.7 || attempt "etcd $ETCD_VERSION" go etcd_for_tests
 elif [ "${1:-}" = redis ]; then
   [ -x "$tools/redis/bin/redis-server" ] || attempt Redis micromamba redis_server
   [ -d "$tools/redis-libraries/node_modules/bullmq" ] || attempt "libraries for Redis" npm redis_libraries
