@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 clients check reference format build build-in-turn package image simulate calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 test-kubernetes clients check reference format build build-in-turn package image simulate calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -39,6 +39,10 @@ test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)
 test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test` installs with CI=true
 	@node --version | grep -q '^v24\.' || { echo 'test-node24: put Node.js 24 on the PATH' >&2; exit 1; }
 	@node tools/dist/run-tests.js tls certificate secure- cli/dist/test/program test/keys/ test/backup/ test/users/ serve/dev installed idle-memory
+
+test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and back; needs micromamba and Go
+	@sh tools/install-test-tools.sh kubernetes
+	@KUBERNETES=1 node tools/dist/run-tests.js test/kubeadm/
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@CLIENTS=1 node tools/dist/run-tests.js foreign/clients
