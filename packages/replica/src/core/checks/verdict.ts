@@ -20,7 +20,7 @@ export interface Circumstances {
 }
 
 export interface Verdict extends Pick<CheckStatus, 'differing' | 'members' | 'result' | 'stopped'> {
-  /** True if the hashes differ and no majority of the voters agrees. */
+  /** True if the hashes differ and no majority of the voters agrees, or the only voter has no member on its side. */
   readonly isUndecided: boolean;
 }
 
@@ -29,7 +29,9 @@ export function judge(witnesses: readonly Witness[], { leader, previous, isAlarm
   const voters = witnesses.filter(({ isVoter }) => isVoter);
   const quorum = majorityOf(voters.length);
   const hashes = witnesses.flatMap(({ hash }) => hash ?? []);
-  const sound = hashes.find((hash) => voters.filter((voter) => voter.hash === hash).length >= quorum);
+  const count = (among: readonly Witness[], hash: number): number => among.filter((one) => one.hash === hash).length;
+  // The only voter is a quorum by itself, but as likely to be wrong as a learner that contradicts it.
+  const sound = hashes.find((hash) => count(voters, hash) >= quorum && count(witnesses, hash) > 1);
   const isUndecided = sound === undefined && new Set(hashes).size > 1;
   // Only a majority changes a verdict, and a stopped member never returns under its id.
   const differing = witnesses
