@@ -89,4 +89,17 @@ test('from equal members to an alarm, and to one member that differs', async (t)
     `quorate_check_last_equal_timestamp_seconds ${equalDateMs / 1000}`,
     'quorate_check_differing_members 1',
   ]);
+
+  // Only an operator who deals with the alarm may save a state that is known to be wrong.
+  c.door.snapshot().release();
+  const operation = { kind: 'alarm', action: 'deactivate', alarm: 'corrupt', member: 0 } as const;
+  await new Promise((resolve) => a.door.execute({ operation, limits: undefined }, resolve));
+  await waitUntil(() => c.cluster.status().alarms.length === 0, 'c knows that the alarm has ended');
+  const served = await runEtcd(t, { door: () => directDoor(c.door) });
+  const file = path.join(tmpdir(), `quorate-check-${process.pid}.db`);
+  assert.match(
+    (await quorate(['snapshot', 'save', '--stale', '-e', served.address, file])).err,
+    /differs from the majority/,
+  );
+  assert.deepEqual(served.faults, []);
 });

@@ -223,7 +223,15 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   snapshot(encode?: StateEncoder): StateSnapshot {
-    return backupOf(this.#options, this.#replica.state, encode);
+    return backupOf(this.#options, this.#stateToSave(), encode);
+  }
+
+  /** Throws if a majority has found the state to differ, except during CORRUPT: the operator then saves every member's state. */
+  #stateToSave(): StateMachine {
+    const { state, checks } = this.#replica;
+    const { refusal } = checks;
+    if (refusal === undefined || state.store.alarms().some(({ alarm }) => alarm === 'corrupt')) return state;
+    throw new QuorateError(refusal.code, refusal.outcome, refusal.message);
   }
 
   leaderChanged(leaderId: number): void {

@@ -6,6 +6,7 @@ import {
   type AlarmType,
   type DowngradeRequest,
   type DowngradeResponse,
+  GRPC_CODES,
   type HashKVRequest,
   type HashKVResponse,
   type HashResponse,
@@ -14,7 +15,7 @@ import {
   SERVICES,
   type StatusResponse,
 } from '@quorate/proto';
-import type { StateSnapshot } from '@quorate/replica';
+import { QuorateError, type StateSnapshot } from '@quorate/replica';
 import { etcdDatabaseOf } from '@quorate/replica/etcd/to-etcd';
 import type { Alarm, AlarmKind, StoreHash } from '@quorate/store';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
@@ -53,7 +54,14 @@ export class MaintenanceService {
       unary(methods.MoveLeader, (request, _call, reply) => this.#moveLeader(request, reply)),
       unary(methods.Downgrade, (request, _call, reply) => this.#downgrade(request, reply)),
       stream(methods.Snapshot, (blobs, call) => {
-        blobs.onMessage(() => streamSnapshot(this.#snapshot(call), blobs, call, ETCD_VERSION));
+        blobs.onMessage(() => {
+          try {
+            streamSnapshot(this.#snapshot(call), blobs, call, ETCD_VERSION);
+          } catch (error) {
+            if (!(error instanceof QuorateError)) throw error;
+            blobs.end({ code: GRPC_CODES.UNAVAILABLE, message: `etcdserver: ${error.message}` });
+          }
+        });
       }),
     ];
   }
