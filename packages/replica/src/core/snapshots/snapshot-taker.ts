@@ -145,7 +145,7 @@ export class SnapshotTaker {
   }
 
   #fail(error: DiskError): void {
-    this.#over();
+    this.abort();
     this.#options.failed(error);
   }
 

@@ -67,6 +67,8 @@ export class Snapshots {
   #aborted = false;
   /** True if the next tick starts a snapshot, however short the log is. */
   #isWanted = false;
+  /** True if the snapshot that is being taken was not due. */
+  #isExtra = false;
   takenTotal = 0;
   /** Snapshot transfer counters for each peer, by member id. */
   readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
@@ -105,7 +107,11 @@ export class Snapshots {
       this.takenTotal += 1;
       this.#supersede(snapshot);
     };
-    this.#taker = new SnapshotTaker({ disk, platform, ids: options, trace, sliceBytes, taken, ...ends });
+    // An extra snapshot replaces a damaged file. A member that halted for its failure would lose the only whole copy, in its memory.
+    const notTaken = (error: DiskError): void =>
+      this.#isExtra ? trace.event('file-check-failed', { reason: error.message }) : failed(error);
+    const outcomes = { ...ends, taken, failed: notTaken };
+    this.#taker = new SnapshotTaker({ disk, platform, ids: options, trace, sliceBytes, ...outcomes });
   }
 
   exchangedWith(member: MemberId): ExchangedSnapshots {
@@ -274,6 +280,7 @@ export class Snapshots {
   #maybeTake(): void {
     if (this.#taker.active || this.#receiver.active || !(this.#isWanted || this.#isDue())) return;
     this.#isWanted = false;
+    this.#isExtra = !this.#isDue();
     this.#coveredWorkBytes = this.#owner.state().workBytes;
     this.#taker.start(this.#owner.state().freeze());
   }

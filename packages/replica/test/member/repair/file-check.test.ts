@@ -6,7 +6,9 @@ import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { flipBitAt, flipBitOf } from '@quorate/testkit/common/damage';
 import { waitUntil } from '@quorate/testkit/common/waiting';
+import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
 import { type MemberStore, type OpenOptions, open } from '../../../src/index.js';
+import { type DiskDone, DiskError } from '../../../src/seams/index.js';
 import { VALUE } from './support.js';
 
 const SEGMENT = 'wal/0000000000000001.log';
@@ -103,6 +105,23 @@ describe('[D7] the check of the files of a single member', () => {
       harm(path.join(dir, SEGMENT));
       await replaces(SEGMENT);
     }
+  });
+
+  it('goes on serving from memory while the disk has no space for the snapshot', async (t) => {
+    const { dir, member, events, replaces } = await alone(t);
+    const full = t.mock.method(FileDisk.prototype, 'rename', (from: string, _to: string, done: DiskDone) => {
+      setImmediate(done, new DiskError('full', 'rename', from, 'no space left'));
+    });
+    const snapshots = path.join(dir, 'snapshots');
+    const file = flipBitOf(VALUE, dir, 'wal');
+    await Promise.race([waitUntil(() => events.length > 2), member.stopped]);
+    assert.equal(String((await member.kv.get('key'))?.value), VALUE);
+    assert.equal(member.metrics().files?.damaged, 1);
+    await waitUntil(() => readdirSync(snapshots).length === 0, 'the unfinished snapshots are removed');
+    full.mock.restore();
+    await waitUntil(() => events.includes(`file-replaced ${file}`));
+    assert.deepEqual(new Set(events.splice(1, events.length - 2)), new Set(['file-check-failed undefined']));
+    await replaces(file);
   });
 
   it('writes its identity again', async (t) => {
