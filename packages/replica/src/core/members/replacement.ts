@@ -36,7 +36,8 @@ export function planReplace(
   const present = directory.get(id);
   if (present === undefined) {
     const granted = directory.list().find((member) => member.instance === instance);
-    if (granted !== undefined) return { kind: 'exists', member: granted };
+    // A voter has run under the granted id, so the request comes from an older copy of its directory, without its votes and its log.
+    if (granted !== undefined && !isVoter(config, granted.id)) return { kind: 'exists', member: granted };
     if (directory.isRemoved(id)) return refused('removed', 'this member was removed from the cluster');
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
   }
@@ -52,6 +53,10 @@ export function planReplace(
     .find((member) => member?.id !== id && member?.promoteWhenCaughtUp === true && member.instance !== '');
   if (returning !== undefined) {
     return refused('busy', `members are repaired one at a time, and ${returning.name} has not caught up yet`);
+  }
+  // The change would stay in the leader's log, and remove the member if it ever returned with its old files.
+  if (isVoter(config, id) && config.voters.length === 2) {
+    return refused('configuration-refused', 'a cluster of two voters has no majority without this member');
   }
   const promoteWhenCaughtUp = isVoter(config, id) || present.promoteWhenCaughtUp;
   return planJoining(view, { ...present, id: newId, instance, promoteWhenCaughtUp }, id);

@@ -27,6 +27,7 @@ const PAUSE_MS_MAX = 1_000;
 
 export const ALONE: Failure = failure('invalid-argument', 'invalid', 'no other member is known');
 const OTHER_CLUSTER = failure('no-leader', 'rejected', 'a member of another cluster has responded');
+const BEHIND = failure('no-leader', 'rejected', 'a member has not caught up with its cluster');
 const OLD_RELEASE = failure('invalid-argument', 'invalid', 'a member runs a release that cannot repair');
 
 export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' | 'locate' | 'signal'> {
@@ -42,17 +43,24 @@ export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' |
 
 /** The other side of askForNewId(): a running member passes the request to its leader. */
 export function answerReplacement(
-  replica: Pick<Replica, 'state' | 'administer'>,
+  replica: Pick<Replica, 'state' | 'read' | 'administer'>,
   clusterId: number,
   { clusterId: asked, id, instance }: Replacement,
   respond: (json: Uint8Array) => void,
 ): void {
-  const refusal = asked === clusterId ? tooOldToReplace(replica.state.store.clusterVersion) : OTHER_CLUSTER;
-  if (refusal !== undefined) respond(encodeJson(refusal));
-  else
-    replica.administer({ kind: 'replace', id, instance }, (result) =>
-      respond(encodeJson(result.ok ? result.value : result)),
-    );
+  const end = (result: Result<AdminAnswer>): void => respond(encodeJson(result.ok ? result.value : result));
+  const tooOld = (): Failure | undefined => tooOldToReplace(replica.state.store.clusterVersion);
+  const pass = (): void => replica.administer({ kind: 'replace', id, instance }, end);
+  if (asked !== clusterId) end(OTHER_CLUSTER);
+  else if (tooOld() === undefined) pass();
+  else {
+    // A member that is catching up has a low cluster version too, and this refusal is final.
+    replica.read((read) => {
+      const refusal = read.ok ? tooOld() : BEHIND;
+      if (refusal === undefined) pass();
+      else end(refusal);
+    });
+  }
 }
 
 /** Resolves with the cluster's response, or with its last refusal. */

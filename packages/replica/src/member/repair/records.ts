@@ -3,6 +3,7 @@ import { hasShape, isInteger, isText, type Shape, shaped } from '../../core/comm
 import type { Disk, DiskDone, Network, PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
 import { inOrder } from '../../wal/steps.js';
+import { isDamage } from '../interface/member-errors.js';
 
 export const REPAIR_FILE = 'repair.json';
 export const PEERS_FILE = 'peers.json';
@@ -95,7 +96,18 @@ export function recordingPeers(network: Network, disk: Disk, owner: Owner, trace
 
 /** Returns undefined if the file is missing or damaged. */
 function read<T>(disk: Disk, file: string, shape: Shape<T>): T | undefined {
-  return disk.list('').includes(file) ? shaped(disk.read(file, 0, disk.size(file)), shape) : undefined;
+  const bytes = readableBytes(disk, file);
+  return bytes && shaped(bytes, shape);
+}
+
+/** Returns undefined if the file is missing, or lies on a sector that the disk cannot read. */
+export function readableBytes(disk: Disk, file: string): Uint8Array | undefined {
+  try {
+    return disk.list('').includes(file) ? disk.read(file, 0, disk.size(file)) : undefined;
+  } catch (error) {
+    if (isDamage(error)) return undefined;
+    throw error;
+  }
 }
 
 function write(disk: Disk, file: string, value: PeerRecord | RepairRecord, done: DiskDone): void {

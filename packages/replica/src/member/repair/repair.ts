@@ -34,6 +34,7 @@ import {
   type PendingRepair,
   REPAIR_FILE,
   type RepairRecord,
+  readableBytes,
   readPeers,
   readRepairs,
   writeRepairs,
@@ -175,9 +176,11 @@ class Repair {
     }
     // With a copy of the identity, the folder is a whole data directory.
     const copy = `${FORMER_DATA}/${IDENTITY_FILE}`;
-    const bytes = disk.read(IDENTITY_FILE, 0, disk.size(IDENTITY_FILE));
-    await done((next) => disk.create(copy, 0, next));
-    await done((next) => disk.writeSynced(copy, 0, [bytes], next));
+    const bytes = readableBytes(disk, IDENTITY_FILE);
+    if (bytes !== undefined) {
+      await done((next) => disk.create(copy, 0, next));
+      await done((next) => disk.writeSynced(copy, 0, [bytes], next));
+    }
     await done((next) => disk.syncDirectory(FORMER_DATA, next));
     await done((next) => disk.syncDirectory('', next));
     // The former identity forbids a bootstrap even if the record of this repair gets lost [M9].

@@ -4,8 +4,10 @@ import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { flipBitAt, flipBitOf } from '@quorate/testkit/common/damage';
+import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
+import { toDiskError } from '../../../src/adapters/disk/to-disk-error.js';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { systemClock, systemRandom } from '../../../src/adapters/system/system.js';
 import { boot } from '../../../src/core/boot/boot.js';
@@ -16,7 +18,10 @@ import type { OpenDirectory } from '../../../src/member/start/open-directory.js'
 import { start } from '../../../src/member/start/start.js';
 import { type DiskDone, DiskError, noTrace } from '../../../src/seams/index.js';
 import { readIdentity } from '../../../src/wal/identity.js';
-import { contentsOf, Members, VALUE } from './support.js';
+import { contentsOf, Members, TOKEN, VALUE } from './support.js';
+
+/** The contents of a file that the disk fails to read. */
+const BAD_SECTOR = 'a bad sector';
 
 /** Stops a member and damages its log. Returns the member's id. */
 async function damage(members: Members, position: number): Promise<number> {
@@ -75,6 +80,69 @@ describe('a member with damaged files', () => {
     assert.ok(!existsSync(path.join(dir, 'repair.json')));
     await members.at(1).close();
     await refuses({}, /checksum does not match; nothing was changed: .* No automatic repair, because /);
+  });
+
+  it('is repaired although the disk can read neither its identity nor its record of repairs', async (t) => {
+    const members = await Members.start(t, 3);
+    const dir = members.dirOf(2);
+    const { id: formerId } = members.at(2).cluster.status();
+    await members.at(2).close();
+    for (const file of ['identity.json', 'repair.json']) writeFileSync(path.join(dir, file), BAD_SECTOR);
+    const read = Reflect.get(FileDisk.prototype, 'read');
+    t.mock.method(FileDisk.prototype, 'read', function (this: FileDisk, ...given: Parameters<FileDisk['read']>) {
+      const bytes = read.apply(this, given);
+      if (!Buffer.from(BAD_SECTOR).equals(bytes)) return bytes;
+      throw toDiskError('read', given[0], Object.assign(new Error('i/o error'), { code: 'EIO' }));
+    });
+    await members.open(2);
+    await members.returned(2, formerId);
+  });
+
+  it('asks the next member if one has yet to catch up', async (t) => {
+    const members = await Members.start(t, 3);
+    const formerId = await damage(members, 2);
+    // This member of the cluster has received nothing, because its recorded address is wrong.
+    const [port, wrongPort] = await freePorts(2);
+    const { cluster } = members.at(0);
+    const peerAddress = `127.0.0.1:${port}`;
+    const request = { name: 'node3', peerAddress: `127.0.0.1:${wrongPort}`, instance: '' };
+    const joined = await cluster.join(request);
+    const peer = { listen: peerAddress, token: TOKEN };
+    const join = () => Promise.resolve({ ...joined, members: [] });
+    await members.open(3, { cluster: undefined as never, peer, join, requestTimeoutMs: 50 });
+    const file = path.join(members.dirOf(2), 'peers.json');
+    const recorded = JSON.parse(readFileSync(file, 'utf8')) as object;
+    writeFileSync(file, JSON.stringify({ ...recorded, peers: [{ id: joined.memberId, address: peerAddress }] }));
+    await members.open(2);
+    await members.returned(2, formerId);
+  });
+
+  it('leaves no change behind that the other member of two cannot commit', async (t) => {
+    const members = await Members.start(t, 2);
+    const { id } = members.at(1).cluster.status();
+    const [dir, copy] = [members.dirOf(1), `${members.dirOf(1)}-copy`];
+    await members.at(1).close();
+    cpSync(dir, copy, { recursive: true });
+    flipBitOf(VALUE, copy, 'wal');
+    await assert.rejects(members.open(1, { dir: copy, requestTimeoutMs: 100 }), { message: /No automatic repair/ });
+    await (await members.open(1)).ready();
+    await waitUntil(() => members.at(1).kv.put('a', 'b'));
+    assert.ok((await members.at(0).cluster.members()).every(({ voter }) => voter));
+    assert.equal(members.at(1).cluster.status().id, id);
+  });
+
+  it('does not get the id of a voter with a copy of its directory from before the repair', async (t) => {
+    const members = await Members.start(t, 3);
+    const [dir, copy] = [members.dirOf(2), `${members.dirOf(2)}-copy`];
+    const formerId = await damage(members, 2);
+    cpSync(dir, copy, { recursive: true });
+    await members.open(2);
+    await members.returned(2, formerId);
+    await members.at(2).close();
+    const { instance, ...owner } = readIdentity(new FileDisk(dir), nodePlatform) ?? assert.fail('no identity');
+    const pending = { ...owner, memberId: formerId, cause: 'damaged', reason: '', instance };
+    writeFileSync(path.join(copy, 'repair.json'), JSON.stringify({ repairs: 0, repairedAtMs: 0, pending }));
+    await assert.rejects(members.open(2, { dir: copy }), { code: 'removed' });
   });
 
   it('is not repaired below cluster version 6', async (t) => {
