@@ -277,7 +277,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inRaft('raft', "if (progress.state === 'snapshot' && progress.isActive)", 'if (progress.match < 0)'),
-      inReplica('core/maintenance/log-window', 'Math.min(floorIndex, raft.slowestMatch)', 'raft.slowestMatch'),
+      inReplica('core/maintenance/log-window', 'Math.min(floorIndex, ', 'Math.min('),
     ],
     test: raftTest('transcripts'),
   },
