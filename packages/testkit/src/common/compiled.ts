@@ -14,6 +14,7 @@ export function compiled(file: string): string {
     const modules = path.join(ROOT, 'node_modules');
     const compilerOptions = {
       strict: true,
+      erasableSyntaxOnly: true,
       noEmit: true,
       skipDefaultLibCheck: true,
       target: 'es2023',

@@ -64,6 +64,8 @@ export class EtcdServers {
     this.#flags = seats.map(({ name, address, peerAddress, dataDirectory }) => ({
       name,
       'data-dir': dataDirectory,
+      // Without the optimizing compiler, a hash at the default cost takes seconds.
+      'bcrypt-cost': '4',
       'initial-cluster': initialCluster,
       'listen-client-urls': `${scheme}://${address}`,
       'advertise-client-urls': `${scheme}://${address}`,

@@ -41,8 +41,8 @@ export interface LastingDoorOptions {
   readonly faulted: (error: unknown) => void;
 }
 
-/** `Required` makes the compiler ask for each new method of a member's door. */
-export class LastingDoor implements Required<Omit<ServedDoor, 'user' | 'awaitsRepair'>> {
+/** The `Record` makes the compiler ask for each new method of a member's door. */
+export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'awaitsRepair'>, unknown>, ServedDoor {
   readonly header: DoorHeader;
   readonly #options: LastingDoorOptions;
   #door: ServedDoor;

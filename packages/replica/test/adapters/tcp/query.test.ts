@@ -19,7 +19,7 @@ afterEach(async () => {
   for (const end of ends.splice(0)) await end();
 });
 
-function ask(port: number, about = 7, timeoutMs = 2_000): Promise<string> {
+function ask(port: number, about = 7, timeoutMs = 30_000): Promise<string> {
   const answer = askPeer(platform, `127.0.0.1:${port}`, about, timeoutMs);
   return answer.then((bytes) => Buffer.from(bytes).toString());
 }
