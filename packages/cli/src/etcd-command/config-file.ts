@@ -36,8 +36,15 @@ const SECTION_FLAGS: ReadonlyMap<string, string> = new Map([
 
 const SECTION_KEYS: ReadonlyMap<string, string> = new Map([...SECTION_FLAGS].map(([key, flag]) => [flag, key]));
 
-/** This key restricts who may connect, and has no flag. A member that ignored it would let more clients in than etcd does. */
-const CLIENT_NAMES = 'client-transport-security.allowed-cn';
+/**
+ * These keys restrict who may connect, and have no flag. A member that ignored them would let more clients in than etcd does. The last two
+ * are names in etcd's source, and the only way to give etcd a revocation list in this file.
+ */
+const REFUSED_KEYS: ReadonlyMap<string, string> = new Map([
+  ['client-transport-security.allowed-cn', 'use users and roles, or allowed-hostname'],
+  ['clienttlsinfo', 'use client-transport-security, and client-crl-file at the top level'],
+  ['peertlsinfo', 'use peer-transport-security, and peer-crl-file at the top level'],
+]);
 
 const NANOSECONDS_PER_MS = 1e6;
 
@@ -50,7 +57,7 @@ export function readConfigFile(file: string, given: FlagValues): Exclude<Argumen
   for (const [key, value] of leavesOf(root, '')) {
     const place = `${printable(file)}: ${printable(key)}`;
     const flag = flagOf(key);
-    if (key === CLIENT_NAMES) errors.push(`${place} is refused: use users and roles, or allowed-hostname`);
+    if (REFUSED_KEYS.has(key)) errors.push(`${place} is refused: ${REFUSED_KEYS.get(key)}`);
     else if (isSection(key)) errors.push(`${place} must be a section, with its keys indented below it`);
     else if (flag === undefined) warnings.push(`${place} is ignored: ${whyUnknown(key)}`);
     else {

@@ -107,6 +107,8 @@ describe('the configuration file of etcd', () => {
       ['name: &self [*self]', /name has an invalid value/],
       ['client-transport-security: true', /client-transport-security must be a section/],
       ['client-transport-security:\n  allowed-cn: [api]', /allowed-cn is refused/],
+      ['ClientTLSInfo:\n  CRLFile: revoked.crl', /clienttlsinfo is refused: .* client-crl-file/],
+      ['PeerTLSInfo:\n  AllowedCN: member', /peertlsinfo is refused/],
     ] as const) {
       const result = read(content);
       assert.match(result.kind === 'wrong' ? result.errors.join('\n') : 'taken', expected);
