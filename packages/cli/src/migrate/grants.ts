@@ -45,7 +45,6 @@ function quoted(text: string): string {
   return JSON.stringify(text);
 }
 
-/** An empty key and a zero byte both mean the first key. */
 function quotedKey(key: Buffer): string {
-  return quoted(key.toString('latin1') || '\0');
+  return quoted(key.toString('latin1'));
 }

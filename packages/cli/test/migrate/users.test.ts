@@ -43,6 +43,17 @@ test('users and roles are copied, and a second time nothing changes', async (t) 
   assert.equal((await root.auth.status()).revision, revision);
 });
 
+test('a range from the empty key, which allows nothing at etcd 3.4, is not copied', async (t) => {
+  const [from, to] = [await runEtcd(t), await runEtcd(t)];
+  const [source, target] = [new Client({ endpoints: [from.address] }), new Client({ endpoints: [to.address] })];
+  t.after(() => Promise.all([source.close(), target.close()]));
+  await source.auth.addRole('app');
+  const permission = { access: 'readwrite', key: Buffer.alloc(0), rangeEnd: Buffer.of(0) };
+  t.mock.method(source.auth, 'permissionsOf', () => Promise.resolve([permission]));
+  await copyUsers(source, target, assert.fail);
+  assert.deepEqual(await target.auth.permissionsOf('app'), []);
+});
+
 test('the cut-over brings the changes of users and roles since the start, and names what only the target has', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-migrate-'));
   t.after(() => rmSync(dir, { recursive: true }));
