@@ -39,9 +39,7 @@ export function withBackup<T>(
       progress.begin({ label, unit: 'bytes' });
       const pieces = progress.counting(backup.pieces());
       const result = await use({ format: 'etcd', header: backup.header, bytes, pieces }, progress);
-      const orphans = backup.orphans();
-      if (orphans > 0)
-        io.err(`quorate: warning: ${orphans} keys name a lease that etcd does not have; they get none\n`);
+      for (const warning of backup.warnings()) io.err(`quorate: warning: ${warning}\n`);
       return result;
     } finally {
       await backup.close();

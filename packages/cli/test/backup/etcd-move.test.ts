@@ -256,6 +256,25 @@ describe('the move from etcd', { skip: skipWithoutEtcd() }, () => {
   });
 });
 
+it('a change to the empty password locks the user, as at etcd 3.7, and a hash sets none', async (t) => {
+  const servers = await start(t, QUORATE_ETCD);
+  const { UserAdd, UserChangePassword, Authenticate } = SERVICES['etcdserverpb.Auth'];
+  await as(servers, '', async (client) => {
+    for (const user of ['root', 'anna'] as const) await client.auth.addUser(user, PASSWORDS[user]);
+    await client.auth.grantRole('root', 'root');
+    await assert.rejects(client.call(UserAdd, { name: 'bert', hashedPassword: 'JDJh' }), /send password/);
+    await assert.rejects(client.call(UserChangePassword, { name: 'root', hashedPassword: 'JDJh' }), /send password/);
+    await client.call(UserChangePassword, { name: 'anna' });
+    await client.auth.enable();
+    for (const password of ['', PASSWORDS.anna])
+      await assert.rejects(client.call(Authenticate, { name: 'anna', password }), /authentication failed/);
+  });
+  await as(servers, 'root', async (client) => {
+    await client.call(UserChangePassword, { name: 'anna', password: 'new' });
+    await client.call(Authenticate, { name: 'anna', password: 'new' });
+  });
+});
+
 it('a backup of release 0.3.0 is restored and converted', async (t) => {
   const folder = folderOf(t);
   const [file, converted] = [path.join(folder, 'old.db'), path.join(folder, 'converted.db')];

@@ -15,6 +15,7 @@ import {
   type Role,
   type User,
 } from '@quorate/store';
+import { LOCKED_HASH } from '../adapters/system/passwords.js';
 import { type BoltReader, damaged } from './bolt-reader.js';
 import { rowOf, type WrittenBucket, type WrittenRow } from './bolt-writer.js';
 import { Fields, messageOf } from './fields.js';
@@ -52,7 +53,9 @@ function userOf(name: string, message: Buffer, passwordRevision: number): User {
       if (options.field === 1) hasPassword = options.number === 0;
     }
   }
-  return { name, passwordHash: hasPassword ? passwordHash : '', passwordRevision, roles: [...roles].toSorted() };
+  // etcd keeps an empty hash for a user whose password was changed to the empty one.
+  passwordHash = hasPassword ? passwordHash || LOCKED_HASH : '';
+  return { name, passwordHash, passwordRevision, roles: [...roles].toSorted() };
 }
 
 function roleOf(name: string, message: Buffer, position: number): Role {
@@ -79,11 +82,13 @@ function permissionOf(message: Buffer, position: number): Permission {
   }
   const type = TYPES[code];
   if (type === undefined) throw damaged(position, `a permission has the unknown type ${code}`);
-  // Older releases of etcd took the empty key as the start of a range. No key lies below the byte 0.
-  return rangeEnd === '' ? { type, key, rangeEnd: undefined } : { type, key: key === '' ? '\0' : key, rangeEnd };
+  return { type, key, rangeEnd: rangeEnd === '' ? undefined : rangeEnd };
 }
 
-/** An empty range allows nothing at etcd. Here it may stand for a permission on the cluster, so it crosses in neither direction. */
+/**
+ * An empty range allows nothing at etcd. Here it may stand for a permission on the cluster, so it crosses in neither direction. A range from
+ * the empty key, which etcd 3.4 stores, is empty too, because etcd sorts that key above all others.
+ */
 export function coversKeys({ key, rangeEnd }: Permission): boolean {
   return key !== '' && (rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd);
 }
@@ -109,7 +114,8 @@ function* namedRows<T>(all: ReadonlyMap<string, T>, encode: (one: T) => Buffer):
 
 function encodeUser({ name, passwordHash, roles }: User): Buffer {
   const options = messageOf(passwordHash === '' ? [[1, 1n]] : []);
-  return messageOf([[1, name], [2, passwordHash], ...roles.map((role) => [3, role] as const), [4, options]]);
+  const hash = passwordHash === LOCKED_HASH ? '' : passwordHash;
+  return messageOf([[1, name], [2, hash], ...roles.map((role) => [3, role] as const), [4, options]]);
 }
 
 function encodeRole({ name, permissions }: Role): Buffer {

@@ -19,8 +19,8 @@ export interface EtcdBackup {
   readonly header: SnapshotHeader;
   /** Yields the backup, once. It ends with a SHA-256 if the source had a good one or is a data directory. */
   pieces(): AsyncGenerator<Uint8Array>;
-  /** Number of keys that lose a lease which etcd does not have. It is known after pieces(). */
-  readonly orphans: () => number;
+  /** The things that the operator should know, in a sentence each. They are known after pieces(). */
+  readonly warnings: () => readonly string[];
   close(): Promise<void>;
 }
 
@@ -78,13 +78,24 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
     return {
       header: step.value,
       pieces: () => (hasDigest || log !== undefined ? sealed(pieces()) : pieces()),
-      orphans: () => database.orphans,
+      warnings: () => warningsOf(database, hasDigest),
       close: () => handle.close(),
     };
   } catch (error) {
     await handle.close();
     throw error;
   }
+}
+
+function warningsOf({ orphans, members }: EtcdDatabase, isSnapshot: boolean): readonly string[] {
+  const warnings: string[] = [];
+  if (orphans > 0) warnings.push(`${orphans} keys name a lease that etcd does not have; they get none`);
+  if (!isSnapshot && members > 1) {
+    warnings.push(
+      `this is the data of one of ${members} members, and lacks the writes that the others acknowledged without it: restore every member from one file of \`etcdctl snapshot save\``,
+    );
+  }
+  return warnings;
 }
 
 /** Finds etcd's lock on its database. Only Linux lists locks, and not those of other containers. */

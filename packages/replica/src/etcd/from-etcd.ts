@@ -23,6 +23,8 @@ const SLICE_ROWS = 1024;
 export class EtcdDatabase {
   /** The position of the database in etcd's log, with what else the check of that log needs. */
   readonly applied: Applied;
+  /** Number of members in etcd's cluster. */
+  readonly members: number;
   readonly #file: FileWindow;
   readonly #bolt: BoltReader;
   readonly #history: KeyHistory;
@@ -41,6 +43,8 @@ export class EtcdDatabase {
     this.#history = new KeyHistory(file);
     this.#leases = readLeases(bolt);
     this.#auth = readAuth(bolt);
+    this.members = 0;
+    for (const _ of bolt.rows('members')) this.members++;
     this.applied = { ...readMeta(bolt), isAuthEnabled: this.#auth.isEnabled, leases: new Set(this.#leases.keys()) };
   }
 

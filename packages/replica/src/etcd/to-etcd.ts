@@ -1,5 +1,6 @@
 /** Turns a frozen state into a database that etcd restores, in slices of bounded work. */
 import type { FrozenStore, LeaseInfo } from '@quorate/store';
+import { LOCKED_HASH } from '../adapters/system/passwords.js';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { framedState } from '../core/state/framed-state.js';
 import type { FrozenState } from '../core/state/state-machine.js';
@@ -90,7 +91,9 @@ function* leaseRows(leases: readonly LeaseInfo[]): Generator<WrittenRow, void> {
 /** Says, in a sentence each, what an etcd loses when it restores this state. */
 export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
   const leases = [...control.leases];
-  const lockedOut = [...control.auth.users.values()].filter(({ passwordHash }) => !/^(?:$|\$2)/.test(passwordHash));
+  const lockedOut = [...control.auth.users.values()].filter(
+    ({ passwordHash }) => passwordHash !== LOCKED_HASH && !/^(?:$|\$2)/.test(passwordHash),
+  );
   const roles = [...control.auth.roles.values()].filter(({ permissions }) => !permissions.every(coversKeys));
   const losses: readonly (readonly [number, string])[] = [
     [

@@ -1,15 +1,20 @@
 /** Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.test.ts has the real programs. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { Readable } from 'node:stream';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Store } from '@quorate/store';
 import { ALL, apply, del, put, range, sweepAll } from '@quorate/testkit/common/store';
+import { LOCKED_HASH } from '../../src/adapters/system/passwords.js';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { framedState } from '../../src/core/state/framed-state.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
 import { KIND, META, metaChecksum } from '../../src/etcd/bolt-format.js';
+import { rowOf, writeBolt } from '../../src/etcd/bolt-writer.js';
+import { spoolEtcdBackup } from '../../src/etcd/etcd-backup.js';
+import { messageOf } from '../../src/etcd/fields.js';
 import { sealed } from '../../src/etcd/seal.js';
 import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd/to-etcd.js';
 import { inspectSnapshot } from '../../src/index.js';
@@ -112,6 +117,54 @@ describe("a state in etcd's format", () => {
     ]);
     const { roles } = (await loaded(plainDatabaseOf(state))).store.auth;
     assert.deepEqual(roles.get('app')?.permissions, [{ type: 'read', key: 'k', rangeEnd: '\0' }]);
+  });
+});
+
+function databaseOf(buckets: Record<string, Record<string, Buffer>>): Uint8Array[] {
+  const all = Object.entries<Record<string, Buffer>>({ key: {}, meta: {}, ...buckets }).map(([name, values]) => {
+    const rows = Object.entries(values).map(([key, value]) => rowOf(Buffer.from(key), value));
+    return { name, rows: () => rows.values() };
+  });
+  return [...writeBolt(all.toSorted((one, other) => (one.name < other.name ? -1 : 1)))];
+}
+
+describe('a database that etcd has written', () => {
+  it('gives no access for a range from the empty key, which allows nothing at etcd', async () => {
+    const permissions = ['\0', 'z'].map(
+      (rangeEnd) =>
+        [
+          2,
+          messageOf([
+            [1, 2n],
+            [3, rangeEnd],
+          ]),
+        ] as const,
+    );
+    const { store } = await loaded(sealed(databaseOf({ authRoles: { app: messageOf([[1, 'app'], ...permissions]) } })));
+    assert.deepEqual(store.auth.roles.get('app')?.permissions, []);
+  });
+
+  it('keeps a user with an empty hash locked, and able to get a password', async () => {
+    const state = await loaded(sealed(databaseOf({ authUsers: { anna: messageOf([[1, 'anna']]) } })));
+    const { store } = await loaded(plainDatabaseOf(state));
+    assert.equal(store.auth.users.get('anna')?.passwordHash, LOCKED_HASH);
+    assert.doesNotMatch(lossesAtEtcd(store.freeze()).join(), /anna/);
+    apply(store, { kind: 'auth', change: 'change-password', user: 'anna', passwordHash: 'new' });
+    assert.equal(store.auth.users.get('anna')?.passwordHash, 'new');
+  });
+
+  it('comes with a warning if it is not a snapshot, and its member was one of several', async () => {
+    const member = Buffer.from('{}');
+    const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
+    for (const [pieces, expected] of [
+      [Readable.from(ofTwo), /one of 2 members, and lacks the writes/],
+      [Readable.from(alone), /^$/],
+      [sealed(ofTwo), /^$/],
+    ] as const) {
+      const backup = await spoolEtcdBackup(pieces);
+      await backup.close();
+      assert.match(backup.warnings().join(), expected);
+    }
   });
 });
 

@@ -58,8 +58,11 @@ export async function hashPassword(password: string, bcryptCost?: number): Promi
   return ['scrypt', LOG2_N, R, P, salt.toString('base64'), hash.toString('base64')].join('$');
 }
 
-/** A dummy hash that matches no password, so that verification takes as long for an unknown user as for a known one. */
-const NO_HASH = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString('base64')}$${Buffer.alloc(HASH_BYTES).toString('base64')}`;
+/**
+ * A hash that matches no password. Checking it takes as long as checking a real one, so it stands in for an unknown user's. A user who has
+ * it is locked until the next change of password, unlike a user without a password, who never gets one.
+ */
+export const LOCKED_HASH: string = `scrypt$${LOG2_N}$${R}$${P}$${Buffer.alloc(SALT_BYTES).toString('base64')}$${Buffer.alloc(HASH_BYTES).toString('base64')}`;
 
 /**
  * Verifies a password. `passwordHash` is undefined or empty if the user is unknown or has no password.
@@ -79,7 +82,7 @@ export async function isPassword(
     const computed = await queue.run(() => bcrypt(password, setting), source, isWanted);
     return timingSafeEqual(Buffer.from(computed.slice(setting.length)), Buffer.from(whole.slice(setting.length)));
   }
-  const [kind, log2N, r, p, salt = '', hash = ''] = (passwordHash || NO_HASH).split('$');
+  const [kind, log2N, r, p, salt = '', hash = ''] = (passwordHash || LOCKED_HASH).split('$');
   if (kind !== 'scrypt') return false;
   const cost = { log2N: Number(log2N), r: Number(r), p: Number(p) };
   const derived = await queue.run(() => derive(password, Buffer.from(salt, 'base64'), cost), source, isWanted);

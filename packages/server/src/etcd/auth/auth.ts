@@ -1,5 +1,6 @@
 /** Implements etcd's Auth service: users, roles and logins [E39]. permissions.ts lists the permission that each method requires. */
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
+import { LOCKED_HASH } from '@quorate/replica/adapters/system/passwords';
 import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import { type Callers, nameOf, textOf } from '../../auth/callers.js';
@@ -18,6 +19,9 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
 
 /** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
 const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
+
+/** Ignoring the field would set the empty password, where the caller means to set a secret one. */
+const ONLY_HASHED = 'hashedPassword is not supported: send password';
 
 type Header = ReturnType<EtcdOwner['headers']['now']>;
 type LoginReply = Pick<Reply<{ header: Header; token: string }>, 'ok' | 'fail'>;
@@ -54,10 +58,11 @@ export class AuthService {
   #users(): readonly Served[] {
     const methods = SERVICES['etcdserverpb.Auth'];
     return [
-      unary(methods.UserAdd, ({ name, password, options }, _call, reply) => {
+      unary(methods.UserAdd, ({ name, password, hashedPassword, options }, _call, reply) => {
         const user = nameOf(name);
         if (options?.noPassword === true) this.#change({ change: 'add-user', user, passwordHash: '' }, reply);
         else if (user === '') reply.fail(etcdFailure('UserEmpty'));
+        else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(ONLY_HASHED));
         else {
           this.#readAsRoot(reply, ({ users }) => {
             if (users.has(user)) reply.fail(etcdFailure('UserAlreadyExists'));
@@ -81,13 +86,18 @@ export class AuthService {
       unary(methods.UserDelete, ({ name }, _call, reply) =>
         this.#change({ change: 'delete-user', user: nameOf(name) }, reply),
       ),
-      unary(methods.UserChangePassword, ({ name, password }, _call, reply) => {
+      unary(methods.UserChangePassword, ({ name, password, hashedPassword }, _call, reply) => {
         const user = nameOf(name);
         this.#readAsRoot(reply, ({ users }) => {
           if (!users.has(user)) reply.fail(etcdFailure('UserNotFound'));
+          else if (password === '' && hashedPassword !== '') reply.fail(invalidArgument(ONLY_HASHED));
           else {
+            // As in etcd 3.7, a change to the empty password locks the user.
             this.#hash(password, reply, (hash) =>
-              this.#change({ change: 'change-password', user, passwordHash: hash }, reply),
+              this.#change(
+                { change: 'change-password', user, passwordHash: password === '' ? LOCKED_HASH : hash },
+                reply,
+              ),
             );
           }
         });
