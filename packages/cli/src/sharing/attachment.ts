@@ -53,7 +53,7 @@ export class Attachment {
     let role: Host | Guest | undefined;
     try {
       for (let failures = 0; role === undefined; failures += 1) {
-        const found = await attempt(options, file, waiting.signal);
+        const found = await attempt({ ...options, ...(signal && { signal }) }, file, waiting.signal);
         if (!(found instanceof DirectoryInUse)) role = found;
         else if (waiting.signal.aborted) throw signal?.reason ?? late(found, requestTimeoutMs);
         else await pause(failures, waiting.signal);

@@ -1,5 +1,6 @@
 /** Tests continuous backup of a shared data directory. */
 import assert from 'node:assert/strict';
+import { renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { pathToFileURL } from 'node:url';
@@ -22,4 +23,31 @@ test('the host uploads, the next host continues its timeline, and a store withou
     () => scene.warnings.some((text) => /backupUrl is file:.* there and not set here/.test(text)),
     'a warning',
   );
+});
+
+test('the signal ends the wait for a bucket that cannot be read, and the next host restores', async (t) => {
+  const scene = new Scene(t);
+  const bucket = path.join(scene.root, 'bucket');
+  const backup = { url: pathToFileURL(bucket).href, intervalMs: 100 };
+  const first = await scene.open({ backup });
+  await first.kv.put('a', 'b');
+  await waitUntil(() => first.backupStatus()?.state === 'ok', 'the first full');
+  await first.close();
+  rmSync(scene.dir, { recursive: true });
+  renameSync(bucket, `${bucket}.unmounted`);
+  const stop = new AbortController();
+  let waits = 0;
+  const event = (name: string): void => {
+    if (name !== 'waiting-to-restore') return;
+    stop.abort();
+    // A host that ignores the signal gets its bucket back, so that the test fails and does not hang.
+    if (++waits === 2) renameSync(`${bucket}.unmounted`, bucket);
+  };
+  const options = { backup, restore: 'if-empty' } as const;
+  await assert.rejects(scene.open({ ...options, signal: stop.signal, trace: { event } }), { code: 'stopped' });
+  renameSync(`${bucket}.unmounted`, bucket);
+  const later = new AbortController();
+  const restored = await scene.open({ ...options, signal: later.signal });
+  later.abort();
+  assert.equal(String((await restored.kv.get('a'))?.value), 'b');
 });
