@@ -32,6 +32,8 @@ export interface JoinOptions {
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
   readonly timeoutMs: number;
+  /** True if the members restore a backup at an empty start. That can take hours, so the timeout stands still while a member may be at it. */
+  readonly restores?: boolean;
   readonly log: Log;
   readonly signal?: AbortSignal;
   readonly security?: CallSecurity | undefined;
@@ -64,7 +66,7 @@ export class JoinError extends Error {
   override readonly name = 'JoinError';
 }
 
-type Explained = Finding & { readonly reason: string };
+type Explained = Finding & { readonly reason: string; readonly isStarting?: boolean };
 
 type Attempt =
   | { readonly kind: 'joined'; readonly result: JoinResult }
@@ -77,7 +79,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   const { addresses, log, signal } = options;
   const begunMs = performance.now();
   const planAfter = plannerOf(request, options);
-  const deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
+  let deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
   let pauseMs = BACK_OFF_FIRST_MS;
   for (let round = 1; ; round += 1) {
     const answers: Explained[] = [];
@@ -103,11 +105,18 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
     }
     if (round === 1) log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
+    if (options.restores === true && answers.some(mayBeRestoring))
+      deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${reasons.join('; ')}`);
     await pause(Math.min(leftMs, pauseMs * (1 - JITTER * Math.random())), signal);
     pauseMs = Math.min(BACK_OFF_MAX_MS, pauseMs * BACK_OFF_FACTOR);
   }
+}
+
+/** A member that restores says that it has no cluster yet, or, if it has no join addresses, that it is starting. */
+function mayBeRestoring({ kind, isStarting = false }: Explained): boolean {
+  return kind === 'empty' || isStarting;
 }
 
 /** Returns the number of members that create the cluster together, or undefined if `expect` is unset or 1. */
@@ -207,7 +216,8 @@ function judgeAnswer(address: string, status: number, body: string, instance: st
   if (typeof code !== 'string' || typeof message !== 'string') {
     return { kind: TURNED_AWAY.has(status) ? 'member' : 'silent', reason };
   }
-  return { kind: FINAL_CODES.has(code) ? 'refused' : 'member', reason };
+  if (FINAL_CODES.has(code)) return { kind: 'refused', reason };
+  return { kind: 'member', reason, isStarting: code === 'starting' };
 }
 
 function parseObject(body: string): Readonly<Record<string, unknown>> | undefined {

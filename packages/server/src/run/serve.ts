@@ -325,7 +325,8 @@ async function openMember(
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
     if (request.formerId === undefined) api.enterNoCluster(request);
-    return joinCluster(request, { addresses, found, expect, founding, timeoutMs, log, signal, security, token });
+    const plan = { found, expect, founding, restores: config.restore === 'if-empty' };
+    return joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
   return modules.openMember({

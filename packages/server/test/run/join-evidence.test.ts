@@ -114,3 +114,25 @@ test('[M9] a server with which TLS fails may hide a cluster, unless it only clos
   assert.equal(await beside(serverOf(new TestCa(t, 'another CA'))(responding(503, NO_LEADER))), 'waits');
   assert.equal(await beside(createServer(responding(503, NO_LEADER))), 'waits');
 });
+
+test('with QUORATE_RESTORE, a member outwaits its timeout while another member may be restoring', async (t) => {
+  const joined = { clusterId: 7, memberId: 8, members: [] };
+  const joinAfter = async (refusal: object, restores: boolean): Promise<unknown> => {
+    let round = 0;
+    const restorer = createServer((request, response) => {
+      const [status, body] = ++round < LAST_ROUND ? [503, refusal] : [200, joined];
+      responding(status, JSON.stringify(body))(request, response);
+    });
+    // Every round ends after the deadline that it began with.
+    let nowMs = 0;
+    const clock = t.mock.method(performance, 'now', () => nowMs);
+    restorer.on('request', () => (nowMs += 61_000));
+    const addresses = [await listen(t, restorer)];
+    const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, restores });
+    return await joining.finally(() => clock.mock.restore());
+  };
+  const starting = { error: 'starting', message: 'this member is starting' };
+  for (const refusal of [starting, NO_CLUSTER]) assert.deepEqual(await joinAfter(refusal, true), joined);
+  await assert.rejects(joinAfter(starting, false), /could not join within/);
+  await assert.rejects(joinAfter(JSON.parse(NO_LEADER) as object, true), /could not join within/);
+});
