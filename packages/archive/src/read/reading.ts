@@ -92,9 +92,21 @@ export class Reading {
     this.isPastEnd = target.kind === 'time' && target.timeMs > this.reached.timeMs && !isDated;
   }
 
+  /** Returns the reason why the planned files end before the timeline does, if they do. It reads one file at most. */
+  async shortfall(): Promise<ArchiveError | undefined> {
+    const { files, fork, afterGap, proofs } = this.#plan;
+    const first = files.reduce((covered, { through }) => Math.max(covered, through), this.full.index) + 1;
+    if (afterGap !== undefined) return await this.#gapError(first, afterGap);
+    if (fork !== undefined) return fork;
+    const proof = proofs.find(({ index }) => index >= first);
+    if (proof === undefined) return undefined;
+    const problem = `lacks the files with entries ${first} to ${proof.index}, which existed according to ${proof.source}`;
+    return fileError('missing', logFolder(this.timeline.id), problem);
+  }
+
   /** Yields all planned entries, and then throws if the timeline is known to have had more. */
   async *#batches(): AsyncGenerator<Batch> {
-    const { files, fork, afterGap, proofs } = this.#plan;
+    const { files } = this.#plan;
     const splice = new Splice(files, momentOf(this.full), this.full.term);
     const load = (file: PlannedLog, signal: AbortSignal): Promise<Uint8Array> =>
       this.#archive.fetch(logName(file), file.bytes, signal);
@@ -103,13 +115,8 @@ export class Reading {
       this.bytesRead += stored.length;
       yield* splice.add(await this.#archive.openLog(file, stored));
     }
-    const first = splice.covered + 1;
-    if (afterGap !== undefined) throw await this.#gapError(first, afterGap);
-    if (fork !== undefined) throw fork;
-    const proof = proofs.find(({ index }) => index >= first);
-    if (proof === undefined) return;
-    const problem = `lacks the files with entries ${first} to ${proof.index}, which existed according to ${proof.source}`;
-    throw fileError('missing', logFolder(this.timeline.id), problem);
+    const shortfall = await this.shortfall();
+    if (shortfall !== undefined) throw shortfall;
   }
 
   /** The file after a gap names the file that it continues. */

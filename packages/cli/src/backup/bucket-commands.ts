@@ -5,6 +5,7 @@ import {
   deleteTimeline,
   type Moment,
   planPrune,
+  Reading,
   readCatalog,
   type Timeline,
 } from '@quorate/archive';
@@ -35,7 +36,7 @@ export interface PruneFlags extends Flags {
   readonly dryRun?: boolean;
 }
 
-/** Fails after the listing if the latest moment cannot be restored without a choice. */
+/** Fails after the listing if that shows already that the latest moment cannot be restored without a choice. */
 export async function list(io: CliIo, flags: ListFlags): Promise<void> {
   await withBucket(io, bucketSettings(io, flags), async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
@@ -44,8 +45,10 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
     if (current instanceof ArchiveError) throw current;
+    const reading = await Reading.open(archive, catalog, { kind: 'latest' });
     const [problem] = current.latest === undefined ? current.problems : [];
-    if (problem !== undefined) throw problem;
+    const shortfall = problem ?? (await reading.shortfall())?.after(current.latest);
+    if (shortfall !== undefined) throw shortfall;
   });
 }
 
@@ -130,6 +133,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
     const ids = flags.timeline === undefined ? planPrune(catalog, { nowMs: Date.now(), keepMs }) : [flags.timeline];
     const timelines = ids.map((id) => timelineIn(catalog, id));
+    if (flags.timeline !== undefined) refuseLink(catalog, timelineIn(catalog, flags.timeline));
     for (const { id, latest, bytes } of timelines) {
       const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
@@ -144,6 +148,17 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const result = { dryRun, timelines: timelines.map(({ id, bytes }) => ({ id, bytes })) };
     print(io, flags, result, ids.length === 0 ? 'no timeline is old enough to be deleted\n' : '');
   });
+}
+
+/** Without the timeline between them, a parent would have no child. No empty start could choose, and no restored cluster would upload. */
+function refuseLink({ timelines }: Catalog, { id, record, children }: Timeline): void {
+  const parent = timelines.find((one) => one.id === record?.parent?.timeline);
+  if (parent === undefined || children.length === 0) return;
+  throw new CliFailure(
+    EXIT.failed,
+    `without timeline ${id}, its parent ${parent.id} and its child ${children.join(' and ')} would look like two unrelated clusters: ` +
+      'delete the parent first, or the child',
+  );
 }
 
 function timelineIn({ url, timelines }: Catalog, id: string): Timeline {

@@ -122,6 +122,36 @@ it('a second restore replaces the first, even with a moment that precedes the fi
   assert.deepEqual([second?.isCurrent, second?.parent], [true, first?.id]);
   for (const revision of [4, REVISION_GAP + 5]) await site.json(`restore --dry-run --revision ${revision}`);
   assert.equal((await site.json<{ revision: number }>('restore --dry-run --latest')).revision, 2 * REVISION_GAP + 5);
+  const { files } = site;
+  assert.match((await site.run(`prune --timeline ${first?.id} --yes`)).err, /would look like two unrelated clusters/);
+  assert.deepEqual(site.files, files);
+});
+
+it('list fails wherever a restore of the latest moment would, and a second loss goes back to the parent', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  await site.json('restore --latest');
+  const revision = await site.member('new', async ({ kv, cluster }) => {
+    for (const value of ['x', 'y', 'z']) {
+      await kv.put('a', value);
+      const { appliedIndex } = cluster.status();
+      await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex, 'the upload');
+    }
+    return cluster.status().revision;
+  });
+  const [parent, child] = (await site.json<Listing>('list')).timelines.map(({ id }) => id);
+  const failsWithout = async (name: string, message: RegExp): Promise<void> => {
+    rmSync(path.join(site.bucket, name), { recursive: true });
+    for (const line of ['restore --latest --dry-run', 'list']) {
+      const { code, err } = await site.run(line);
+      assert.deepEqual([code, message.test(err)], [1, true], `${line}: ${err}`);
+    }
+  };
+  const logs = site.files.filter((name) => name.startsWith(path.join(`${child}`, 'log')));
+  await failsWithout(logs.at(-2) ?? '', /missing.*the last good moment is/);
+  await failsWithout(`${child}/full`, new RegExp(`has no full.*choose its parent timeline, ${parent}`));
+  const again = await site.json<{ raisedRevision: number }>(`restore --latest --dry-run --timeline ${parent}`);
+  assert.equal(again.raisedRevision, revision + REVISION_GAP);
 });
 
 it('writes nothing in a dry run, over data, or from a backup that it cannot read whole', async (t) => {
