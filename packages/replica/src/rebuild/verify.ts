@@ -83,7 +83,7 @@ export async function verify(archive: Archive, options: VerifyOptions = {}): Pro
 
 /**
  * Drops the fulls before a gap that the cluster itself has left, after an outage of the bucket. A file after such a gap continues no other
- * file. Any other gap is a lost file, which the replay reports.
+ * file. Any other gap is a lost file, which the replay reports. A gap before the first full only gets the warning.
  */
 async function afterOutages(
   archive: Archive,
@@ -94,8 +94,8 @@ async function afterOutages(
   let fulls = all;
   for (const { first, last } of gaps) {
     const next = fulls.findIndex(({ index }) => index >= last);
-    if (next <= 0) continue;
-    const run = runs.find((one) => one.first === last + 1);
+    if (next < 0) continue;
+    const run = next === 0 ? undefined : runs.find((one) => one.first === last + 1);
     if (run !== undefined && (await archive.readLog(run.firstFile)).previous !== undefined) continue;
     fulls = fulls.slice(next);
     warnings.push(`entries ${first} to ${last} are not in the bucket, so the replay starts after them`);

@@ -1,6 +1,6 @@
 /** Tests `restore: 'if-empty'` with members in this process, and a backup in a directory. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
@@ -168,14 +168,17 @@ it('waits while a member of the cluster that wrote the backup responds', async (
 it('waits while the backup grows', async (t) => {
   const site = new Site(t);
   const history = await site.save();
-  // A date in the future makes the member wait for a further upload.
-  history.timeMs = Date.now() + 3_600_000;
-  await history.log(put('saved', 'yes'));
-  const opening = site.open('a');
-  const isWaiting = (): boolean => site.events.some((event) => /the backup is still growing/.test(event));
-  await waitUntil(async () => isWaiting() || !(await history.log(put('busy', 'writer'))), 'the member waits');
-  await history.log(put('saved', 'at the last moment'));
-  assert.equal(await saved(await opening), 'at the last moment');
+  const last = path.join(site.bucket, await history.log(put('saved', 'at the last moment')));
+  const away = path.join(site.root, 'away');
+  renameSync(last, away);
+  const reasons: string[] = [];
+  const event = (name: string, { reason }: Readonly<Record<string, unknown>>): void => {
+    // The member has chosen its files when it first reports progress.
+    if (name === 'restoring' && existsSync(away)) renameSync(away, last);
+    if (name === 'waiting-to-restore') reasons.push(String(reason));
+  };
+  assert.equal(await saved(await site.open('a', { trace: { event } })), 'at the last moment');
+  assert.match(reasons.join(), /^the backup is still growing/);
 });
 
 it('lets one member of a static cluster restore, and only when all are there', async (t) => {

@@ -190,6 +190,14 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive), { kind: 'missing', file: log });
   });
 
+  it('warns of a gap that precedes the replay', async () => {
+    const { history, log } = await twoFulls();
+    bucketOf(history).files.delete(log);
+    await history.full();
+    assert.match((await verify(history.archive)).warnings.join(), /^entries \d+ to \d+ are not in the bucket/);
+    await assert.rejects(verify(history.archive, { isWhole: true }), { kind: 'missing', file: log });
+  });
+
   it('only warns of a gap that the cluster has closed with a full', async () => {
     const history = await History.begin();
     history.lose(put('a', '1'));
