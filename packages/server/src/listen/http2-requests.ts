@@ -136,7 +136,8 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, far: Strea
 
 /** node:http destroys the connection of a request that it cannot parse, and its response is lost with it. This function repeats it. */
 function relayFailure(stream: HttpStream, far: StreamSocket): void {
-  const code = (far.errored as NodeJS.ErrnoException | null)?.code ?? '';
+  const error: NodeJS.ErrnoException | null = far.errored;
+  const code = error?.code ?? '';
   if (code.startsWith('HPE_')) respondEmpty(stream, code === 'HPE_HEADER_OVERFLOW' ? 431 : 400);
   else stream.abort();
 }
