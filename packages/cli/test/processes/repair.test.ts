@@ -14,6 +14,7 @@ import { shortLivedCommand } from './support.js';
 
 const PASSWORD = 'the password of root';
 const VALUE = 'a value that is easy to find';
+const WRITE_PAUSE_MS = 250;
 const FLIPPING = [...SHORT_LIVED_NODE, fileURLToPath(new URL('flipping-quorate.js', import.meta.url)), 'serve'];
 
 describe('a flipped bit', () => {
@@ -74,8 +75,11 @@ describe('a flipped bit', () => {
     for (const member of cluster.members) member.start();
     await voters();
     await clientOf(...cluster.members).kv.put('flipped', VALUE);
-    writer = new SteadyWriter(clientOf(...cluster.members), 'app/');
-    for (const member of cluster.members) await hasEverything(member);
+    writer = new SteadyWriter(clientOf(...cluster.members), 'app/', WRITE_PAUSE_MS);
+    // Damage is told from a torn write by the frames after it, so each log must go on after the value.
+    await writer.goesOn();
+    for (const member of cluster.members)
+      await cluster.waitFor(() => clientOf(member).kv.get('flipped'), 'all have it');
   });
 
   after(async () => {
@@ -114,7 +118,12 @@ describe('a flipped bit', () => {
     const formerId = (await voters()).get('node1');
     process.kill(pid, 'SIGUSR2');
     await member.waitLog(/a bit has flipped/);
-    await cluster.waitFor(async () => (await check()).code !== 4, 'every member has been checked');
+    await cluster.waitFor(
+      async () =>
+        /^\w+ +node1 .* different$/m.test((await check()).out) ||
+        member.logLines().some((line) => line.includes('repair-begun')),
+      'a check finds node1',
+    );
     await member.waitLog(/repair-begun.*differs from that of the majority/);
     await voters(formerId);
     await hasEverything(member);

@@ -12,11 +12,16 @@ export class SteadyWriter {
   readonly acknowledged: string[] = [];
   readonly #prefix: string;
   readonly #running: Promise<void>;
+  readonly #idlePauseMs: number;
+  /** The number of acknowledgements that goesOn() waits for. */
+  #wanted = 0;
   #isStopping = false;
   #lastError: unknown;
 
-  constructor(client: Client, prefix: string) {
+  /** `idlePauseMs` is the pause while nobody waits in goesOn(). A long one keeps the CPU time of a test low on a slow machine. */
+  constructor(client: Client, prefix: string, idlePauseMs: number = PAUSE_MS) {
     this.#prefix = prefix;
+    this.#idlePauseMs = idlePauseMs;
     this.#running = this.#write(client);
   }
 
@@ -29,12 +34,13 @@ export class SteadyWriter {
       } catch (error) {
         this.#lastError = error;
       }
-      await delay(PAUSE_MS);
+      await delay(this.acknowledged.length < this.#wanted ? PAUSE_MS : this.#idlePauseMs);
     }
   }
 
   async goesOn(): Promise<void> {
     const wanted = this.acknowledged.length + WRITES;
+    this.#wanted = wanted;
     const evidence = (): string => `last error: ${String(this.#lastError)}`;
     await waitUntil(() => this.acknowledged.length >= wanted, 'more writes are acknowledged', { evidence });
   }
