@@ -22,7 +22,7 @@ const SNAPSHOT_FILE = 'etcd-snapshot.db';
 const REFUSAL = [
   'quorate-etcd does not start: the data directory holds the data of etcd, which must be restored first.',
   'Run the commands as the user of this member. If it runs in a container, run them on the host, with the paths of the host.',
-  'They keep the directory of etcd under a new name. The whole procedure is in docs/operating/replacing-etcd.md',
+  'They keep the directory of etcd under a new name. The whole procedure is in docs/operating/moving-from-etcd.md',
   'If the directory is a mount point, mv fails and nothing is lost. Restore into a new subdirectory of it instead, and start on that.',
 ];
 const ALONE = ['Stop whatever restarts this member, run this, and start the member again:'];

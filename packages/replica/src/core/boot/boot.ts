@@ -126,7 +126,7 @@ const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and r
 
 const ETCD_DATA =
   "the data directory holds etcd's data (member/snap/db or member/wal), on which Quorate cannot start, and an empty store would hide it. " +
-  'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/replacing-etcd.md)';
+  'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/moving-from-etcd.md)';
 
 function holdsEtcdData(disk: Disk): boolean {
   try {
