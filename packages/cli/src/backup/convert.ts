@@ -3,7 +3,8 @@ import { convertToEtcd } from '@quorate/replica/etcd/convert';
 import { printable } from '@quorate/server/common/printable';
 import type { CliIo } from '../common/io.js';
 import { inspected, withBackup } from './opened-backup.js';
-import { saveStream } from './snapshot-file.js';
+import { isStandardOutput, outputOf } from './snapshot.js';
+import { passOn, saveStream } from './snapshot-file.js';
 
 export interface ConvertOptions {
   readonly skipHashCheck: boolean;
@@ -13,24 +14,27 @@ export interface ConvertOptions {
 
 export async function snapshotConvert(io: CliIo, source: string, file: string, options: ConvertOptions): Promise<void> {
   const { skipHashCheck, overwrite, json } = options;
+  const isOutput = isStandardOutput(file);
   const { revision, keys, hash } = await withBackup(io, source, 'checking', (backup) =>
     inspected(backup, source, skipHashCheck),
   );
   const losses = await withBackup(io, source, 'loading', async (backup, progress) => {
     const converted = await convertToEtcd(backup.pieces, backup.bytes);
     progress.begin({ label: 'writing', unit: 'bytes' });
-    await saveStream(progress.counting(converted.pieces), file, {
-      overwrite,
-      check: (written) => {
-        if (written.hash !== hash) throw new Error(`${file} does not hold the keys of ${source}`);
-      },
-    });
+    const pieces = progress.counting(converted.pieces);
+    const check = (written: { readonly hash: number }): void => {
+      if (written.hash !== hash) throw new Error(`${file} does not hold the keys of ${source}`);
+    };
+    if (isOutput) await passOn(pieces, 'standard output', outputOf(io), check);
+    else await saveStream(pieces, file, { overwrite, check });
     return converted.losses;
   });
+  // Text behind the snapshot would hide its SHA-256.
+  const print = (text: string): void => (isOutput ? io.err(text) : io.out(text));
   if (json) {
-    io.out(`${JSON.stringify({ path: file, revision, keys, losses })}\n`);
+    print(`${JSON.stringify({ path: file, revision, keys, losses })}\n`);
     return;
   }
-  io.out(`converted ${source} to ${file}: revision ${revision}, ${keys} keys\n`);
-  io.out(`Quorate restores all of it. At etcd:\n${losses.map((loss) => `  - ${printable(loss)}\n`).join('')}`);
+  print(`converted ${source} to ${file}: revision ${revision}, ${keys} keys\n`);
+  print(`Quorate restores all of it. At etcd:\n${losses.map((loss) => `  - ${printable(loss)}\n`).join('')}`);
 }

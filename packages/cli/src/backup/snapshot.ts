@@ -84,13 +84,13 @@ async function warnOfLog(io: CliIo, reach: Reach, address: string, summary: Snap
   if (warning !== undefined) io.err(`quorate: warning: ${printable(warning)}\n`);
 }
 
-function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
+export function outputOf({ outBytes }: CliIo): (bytes: Uint8Array) => Promise<void> {
   if (outBytes === undefined) throw new CliFailure(EXIT.failed, 'standard output takes only text here');
   return outBytes;
 }
 
 /** Whether `file` is `-` or a path to standard output, such as /dev/stdout. */
-function isStandardOutput(file: string): boolean {
+export function isStandardOutput(file: string): boolean {
   if (file === '-') return true;
   if (!/^\/(?:dev|proc)\//.test(path.resolve(file))) return false;
   // `bigint` keeps the stat of a pipe from disturbing import(), as in the server's log-output.ts.

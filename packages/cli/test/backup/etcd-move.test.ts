@@ -12,6 +12,7 @@ import { Client, op } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
+import { shortLived } from '@quorate/testkit/processes/programs';
 import { quorate } from '@quorate/testkit/servers/command-line';
 
 const { Range } = SERVICES['etcdserverpb.KV'];
@@ -283,6 +284,12 @@ it('a backup of release 0.3.0 is restored and converted', async (t) => {
     gunzipSync(readFileSync(fileURLToPath(new URL('../../../test/fixtures/backup-0.3.0.db.gz', import.meta.url)))),
   );
   assert.match(await succeeds('snapshot', 'convert', file, converted), /need a new password at etcd.*: root/);
+  const [node = '', ...argv] = shortLived('quorate');
+  const piped = await promisify(execFile)(node, [...argv, 'snapshot', 'convert', file, '-'], {
+    encoding: 'buffer',
+    cwd: folder,
+  });
+  assert.ok(piped.stdout.equals(readFileSync(converted)));
   for (const source of [file, converted]) {
     const servers = await start(t, QUORATE_ETCD, (flags) => succeeds('snapshot', 'restore', source, ...flags));
     await as(servers, 'root', async ({ kv, leases }) => {
