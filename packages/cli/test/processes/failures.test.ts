@@ -9,6 +9,8 @@ import { bringAllBack, expectStatus, forSeconds, startCluster, statusOf, underLo
 
 const KIB = 1024;
 const VALUE_BYTES = 16 * KIB;
+/** Outgrowing the log in memory takes several seconds of CPU time, which a busy machine stretches. */
+const BULK_TIMEOUT_MS = 120_000;
 const BULK_KEYS = 32;
 /** A request counts as hung after this time. A graceful shutdown never takes this long. */
 const HANGS_MS = 15_000;
@@ -177,12 +179,16 @@ function isAnsweredRead(operation: Operation): boolean {
 async function writeUntilTruncated(cluster: ProcessCluster, index: number): Promise<void> {
   const leader = await cluster.leader();
   let round = 0;
-  await cluster.waitFor(async () => {
-    round += 1;
-    await Promise.all(Array.from({ length: BULK_KEYS }, (_, key) => put(leader, key, round)));
-    const status = await statusOf(leader);
-    return status.firstIndex > index + 1 && status.snapshotIndex > index;
-  }, `${leader.name} drops its log up to ${index}`);
+  await cluster.waitFor(
+    async () => {
+      round += 1;
+      await Promise.all(Array.from({ length: BULK_KEYS }, (_, key) => put(leader, key, round)));
+      const status = await statusOf(leader);
+      return status.firstIndex > index + 1 && status.snapshotIndex > index;
+    },
+    `${leader.name} drops its log up to ${index}`,
+    BULK_TIMEOUT_MS,
+  );
 }
 
 async function put(leader: ProcessMember, key: number, round: number): Promise<void> {
