@@ -169,7 +169,10 @@ function waitingForRoom({ context, store, prefix }: Run, { source, revision }: C
       () => false,
     );
   return async (error: unknown): Promise<boolean> => {
-    if (!(error instanceof StoreError) || error.code !== 'no-space' || source !== 'history') return false;
+    if (!(error instanceof StoreError) || source !== 'history') return false;
+    // Raising the quota may take a restart of the members.
+    const isRestart = isWaiting && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
+    if (error.code !== 'no-space' && !isRestart) return false;
     if (!isWaiting) {
       if (written() === 0 && (await isReadable())) return false;
       isWaiting = true;

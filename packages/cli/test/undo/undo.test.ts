@@ -151,7 +151,9 @@ test('a full store stops an undo with advice that keeps the history, and the nex
   assert.deepEqual(await contents(store), many(3));
 });
 
-test('an undo that has the only copy of the old values waits for room in a full store', async (t) => {
+const down = (): Promise<never> => Promise.reject(new StoreError('no-leader', 'rejected', 'the member restarts'));
+
+test('an undo that has the only copy of the old values waits for room in a full store, also across a restart', async (t) => {
   const { store, undo, alarm } = await started(t);
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
@@ -161,7 +163,9 @@ test('an undo that has the only copy of the old values waits for room in a full 
     return 'yes';
   };
   const err = (text: string): void => {
-    if (text.includes('waiting for room')) alarm('deactivate');
+    if (!text.includes('waiting for room')) return;
+    t.mock.method(Object.getPrototypeOf(store.txn()) as { commit(): Promise<unknown> }, 'commit', down, { times: 1 });
+    alarm('deactivate');
   };
   const { code, out } = await undo(revision, [], { ask, err });
   assert.deepEqual([code, await contents(store)], [0, { ...many(250), b: '' }]);
