@@ -5,6 +5,7 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { BCRYPT_COSTS } from '../adapters/system/passwords.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { EtcdFileError } from './bolt-format.js';
 import { LOG_ADVICE, requireApplied } from './etcd-log.js';
@@ -87,9 +88,13 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
   }
 }
 
-function warningsOf({ orphans, members }: EtcdDatabase, isSnapshot: boolean): readonly string[] {
+function warningsOf({ orphans, members, isCorrupt, lockedOut }: EtcdDatabase, isSnapshot: boolean): readonly string[] {
   const warnings: string[] = [];
   if (orphans > 0) warnings.push(`${orphans} keys name a lease that etcd does not have; they get none`);
+  if (isCorrupt) warnings.push('etcd has the alarm CORRUPT: the member that wrote this may have wrong data');
+  if (lockedOut > 0) {
+    warnings.push(`${lockedOut} users need a new password: their hashes have a bcrypt cost above ${BCRYPT_COSTS.max}`);
+  }
   if (!isSnapshot && members > 1) {
     warnings.push(
       `this is the data of one of ${members} members, and lacks the writes that the others acknowledged without it: restore every member from one file of \`etcdctl snapshot save\``,

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { EMPTY_CONFIG } from '@quorate/raft';
 import { LEASE_TTL_SECONDS_MAX, StateReader, type StateSink, StateWriter } from '@quorate/store';
+import { BCRYPT_COSTS } from '../adapters/system/passwords.js';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { Directory } from '../core/members/directory.js';
 import { encodeHead, StateStream } from '../core/state/state-stream.js';
@@ -19,12 +20,16 @@ import { revisionIn } from './key-rows.js';
 
 /** Number of rows that are read between two pauses. */
 const SLICE_ROWS = 1024;
+/** The key of an alarm is a message that ends with its type, in field 2. */
+const CORRUPT_FIELD = '\x10\x02';
 
 export class EtcdDatabase {
   /** The position of the database in etcd's log, with what else the check of that log needs. */
   readonly applied: Applied;
   /** Number of members in etcd's cluster. */
   readonly members: number;
+  /** Whether etcd has found that its members differ. */
+  readonly isCorrupt: boolean;
   readonly #file: FileWindow;
   readonly #bolt: BoltReader;
   readonly #history: KeyHistory;
@@ -45,11 +50,18 @@ export class EtcdDatabase {
     this.#auth = readAuth(bolt);
     this.members = 0;
     for (const _ of bolt.rows('members')) this.members++;
+    this.isCorrupt = [...bolt.rows('alarm')].some(({ key }) => key.endsWith(CORRUPT_FIELD));
     this.applied = { ...readMeta(bolt), isAuthEnabled: this.#auth.isEnabled, leases: new Set(this.#leases.keys()) };
   }
 
   get usedBytes(): number {
     return this.#bolt.meta.pages * this.#bolt.meta.pageBytes;
+  }
+
+  /** Number of users whose password would take too long to check. */
+  get lockedOut(): number {
+    const costs = [...this.#auth.users.values()].map(({ passwordHash }) => /^\$2.\$(\d\d)/.exec(passwordHash)?.[1]);
+    return costs.filter((cost) => Number(cost) > BCRYPT_COSTS.max).length;
   }
 
   /** Number of keys that lose a lease which etcd does not have. It is known after pieces(). */

@@ -11,8 +11,9 @@ import { LOCKED_HASH } from '../../src/adapters/system/passwords.js';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { framedState } from '../../src/core/state/framed-state.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
+import { authBuckets } from '../../src/etcd/auth-rows.js';
 import { KIND, META, metaChecksum } from '../../src/etcd/bolt-format.js';
-import { rowOf, writeBolt } from '../../src/etcd/bolt-writer.js';
+import { rowOf, type WrittenBucket, writeBolt } from '../../src/etcd/bolt-writer.js';
 import { spoolEtcdBackup } from '../../src/etcd/etcd-backup.js';
 import { messageOf } from '../../src/etcd/fields.js';
 import { sealed } from '../../src/etcd/seal.js';
@@ -166,6 +167,27 @@ describe('a database that etcd has written', () => {
       assert.match(backup.warnings().join(), expected);
     }
   });
+});
+
+function keysOnly(name: string, ...keys: Buffer[]): WrittenBucket {
+  return { name, rows: () => keys.map((key) => rowOf(key, Buffer.alloc(0))).values() };
+}
+
+it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", async () => {
+  const { store } = sampleState(1, 0);
+  apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: '$2a$17$hash' });
+  const alarm = keysOnly(
+    'alarm',
+    messageOf([
+      [1, 7n],
+      [2, 2n],
+    ]),
+  );
+  const backup = await spoolEtcdBackup(
+    sealed(writeBolt([alarm, ...authBuckets(store.auth), keysOnly('key'), keysOnly('meta')])),
+  );
+  await backup.close();
+  assert.match(backup.warnings().join('\n'), /^etcd has the alarm CORRUPT: .*\n1 users need a new password/);
 });
 
 describe('a damaged file of etcd', () => {
