@@ -20,6 +20,7 @@ extraEnvVars: []
 #   value: 1s
 
 # Settings that members reload without a restart, within about a minute; docs/operating/changing-settings.md lists them.
+# They stand in a ConfigMap, so secrets are refused.
 # They override extraEnvVars. A quota here does not change the memory limit, which must be twice the quota and 256 MiB more.
 liveSettings: {}
 #  QUORATE_LOG_LEVEL: debug
