@@ -40,7 +40,8 @@ test('a server runs with the settings and the member of release 0.5.0', async (t
 
   const store = openStandalone();
   const cluster: Cluster = only(store.cluster, CLUSTER);
-  const door: MemberDoor = store.door as Only<MemberDoor, typeof DOOR>;
+  const releasedDoor: Only<MemberDoor, typeof DOOR> = store.door;
+  const door: MemberDoor = releasedDoor;
   const member: Member = { ...only(store, 'kv stopped metrics ready close'), cluster, door };
   const open = (): Promise<Member> => Promise.resolve(member);
   const log = createLog({ level: 'silent', format: 'json' });
