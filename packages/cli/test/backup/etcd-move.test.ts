@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { Client, op } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { EtcdServers, QUORATE_ETCD, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
+import { EtcdServers, QUORATE_ETCD, STEADY_FLAGS, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
 import { shortLived } from '@quorate/testkit/processes/programs';
 import { quorate } from '@quorate/testkit/servers/command-line';
@@ -57,9 +57,11 @@ async function start(
   restore?: (flags: string[]) => Promise<unknown>,
   flags: Record<string, string> = {},
 ): Promise<EtcdServers> {
+  // etcd waits for an election at its start. Quorate does not, and its leader resigns if one sync outlasts the election timeout.
+  const timing = command === QUORATE_ETCD ? STEADY_FLAGS : { 'heartbeat-interval': '20', 'election-timeout': '200' };
   const servers = await EtcdServers.start({
     command,
-    flags: { 'bcrypt-cost': '4', 'heartbeat-interval': '20', 'election-timeout': '200', ...flags },
+    flags: { 'bcrypt-cost': '4', ...timing, ...flags },
     prepare: async (name, dir, list) => {
       const peer = list.slice(name.length + 1);
       await restore?.([
@@ -157,7 +159,9 @@ function viewOf(servers: EtcdServers): Promise<unknown> {
 }
 
 async function save({ etcdctl }: Release, { endpoints }: EtcdServers, file: string): Promise<string> {
-  await run(etcdctl, `--endpoints=${endpoints[0]}`, `--user=root:${PASSWORDS.root}`, 'snapshot', 'save', file);
+  // By default, etcdctl gives the connection and the login two seconds.
+  const flags = [`--endpoints=${endpoints[0]}`, `--user=root:${PASSWORDS.root}`, '--dial-timeout=30s'];
+  await run(etcdctl, ...flags, 'snapshot', 'save', file);
   return file;
 }
 

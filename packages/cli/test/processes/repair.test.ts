@@ -92,7 +92,8 @@ describe('a flipped bit', () => {
   it('in the files of a running member is replaced by a snapshot', async () => {
     const member = cluster.member('node3');
     const ids = await voters();
-    const file = flipBitOf(VALUE, member.dataDirectory, 'wal');
+    // A follower serves a value before its own disk has it.
+    const file = await cluster.waitFor(() => flipBitOf(VALUE, member.dataDirectory, 'wal'), 'the log has the value');
     await member.waitLog(new RegExp(`file-damaged.*${file}.*frame checksum does not match`));
     await member.waitLog(/file-replaced/);
     await member.kill('SIGKILL');

@@ -31,7 +31,7 @@ test('the signal ends the wait for a bucket that cannot be read, and the next ho
   const backup = { url: pathToFileURL(bucket).href, intervalMs: 100 };
   const first = await scene.open({ backup });
   await first.kv.put('a', 'b');
-  await waitUntil(() => first.backupStatus()?.state === 'ok', 'the first full');
+  await waitUntil(() => first.backupStatus()?.state === 'ok' && first.backupStatus()?.pendingMs === 0, 'the upload');
   await first.close();
   rmSync(scene.dir, { recursive: true });
   renameSync(bucket, `${bucket}.unmounted`);

@@ -161,7 +161,7 @@ it('waits while a member of the cluster that wrote the backup responds', async (
   const opening = site.open('new');
   await site.saw(new RegExp(`new waiting-to-restore member .* still runs at 127.0.0.1:${port}`));
   await old.kv.put('saved', 'at the last moment');
-  await old.close();
+  await old.close({ timeoutMs: 30_000 });
   assert.equal(await saved(await opening), 'at the last moment');
 });
 

@@ -40,6 +40,9 @@ export class Members {
     await waitUntil(() => first.cluster.transferLeadership(first.cluster.status().id).then(() => true));
     await first.kv.put('key', VALUE);
     await first.kv.put('later', 'value');
+    // A follower serves a value before its own disk has it.
+    const { appliedIndex } = first.cluster.status();
+    await waitUntil(() => all.every(({ cluster }) => cluster.status().persistedIndex >= appliedIndex));
     await Promise.all(all.map(({ kv }) => kv.get('key')));
     return members;
   }

@@ -1,12 +1,12 @@
 /** Tests the option `backup` of real members, with a directory as the bucket. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { openArchive, readTimelines } from '@quorate/archive';
+import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type BackupOptions, type MemberStore, open, restore } from '../../../src/index.js';
 import { restored } from './support.js';
 
@@ -67,10 +67,14 @@ test('a copy of a data directory leaves the timeline that the original has conti
 test('a bucket that cannot be written causes a warning, and delays close() no longer than its timeout', async (t) => {
   const { root, backup } = setUp(t);
   writeFileSync(join(root, 'bucket'), 'a file in the place of the directory');
-  const warned = once(process, 'warning');
+  // Other test files share this process, and may cause warnings too.
+  const warnings: string[] = [];
+  const note = ({ message }: Error): void => void warnings.push(message);
+  process.on('warning', note);
+  t.after(() => void process.off('warning', note));
   const member = await open({ dir: join(root, 'data'), backup });
   await member.kv.put('a', 'value');
-  assert.match(String((await warned)[0]), /backup to file:.*bucket/);
+  await waitUntil(() => warnings.some((text) => text.startsWith(`backup to ${backup.url}: `)), 'a warning');
   assert.equal(member.cluster.status().backup?.state, 'failing');
   await member.close({ timeoutMs: 100 });
 });
