@@ -85,16 +85,18 @@ it('restores a revision as a new cluster, which is compacted above the old one a
   await site.fill();
   const { code, out, err } = await site.run('restore --revision 3');
   assert.equal(code, 0, err);
-  assert.match(out, /^restored into .*new: member default of the new cluster [^]*revision +3, raised to 1000000004\n/);
+  assert.match(out, /^restored into .*new: member default of the new cluster [^]*revision +3, raised to \d+\n/);
+  const raised = Number(/raised to (\d+)/.exec(out)?.[1]);
+  assert.ok(raised >= REVISION_GAP + 4);
   assert.match(err, /jobs.*may run again/);
   await site.member('new', async ({ kv, cluster }) => {
     assert.equal(String((await kv.get('a'))?.value), '2');
-    assert.equal(cluster.status().compactRevision, REVISION_GAP + 4);
+    assert.equal(cluster.status().compactRevision, raised);
     await kv.put('a', 'new');
   });
   const [old, current] = (await site.json<Listing>('list')).timelines;
   assert.deepEqual([old?.isCurrent, old?.latest.revision], [false, 4]);
-  assert.deepEqual([current?.isCurrent, current?.parent, current?.latest.revision], [true, old?.id, REVISION_GAP + 5]);
+  assert.deepEqual([current?.isCurrent, current?.parent, current?.latest.revision], [true, old?.id, raised + 1]);
   // The restore has destroyed nothing: the old cluster's end is still there.
   assert.equal((await site.json<{ revision: number }>('restore --revision 4 --dry-run')).revision, 4);
   assert.match((await site.run('verify')).out, new RegExp(`^verified timeline ${current?.id}`));
@@ -114,14 +116,15 @@ it('a second restore replaces the first, even with a moment that precedes the fi
   const site = new Site(t);
   await site.fill();
   await site.json('restore --revision 2');
-  await site.member('new', ({ kv }) => kv.put('a', 'at the wrong moment'));
+  const wrong = await site.member('new', ({ kv }) => kv.put('a', 'at the wrong moment'));
   rmSync(site.at('new'), { recursive: true });
-  await site.json('restore --revision 3');
+  const { raisedRevision } = await site.json<{ raisedRevision: number }>('restore --revision 3');
+  assert.ok(raisedRevision >= wrong.revision + REVISION_GAP);
   await site.member('new', async () => {});
   const [, first, second] = (await site.json<Listing>('list')).timelines;
   assert.deepEqual([second?.isCurrent, second?.parent], [true, first?.id]);
-  for (const revision of [4, REVISION_GAP + 5]) await site.json(`restore --dry-run --revision ${revision}`);
-  assert.equal((await site.json<{ revision: number }>('restore --dry-run --latest')).revision, 2 * REVISION_GAP + 5);
+  for (const revision of [4, wrong.revision]) await site.json(`restore --dry-run --revision ${revision}`);
+  assert.equal((await site.json<{ revision: number }>('restore --dry-run --latest')).revision, raisedRevision);
   const { files } = site;
   assert.match((await site.run(`prune --timeline ${first?.id} --yes`)).err, /would look like two unrelated clusters/);
   assert.deepEqual(site.files, files);
@@ -151,7 +154,7 @@ it('list fails wherever a restore of the latest moment would, and a second loss 
   await failsWithout(logs.at(-2) ?? '', /missing.*the last good moment is/);
   await failsWithout(`${child}/full`, new RegExp(`has no full.*choose its parent timeline, ${parent}`));
   const again = await site.json<{ raisedRevision: number }>(`restore --latest --dry-run --timeline ${parent}`);
-  assert.equal(again.raisedRevision, revision + REVISION_GAP);
+  assert.ok(again.raisedRevision >= revision + REVISION_GAP);
 });
 
 it('writes nothing in a dry run, over data, or from a backup that it cannot read whole', async (t) => {

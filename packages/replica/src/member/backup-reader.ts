@@ -5,7 +5,10 @@ import type { MemberSettings } from './arguments/options.js';
 import type { StartOptions } from './start/start.js';
 
 /** Returns undefined unless the member restores. */
-export function backupReader(settings: MemberSettings, trace: Tracer): StartOptions['readBackup'] {
+export function backupReader(
+  settings: Partial<Pick<MemberSettings, 'backup' | 'restore' | 'signal' | 'trace'>>,
+  trace: Tracer,
+): StartOptions['readBackup'] {
   const { backup, restore, signal } = settings;
   if (restore !== 'if-empty' || backup === undefined) return undefined;
   // An application without a listener would otherwise wait in open() without a word.

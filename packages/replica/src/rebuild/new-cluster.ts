@@ -14,6 +14,14 @@ import type { Rebuilt } from './rebuild.js';
  */
 export const REVISION_GAP = 1_000_000_000;
 
+/**
+ * The distance also grows with the backup's age, faster than any cluster writes. A restored cluster may be lost before its first upload,
+ * and the next restore, which reads the same bucket, must begin above that cluster's revisions.
+ */
+const REVISIONS_PER_MS = 1_000;
+/** A year. A wrong clock thus costs less than 1 % of REVISION_MAX. */
+const AGE_MAX_MS = 365 * 86_400_000;
+
 const SWEEP_KEYS = 20_000;
 
 const ADVICE =
@@ -21,10 +29,11 @@ const ADVICE =
   'watch keys or work on queues';
 
 /** Changes `rebuilt.state`, and returns what an operator must know about the restore. */
-export async function renew(rebuilt: Rebuilt): Promise<TraceEvents['restored']> {
-  const { state, moment, timeline, highestRevision } = rebuilt;
+export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promise<TraceEvents['restored']> {
+  const { state, moment, timeline, highestRevision, newestTimeMs } = rebuilt;
   const { store } = state;
-  const raisedRevision = Math.max(highestRevision, store.revision) + REVISION_GAP;
+  const ageMs = Math.min(AGE_MAX_MS, Math.max(0, Math.floor(nowMs - newestTimeMs)));
+  const raisedRevision = Math.max(highestRevision, store.revision) + REVISION_GAP + ageMs * REVISIONS_PER_MS;
   if (raisedRevision > REVISION_MAX) {
     throw new ArchiveError(
       'out-of-range',

@@ -55,6 +55,8 @@ export interface Rebuilt {
   readonly clusterId: number;
   /** The highest revision of any timeline in the bucket. */
   readonly highestRevision: number;
+  /** The date of the bucket's last moment, whichever moment was rebuilt. */
+  readonly newestTimeMs: number;
   /** True if the requested time is later than the backup's last write. */
   readonly isPastEnd: boolean;
   readonly warnings: readonly string[];
@@ -78,7 +80,8 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   const current = currentTimeline(catalog);
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
   const { highestRevision } = catalog;
-  return { state, moment, timeline, replaced, clusterId, highestRevision, isPastEnd, warnings };
+  const newestTimeMs = Math.max(0, ...catalog.timelines.map(({ latest, record }) => (latest ?? record)?.timeMs ?? 0));
+  return { state, moment, timeline, replaced, clusterId, highestRevision, newestTimeMs, isPastEnd, warnings };
 }
 
 /** Returns the one timeline without children, or the reason why there is none. */

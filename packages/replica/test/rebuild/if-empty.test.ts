@@ -1,8 +1,10 @@
 /** Tests `restore: 'if-empty'` with members in this process, and a backup in a directory. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { pipeline } from 'node:stream';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { openArchive } from '@quorate/archive';
@@ -84,13 +86,27 @@ async function saved(store: MemberStore): Promise<string | undefined> {
   return (await store.kv.get('saved'))?.value.toString();
 }
 
+/** Returns an address that leads to `port`. It drops its first connection, as a member does whose handshake has stalled. */
+async function droppingProxy(t: TestContext, port: number): Promise<string> {
+  let count = 0;
+  const server = createServer((socket) => {
+    socket.on('error', () => {});
+    count += 1;
+    if (count === 1) socket.destroy();
+    else pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => void server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
 it('restores into an empty directory, and never again over its data', async (t) => {
   const site = new Site(t);
   await site.save();
   const first = await site.open('a');
   assert.equal(await saved(first), 'yes');
   const { clusterId, revision } = first.cluster.status();
-  assert.deepEqual([clusterId === CLUSTER_ID, revision], [false, 2 + REVISION_GAP]);
+  assert.deepEqual([clusterId === CLUSTER_ID, revision > REVISION_GAP], [false, true]);
   await first.kv.put('saved', 'later');
   await first.close();
   rmSync(site.bucket, { recursive: true });
@@ -149,18 +165,23 @@ for (const restore of ['if-empty', 'never'] as const) {
   });
 }
 
-it('waits while a member of the cluster that wrote the backup responds', async (t) => {
+it('waits while a member of the cluster that wrote the backup responds, even if it misses a query', async (t) => {
   const site = new Site(t);
   const [port] = await freePorts(1);
-  const old = await site.open('old', { peer: { listen: `127.0.0.1:${port}` } });
-  await old.kv.put('saved', 'yes');
-  await waitUntil(
-    () => old.cluster.status().backup?.state === 'ok' && old.cluster.status().backup?.pendingMs === 0,
-    'the upload',
-  );
+  const advertise = await droppingProxy(t, port as number);
+  const old = await site.open('old', { peer: { listen: `127.0.0.1:${port}`, advertise } });
+  const upload = async (value: string): Promise<void> => {
+    await old.kv.put('saved', value);
+    const { appliedIndex } = old.cluster.status();
+    await waitUntil(() => {
+      const { backup } = old.cluster.status();
+      return backup?.state === 'ok' && backup.uploadedIndex >= appliedIndex;
+    }, 'the upload');
+  };
+  await upload('yes');
   const opening = site.open('new');
-  await site.saw(new RegExp(`new waiting-to-restore member .* still runs at 127.0.0.1:${port}`));
-  await old.kv.put('saved', 'at the last moment');
+  await site.saw(new RegExp(`new waiting-to-restore member .* still runs at ${advertise}`));
+  await upload('at the last moment');
   await old.close({ timeoutMs: 30_000 });
   assert.equal(await saved(await opening), 'at the last moment');
 });

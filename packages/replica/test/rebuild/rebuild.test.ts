@@ -111,11 +111,23 @@ describe('the first state of a restored cluster', () => {
     const history = await History.begin();
     await history.log(put('a', '1'), put('a', '2'), { kind: 'raise-revision', revision: 5 * REVISION_GAP });
     const rebuilt = await rebuild(history.archive, at(3));
-    const { raisedRevision } = await renew(rebuilt);
+    const { raisedRevision } = await renew(rebuilt, history.timeMs);
     const { revision, compactRevision, historyBytes } = rebuilt.state.store;
     assert.equal(raisedRevision, 6 * REVISION_GAP + 1);
     assert.deepEqual([revision, compactRevision, contentOf(rebuilt)], [raisedRevision, raisedRevision, 'a=2']);
     assert.ok(historyBytes < history.state.store.bytes);
+  });
+
+  it('begins higher at each later restore from the same bucket, within bounds that no clock breaks', async () => {
+    const history = await History.begin();
+    await history.log(put('a', '1'));
+    await history.log(put('a', '2'));
+    const addedAfter = async (ageMs: number, revision = 3): Promise<number> => {
+      const { raisedRevision } = await renew(await rebuild(history.archive, at(revision)), history.timeMs + ageMs);
+      return raisedRevision - 3 - REVISION_GAP;
+    };
+    assert.deepEqual([await addedAfter(1_000, 1), await addedAfter(2_000)], [1_000_000, 2_000_000]);
+    assert.deepEqual([await addedAfter(-1_000), await addedAfter(1e15)], [0, 31_536_000_000_000]);
   });
 
   it('has no alarm of the old members, and its own key for tokens', async () => {

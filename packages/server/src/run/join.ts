@@ -6,6 +6,7 @@
  * of @quorate/replica decides whether to create the cluster.
  */
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
+import type { BackupAnswer } from '@quorate/replica/core/boot/boot-steps';
 import {
   type BootstrapPlan,
   type Cofounder,
@@ -32,8 +33,8 @@ export interface JoinOptions {
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
   readonly timeoutMs: number;
-  /** True if the members restore a backup at an empty start. That can take hours, so the timeout stands still while a member may be at it. */
-  readonly restores?: boolean;
+  /** Set if the members restore a backup at an empty start. That can take hours, so the timeout stands still while a member may be at it. */
+  readonly readBackup?: ((isWhole: false) => Promise<BackupAnswer>) | undefined;
   readonly log: Log;
   readonly signal?: AbortSignal;
   readonly security?: CallSecurity | undefined;
@@ -62,6 +63,15 @@ const LONE_FOUNDING =
   'bootstrapping a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
   'empty its data directory and start it again beside them. QUORATE_EXPECT prevents this';
 
+const RESTORE_NEEDS_ALL =
+  'a restore from the backup needs all members at the join addresses, because one that is down may have newer data: start them. ' +
+  'If they are gone for good, start this member with QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER';
+
+const RESTORER_LOST =
+  'other members belong to a cluster, but have not accepted this member. If this member restored the backup and lost its disk before ' +
+  'they were ever ready, they have no data and wait for ever: stop all members, move their data directories aside, and start again. ' +
+  'If they have been ready and stay without a leader, see docs/operating/emergencies/lost-majority.md';
+
 export class JoinError extends Error {
   override readonly name = 'JoinError';
 }
@@ -81,6 +91,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   const planAfter = plannerOf(request, options);
   let deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
   let pauseMs = BACK_OFF_FIRST_MS;
+  const restore = new RestoreGuard(options);
   for (let round = 1; ; round += 1) {
     const answers: Explained[] = [];
     for (const address of addresses) {
@@ -95,22 +106,58 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       answers.push(attempt);
     }
     const reasons = answers.filter(({ kind }) => kind !== 'self').map(({ reason }) => reason);
-    const verdict = mayBootstrap(planAfter(answers, performance.now() - begunMs), request.formerId !== undefined);
-    if (verdict.kind === 'go') {
+    const waitedMs = performance.now() - begunMs;
+    const verdict = mayBootstrap(planAfter(answers, waitedMs), request.formerId !== undefined);
+    const isHeld = verdict.kind === 'go' && (await restore.holds(answers));
+    if (verdict.kind === 'go' && !isHeld) {
       const { founders, isDoubtful = false } = verdict.value;
       if (isDoubtful) log.warn({ addresses, reasons }, LONE_FOUNDING);
       if (founders === undefined) return { found: 'alone' };
       options.founding?.(founders);
       return { found: together(founders) };
     }
-    if (round === 1) log.info({ addresses, reasons }, verdict.reason);
+    restore.explain(answers, waitedMs);
+    if (round === 1 && verdict.kind !== 'go') log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
-    if (options.restores === true && answers.some(mayBeRestoring))
+    if (isHeld || (options.readBackup !== undefined && answers.some(mayBeRestoring)))
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${reasons.join('; ')}`);
     await pause(Math.min(leftMs, pauseMs * (1 - JITTER * Math.random())), signal);
     pauseMs = Math.min(BACK_OFF_MAX_MS, pauseMs * BACK_OFF_FACTOR);
+  }
+}
+
+/** Adds the rules of QUORATE_RESTORE=if-empty to a join. */
+class RestoreGuard {
+  readonly #options: JoinOptions;
+  #hasBackup = false;
+  #hasExplained = false;
+
+  constructor(options: JoinOptions) {
+    this.#options = options;
+  }
+
+  /** Whether a member with SERVICE_RAFT_LEADER must wait although it may bootstrap: it would restore while another member is down. */
+  async holds(answers: readonly Explained[]): Promise<boolean> {
+    const { readBackup, expect, log } = this.#options;
+    const reasons = answers.filter(({ kind }) => kind === 'absent').map(({ reason }) => reason);
+    if (readBackup === undefined || expect !== undefined || reasons.length === 0) return false;
+    if (this.#hasBackup) return true;
+    const { kind } = await readBackup(false);
+    this.#hasBackup = kind === 'present';
+    if (this.#hasBackup) log.warn({ reasons }, RESTORE_NEEDS_ALL);
+    return kind !== 'empty';
+  }
+
+  /** Logs, once, the way out for bootstrap members that have joined a restored member and never received its state. */
+  explain(answers: readonly Explained[], waitedMs: number): void {
+    const { readBackup, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
+    if (readBackup === undefined || expectedOf(this.#options) === undefined) return;
+    const members = answers.filter(({ kind, isStarting }) => kind === 'member' && isStarting !== true);
+    if (this.#hasExplained || members.length === 0 || waitedMs < waitForOthersMs) return;
+    this.#hasExplained = true;
+    log.warn({ reasons: members.map(({ reason }) => reason) }, RESTORER_LOST);
   }
 }
 

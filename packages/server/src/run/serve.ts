@@ -15,6 +15,7 @@ import type {
   ServedDoor,
 } from '@quorate/replica';
 import type { Cofounder } from '@quorate/replica/core/boot/may-bootstrap';
+import { backupReader } from '@quorate/replica/member/backup-reader';
 import { errorFields } from '../common/error-fields.js';
 import { VERSION_BODY } from '../common/version.js';
 import { type Address, formatAddress } from '../config/address.js';
@@ -325,7 +326,8 @@ async function openMember(
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
     if (request.formerId === undefined) api.enterNoCluster(request);
-    const plan = { found, expect, founding, restores: config.restore === 'if-empty' };
+    const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
+    const plan = { found, expect, founding, readBackup };
     return joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;

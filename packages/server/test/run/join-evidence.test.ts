@@ -6,6 +6,7 @@ import { createServer as createSecureServer } from 'node:https';
 import { type AddressInfo, createServer as createTcpServer, type Server } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { TestCa } from '@quorate/testkit';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { HTTPS_ONLY_TEXT } from '../../src/common/https-only.js';
 import { type JoinOptions, joinCluster } from '../../src/run/join.js';
 import { createLog } from '../../src/run/log.js';
@@ -42,10 +43,10 @@ function serverOf(issuer: TestCa): (listener: RequestListener) => Server {
   return (listener) => createSecureServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, listener);
 }
 
-/** Starts a member whose join addresses lead to an empty member and to `last`. */
+/** Starts a member whose join addresses lead to an empty member and to `last`. Without `last`, that address refuses connections. */
 async function outcome(
   t: TestContext,
-  last: Server,
+  last: Server | undefined,
   options: Partial<JoinOptions> = { expect: 2 },
   serve: (listener: RequestListener) => Server = createServer,
 ): Promise<'bootstraps' | 'waits'> {
@@ -57,7 +58,8 @@ async function outcome(
     responding(503, JSON.stringify(NO_CLUSTER))(request, response);
   });
   const itself = serve(responding(503, JSON.stringify({ ...NO_CLUSTER, ...SELF })));
-  const addresses = await Promise.all([itself, empty, last].map((server) => listen(t, server)));
+  const addresses = await Promise.all([itself, empty].map((server) => listen(t, server)));
+  addresses.push(last === undefined ? `127.0.0.1:${(await freePorts(1))[0]}` : await listen(t, last));
   try {
     await joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, signal: stop.signal, ...options });
     return 'bootstraps';
@@ -98,6 +100,38 @@ test('a bootstrap member finds its list at a member that holds the join request 
   assert.equal(await outcome(t, leaderless), 'bootstraps');
 });
 
+const findsBackup: JoinOptions['readBackup'] = () => Promise.resolve({ kind: 'present' });
+
+/** Returns a log that keeps its warnings. */
+function keeping(warnings: string[]): typeof log {
+  return Object.assign(Object.create(log) as typeof log, { warn: (_: unknown, text: string) => warnings.push(text) });
+}
+
+test('a member with SERVICE_RAFT_LEADER does not restore while another member is down', async (t) => {
+  const warnings: string[] = [];
+  const withBucket = (kind: 'present' | 'again' | 'empty', more: Partial<JoinOptions> = {}): Promise<string> => {
+    const readBackup = () => Promise.resolve({ kind });
+    return outcome(t, undefined, { found: true, readBackup, log: keeping(warnings), ...more });
+  };
+  assert.deepEqual([await withBucket('present'), await withBucket('again')], ['waits', 'waits']);
+  assert.deepEqual(
+    [await withBucket('empty'), await withBucket('present', { expect: 1 })],
+    ['bootstraps', 'bootstraps'],
+  );
+  assert.equal(warnings.length, 1);
+  assert.match(warnings.join(), /needs all members.*QUORATE_EXPECT=1/);
+  const empty = createServer(responding(503, JSON.stringify(NO_CLUSTER)));
+  assert.equal(await outcome(t, empty, { found: true, readBackup: findsBackup }), 'bootstraps');
+});
+
+test('a member that may have restored says what to do about members without a leader', async (t) => {
+  const warnings: string[] = [];
+  const options = { expect: 3, readBackup: findsBackup, waitForOthersMs: 0, log: keeping(warnings) };
+  assert.equal(await outcome(t, createServer(responding(503, NO_LEADER)), options), 'waits');
+  assert.equal(warnings.length, 1);
+  assert.match(warnings.join(), /move their data directories aside/);
+});
+
 test('a load balancer without members does not hold up a bootstrap', async (t) => {
   for (const status of [404, 502, 503]) {
     assert.equal(await outcome(t, createServer(responding(status, 'no server'))), 'bootstraps', String(status));
@@ -118,6 +152,7 @@ test('[M9] a server with which TLS fails may hide a cluster, unless it only clos
 test('with QUORATE_RESTORE, a member outwaits its timeout while another member may be restoring', async (t) => {
   const joined = { clusterId: 7, memberId: 8, members: [] };
   const joinAfter = async (refusal: object, restores: boolean): Promise<unknown> => {
+    const readBackup = restores ? findsBackup : undefined;
     let round = 0;
     const restorer = createServer((request, response) => {
       const [status, body] = ++round < LAST_ROUND ? [503, refusal] : [200, joined];
@@ -128,7 +163,7 @@ test('with QUORATE_RESTORE, a member outwaits its timeout while another member m
     const clock = t.mock.method(performance, 'now', () => nowMs);
     restorer.on('request', () => (nowMs += 61_000));
     const addresses = [await listen(t, restorer)];
-    const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, restores });
+    const joining = joinCluster(SELF, { addresses, found: false, timeoutMs: 60_000, log, readBackup });
     return await joining.finally(() => clock.mock.restore());
   };
   const starting = { error: 'starting', message: 'this member is starting' };

@@ -90,6 +90,8 @@ export interface Question {
   /** The member id to look up; 0 if unknown. */
   readonly about: number;
   readonly own: PeerView;
+  /** Time limit for each response, if a second is too short. */
+  readonly timeoutMs?: number;
 }
 
 export interface Consulted {

@@ -19,6 +19,9 @@ import type { DirectorySeams } from './bootstrap.js';
 
 /** Milliseconds between two questions to the members of the cluster that wrote the backup. */
 const FORMER_PAUSE_MS = 1_000;
+/** A former member that stalls can miss a question or drop its connection, so it counts as dead only after several long questions. */
+const FORMER_QUESTIONS = 2;
+const FORMER_TIMEOUT_MS = 5_000;
 
 export interface RestoringSeams extends Pick<DirectorySeams, 'platform'> {
   readonly random: Random;
@@ -82,8 +85,15 @@ export class Restoring {
 
   /** Returns a member of the former cluster that responds. The join addresses need not lead to such a member. */
   *#askFormer({ clusterId, members }: Former, own: PeerView, pauseMs: number): Booting<PeerAddress | undefined> {
-    const { views } = (yield { kind: 'consult', pauseMs, others: members, about: 0, own }) as Consulted;
-    return members.find(({ id }) => views.get(id)?.isMember === true && views.get(id)?.clusterId === clusterId);
+    const question = { others: members, about: 0, own, timeoutMs: FORMER_TIMEOUT_MS };
+    for (let asked = 0; asked < FORMER_QUESTIONS; asked++) {
+      const { views } = (yield { kind: 'consult', pauseMs: asked === 0 ? pauseMs : 0, ...question }) as Consulted;
+      const living = members.find(
+        ({ id }) => views.get(id)?.isMember === true && views.get(id)?.clusterId === clusterId,
+      );
+      if (living !== undefined) return living;
+    }
+    return undefined;
   }
 }
 

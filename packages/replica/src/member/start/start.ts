@@ -80,7 +80,7 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
 }
 
 async function ask(
-  { others, about }: Question,
+  { others, about, timeoutMs = ASK_TIMEOUT_MS }: Question,
   { signal, transport }: Pick<StartOptions, 'signal' | 'transport'>,
 ): Promise<Consulted> {
   const views = new Map<number, PeerView>();
@@ -88,7 +88,7 @@ async function ask(
   const problems: string[] = [];
   const askOne = async (id: number, address: string): Promise<void> => {
     try {
-      const view = await askPeer(nodePlatform, address, about, ASK_TIMEOUT_MS, signal, transport);
+      const view = await askPeer(nodePlatform, address, about, timeoutMs, signal, transport);
       views.set(id, decodePeerView(view));
     } catch (error) {
       if (error instanceof QueryRefused) refusing.push(id);
