@@ -222,7 +222,7 @@ test('there is help everywhere, with examples; wrong usage says what is right', 
     [' get', 'get', 'a', '--nothing'],
     [' member', 'member', 'nothing'],
     [' member add', 'member', 'add', 'node4'],
-    [' snapshot restore', 'snapshot', 'restore', 'backup.db'],
+    [' snapshot restore', 'snapshot', 'restore'],
   ] as const) {
     const { err } = await quorate(argv);
     assert.ok(err.endsWith(`(see quorate${path} --help)\n`), err);
