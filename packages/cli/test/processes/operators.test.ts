@@ -108,6 +108,7 @@ describe("an operator's cluster", () => {
       async () => /proposals_pending [5-9]/.test(await http(leader, 'GET', '/metrics')),
       'the writes to arrive',
     );
+    // This pause makes the waiting writes slow. A longer one does no harm.
     await delay(400);
     leaving.abort();
     await assert.rejects(left);

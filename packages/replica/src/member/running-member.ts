@@ -34,7 +34,7 @@ import type { StartBackup } from './upload/open.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
-/** The same before a repair, which cannot begin until the data directory is unlocked. */
+/** Milliseconds that shutdown waits for the disk before a repair, which cannot begin until the data directory is unlocked. */
 const REPAIR_GRACE_MS = 60_000;
 /**
  * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier member must not block

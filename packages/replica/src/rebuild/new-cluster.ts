@@ -42,7 +42,7 @@ export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promi
   }
   // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is still exceeded.
   for (const alarm of store.alarms()) applyAsSystem(store, { kind: 'alarm', action: 'deactivate', ...alarm });
-  // Whoever has read the backup knows the old key, and could sign tokens with it.
+  // The backup holds the old key, so any of its readers could sign tokens.
   if (store.auth.isEnabled) {
     applyAsSystem(store, { kind: 'auth', change: 'rotate-key', tokenKey: randomBytes(store.auth.tokenKey.length) });
   }

@@ -29,7 +29,7 @@ export interface S3Access {
 export interface S3Server {
   /** The option `s3` of a backup. */
   readonly s3: S3Access;
-  /** The same as `s3`, as a server's settings. */
+  /** The settings with which a member reaches this S3 server. */
   readonly env: Readonly<Record<string, string>>;
   /** Returns the backup URL of a prefix in the server's one bucket. */
   url(prefix: string): string;
