@@ -10,9 +10,9 @@ import path from 'node:path';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { EtcdFileError, isBolt } from '@quorate/replica/etcd/bolt-format';
 import { openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
+import { DIGEST_BYTES } from '@quorate/replica/etcd/seal';
 import { CliFailure, EXIT } from '../common/io.js';
 
-const DIGEST_BYTES = 32;
 /** Bytes per file read or write. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
 const TRANSFER_BYTES = 1024 * 1024;
 

@@ -2,10 +2,15 @@
 import { createHash } from 'node:crypto';
 
 export const DIGEST_BYTES = 32;
-const SECTOR_BYTES = 512;
+export const SECTOR_BYTES = 512;
 
 export function hasDigestSize(bytes: number): boolean {
   return bytes % SECTOR_BYTES === DIGEST_BYTES;
+}
+
+/** Returns the zeros that follow a backup of this size. */
+export function paddingAfter(bytes: number): Uint8Array {
+  return new Uint8Array((SECTOR_BYTES - (bytes % SECTOR_BYTES)) % SECTOR_BYTES);
 }
 
 export async function* sealed(pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -16,6 +21,6 @@ export async function* sealed(pieces: AsyncIterable<Uint8Array> | Iterable<Uint8
     bytes += piece.length;
     yield piece;
   }
-  const padding = Buffer.alloc((SECTOR_BYTES - (bytes % SECTOR_BYTES)) % SECTOR_BYTES);
+  const padding = paddingAfter(bytes);
   yield Buffer.concat([padding, digest.update(padding).digest()]);
 }

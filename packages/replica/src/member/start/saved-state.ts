@@ -7,11 +7,9 @@ import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import type { Branch } from '../../core/members/timeline.js';
 import { StateStream } from '../../core/state/state-stream.js';
+import { DIGEST_BYTES, SECTOR_BYTES } from '../../etcd/seal.js';
 import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
-
-const DIGEST_BYTES = 32;
-const PAGE_BYTES = 512;
 
 export class SavedStateReader {
   readonly #unframer: SnapshotUnframer;
@@ -62,8 +60,8 @@ export class SavedStateReader {
   }
 }
 
-/** Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter than PAGE_BYTES. */
+/** Returns true if the trailer is zero padding followed by a digest, as in etcdctl's files. The padding must be shorter than SECTOR_BYTES. */
 function isFilled(trailer: Uint8Array): boolean {
   const fillBytes = trailer.length - DIGEST_BYTES;
-  return fillBytes >= 0 && fillBytes < PAGE_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);
+  return fillBytes >= 0 && fillBytes < SECTOR_BYTES && trailer.subarray(0, fillBytes).every((byte) => byte === 0);
 }

@@ -7,10 +7,10 @@
 import { createHash } from 'node:crypto';
 import { GRPC_CODES, type SnapshotRequest, type SnapshotResponse } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
+import { paddingAfter } from '@quorate/replica/etcd/seal';
 import type { CallContext, Duplex } from '../common/service.js';
 
 const BLOB_BYTES = 32 * 1024;
-const PAGE_BYTES = 512;
 
 export function streamSnapshot(
   snapshot: StateSnapshot,
@@ -52,7 +52,7 @@ export function streamSnapshot(
   };
   const end = (): void => {
     isOver = true;
-    send(new Uint8Array((PAGE_BYTES - (sentBytes % PAGE_BYTES)) % PAGE_BYTES));
+    send(paddingAfter(sentBytes));
     blobs.send({ header: undefined, remainingBytes: 0, blob: digest.digest(), version });
     blobs.end();
     snapshot.release();
