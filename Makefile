@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-node24 test-kubernetes clients check reference format build build-in-turn package image simulate calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image simulate calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -25,27 +25,29 @@ run3: build-in-turn ## start the third member (.env3)
 
 run-test: test ## the same as `make test`
 
-# The installer mostly waits for downloads, so it runs beside the checks.
-test: $(NPM_STAMP) ## check, then run all tests but the slowest; the last line counts them
-	@sh tools/install-test-tools.sh & $(MAKE) --no-print-directory check; checked=$$?; wait; exit $$checked
-	@$(if $(filter true,$(CI)),$(MAKE) --no-print-directory test-node24)
+test: check ## check, then run the first tier of tests, which needs no other program; the last line counts them
 	@node tools/dist/run-tests.js $(TEST_FILES)
 
-test-all: ## `make test`, plus the slow tests of packaging, deployment, upgrades, migration and heap limits
-	@$(MAKE) --no-print-directory test TEST_FILES=.
+test-all: test ## `make test`, then `make test-rest`
+	@$(MAKE) --no-print-directory test-rest
 
-# TLS, streams and the buffer pool differ between versions of Node.js, so CI runs these tests twice.
+test-rest: build ## install etcd and other programs into .tools/, and run the tests that `make test` leaves out
+	@sh tools/install-test-tools.sh
+	@node --version | grep -q '^v24\.' || $(MAKE) --no-print-directory test-node24
+	@node tools/dist/run-tests.js --second-tier --costs
+
+# TLS, streams and the buffer pool differ between versions of Node.js, so these tests run on a second one.
 test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)
-test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test` installs with CI=true
-	@node --version | grep -q '^v24\.' || { echo 'test-node24: put Node.js 24 on the PATH' >&2; exit 1; }
-	@node tools/dist/run-tests.js tls certificate secure- cli/dist/test/program test/keys/ test/backup/ test/users/ serve/dev installed idle-memory
+test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test-rest` installs
+	@if node --version | grep -q '^v24\.'; then node tools/dist/run-tests.js --node-24; else \
+	  echo 'test-node24: skipped, because Node.js 24 is neither in .tools/ nor on the PATH' >&2; [ "$$CI" != true ]; fi
 
 test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and back; needs micromamba and Go
 	@sh tools/install-test-tools.sh kubernetes
-	@KUBERNETES=1 node tools/dist/run-tests.js test/kubeadm/
+	@KUBERNETES=1 node tools/dist/run-tests.js --verbose test/kubeadm/
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
-	@CLIENTS=1 node tools/dist/run-tests.js foreign/clients
+	@node tools/dist/run-tests.js foreign/clients
 
 check: build ## formatting, lint and the repository's own rules
 	@$(BIN)/biome ci --colors=off .

@@ -75,7 +75,7 @@ function timeFolder(page: Page): Promise<number> {
 
 async function timeViews(url: string): Promise<Record<string, number>> {
   const executablePath = findTool('chromium');
-  if (executablePath === undefined) throw new Error('chromium is missing: run CI=true tools/install-test-tools.sh');
+  if (executablePath === undefined) throw new Error('chromium is missing: run tools/install-test-tools.sh');
   const browser = await chromium.launch({ executablePath });
   try {
     const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });

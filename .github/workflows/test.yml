@@ -17,7 +17,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  # GitHub sets CI=true, so `make test` runs the slow tests too, and a missing tool fails its test.
+  # GitHub sets CI=true, so a missing tool fails its test.
   linux:
     name: Linux, Node.js ${{ matrix.node }}
     strategy:
@@ -45,7 +45,7 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
-      - name: Get micromamba, with which `make test` installs its tools
+      - name: Get micromamba, with which `make test-all` installs its tools
         run: |
           "$CONDA/bin/conda" create --yes --quiet --prefix "$RUNNER_TEMP/conda" --override-channels --channel conda-forge micromamba
           mkdir "$RUNNER_TEMP/bin"
@@ -53,7 +53,7 @@ jobs:
           echo "$RUNNER_TEMP/bin" >> "$GITHUB_PATH"
       - name: Allow user namespaces, which Chromium and the tests of mounts and networks need
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: make --no-print-directory test
+      - run: make --no-print-directory test-all
         env:
           NIGHTLY: ${{ github.event_name == 'schedule' }}
 

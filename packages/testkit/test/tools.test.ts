@@ -47,14 +47,14 @@ describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the 
     // The first two arguments name the private configuration.
     const { run, checkout, home } = machine(t, { 'apt-get': 'echo "$3"; exit 100', 'apt-cache': 'exit 100' });
     const message = 'install-test-tools: no etcd etcdctl nghttp h2load, see .tools/logs/debian.log\n';
-    assert.deepEqual(run(['sh', INSTALLER]), [0, message]);
+    assert.deepEqual(run(['sh', INSTALLER, 'debian']), [0, message]);
     assert.equal(readFileSync(path.join(checkout, '.tools/logs/debian.log'), 'utf8'), 'update\ndownload\n');
     assert.deepEqual(readdirSync(home), []);
   });
 
   test('the installer leaves out programs on the PATH, and names a missing installer', (t) => {
     const { run } = machine(t, { etcd: '', etcdctl: '', nghttp: '' });
-    assert.deepEqual(run(['sh', INSTALLER]), [
+    assert.deepEqual(run(['sh', INSTALLER, 'debian']), [
       0,
       'install-test-tools: no h2load, because apt-get is not on the PATH\n',
     ]);
@@ -68,7 +68,7 @@ describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the 
       for (const name of ['hadolint', 'etcd', 'helm', 'deno']) console.log(String(skipWithout(name)));`;
     const command = [process.execPath, '--input-type=module', '--eval', program];
     const others = 'helm is not installed, and neither is its installer micromamba\ndeno is not installed\n';
-    assert.deepEqual(run(command), [0, `false\netcd is not installed: run CI=true ${INSTALLER}\n${others}`]);
+    assert.deepEqual(run(command), [0, `false\netcd is not installed: run ${INSTALLER}\n${others}`]);
     assert.deepEqual(run(command, 'true'), [0, `false\nfalse\n${others}`]);
   });
 });

@@ -30,7 +30,7 @@ export interface TabOptions {
 export async function launch(): Promise<Browser> {
   const executablePath = findTool('chromium');
   if (executablePath === undefined)
-    throw new Error('chromium is missing: run CI=true tools/install-test-tools.sh, and see .tools/logs');
+    throw new Error('chromium is missing: run tools/install-test-tools.sh, and see .tools/logs');
   const { chromium } = await import('playwright-core');
   return chromium.launch({ executablePath, args: FLAGS });
 }

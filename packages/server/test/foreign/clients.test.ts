@@ -141,12 +141,6 @@ interface Case {
   readonly sharesTurns: boolean;
 }
 
-/**
- * True unless the environment variable CI or CLIENTS is set. A quick test run does not install or compile the third-party clients, which
- * saves 90 seconds of CPU time.
- */
-const isQuick = ['CI', 'CLIENTS'].every((name) => (process.env[name] ?? '') === '');
-
 const CASES: readonly Case[] = [
   {
     name: 'Python: etcd3',
@@ -237,7 +231,7 @@ test('clients with certificates, passwords and both', async (t) => {
   });
 
   for (const { name, language, refusals, sharesTurns } of CASES) {
-    await t.test(name, { skip: isQuick && 'run `make clients`' }, async (t) => {
+    await t.test(name, async (t) => {
       const client = await program(t, language, members.caFile);
       if (client === undefined) return;
       await speaks(client, members, refusals);

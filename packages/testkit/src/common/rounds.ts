@@ -1,5 +1,5 @@
 /**
- * Reduces the number of rounds in randomized tests if FEWER_ROUNDS is set. Outside CI, tools/run-tests.ts sets that variable to save time.
+ * Reduces the number of rounds in randomized tests if FEWER_ROUNDS is set. Outside CI, tools/tests/environment.ts sets that variable to save time.
  * A test file that is run directly, as in mutation testing, runs all rounds.
  */
 const HAS_FEWER_ROUNDS = process.env['FEWER_ROUNDS'] === 'true';

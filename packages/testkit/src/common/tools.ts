@@ -27,7 +27,14 @@ const INSTALLERS: Readonly<Record<string, string>> = {
 
 process.env['PATH'] = [path.join(TOOLS, 'bin'), process.env['PATH'] ?? ''].join(path.delimiter);
 
+/** Throws in the first tier, whose tests must need no tool. A skip there would hide the test from CI, which runs each file once. */
+export function assertToolsAllowed(name: string): void {
+  if (process.env['FIRST_TIER'] !== 'true') return;
+  throw new Error(`this file needs ${name}, so it belongs in SECOND_TIER in tools/tests/selections.ts`);
+}
+
 export function findTool(name: string): string | undefined {
+  assertToolsAllowed(name);
   // The PATH of an ordinary user may lack the sbin directories.
   const folders = [...(process.env['PATH'] ?? '').split(path.delimiter), '/usr/sbin', '/sbin'];
   return folders
@@ -51,7 +58,7 @@ export function skipWithout(name: string): string | false {
   const installer = INSTALLERS[name];
   if (installer === undefined || process.platform !== 'linux') return `${name} is not installed`;
   if (findTool(installer) === undefined) return `${name} is not installed, and neither is its installer ${installer}`;
-  return process.env['CI'] !== 'true' && `${name} is not installed: run CI=true tools/install-test-tools.sh`;
+  return process.env['CI'] !== 'true' && `${name} is not installed: run tools/install-test-tools.sh`;
 }
 
 /** Returns whether the tool is installed. If not, skips the running test, or throws where skipWithout() does not allow that. */

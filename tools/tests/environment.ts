@@ -1,0 +1,50 @@
+/** The environments of the test processes. */
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import path from 'node:path';
+import { precompile } from '../precompile.js';
+
+const IS_NIGHTLY = process.env['NIGHTLY'] === 'true';
+export const IS_CI = process.env['CI'] === 'true';
+export const USUAL_SEED = '1000000';
+/** The seed of all random tests. It is fixed, so that a change fails only for its own faults. The nightly run draws a new one. */
+export const SEED = process.env['TEST_SEED'] || (IS_NIGHTLY ? String(Date.now() % 1_000_000_000) : USUAL_SEED);
+/** The variables from which the worker, the simulator's tests and the fuzzers take their seeds. */
+const SEED_VARIABLES = ['TEST_SEED', 'QUORATE_FRESH_SEED', 'QUORATE_CALLS_SEED', 'FUZZ_SEED'];
+/** The only programs besides Node.js that the first tier may start. A system that runs make has them too. */
+const BASIC_PROGRAMS = ['sh', 'bash', 'cat', 'mkfifo'];
+
+export interface Environments {
+  readonly firstTier: NodeJS.ProcessEnv;
+  readonly secondTier: NodeJS.ProcessEnv;
+}
+
+/** Returns a PATH with only the basic programs, so that a test which needs more fails on its author's machine too. */
+function basicPath(scratch: string): string | undefined {
+  const { PATH = '' } = process.env;
+  if (process.platform === 'win32') return PATH;
+  const folder = path.join(scratch, 'bin');
+  mkdirSync(folder);
+  symlinkSync(process.execPath, path.join(folder, 'node'));
+  for (const name of BASIC_PROGRAMS) {
+    const found = PATH.split(path.delimiter).find((one) => existsSync(path.join(one, name)));
+    if (found !== undefined) symlinkSync(path.resolve(found, name), path.join(folder, name));
+  }
+  return folder;
+}
+
+/** Prepares what the environments refer to, in the directory `scratch`. */
+export async function prepareEnvironments(scratch: string): Promise<Environments> {
+  // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see installerEnvironment().
+  const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
+  // The nightly run tests the programs as they are shipped.
+  if (!IS_NIGHTLY) await precompile(scratch);
+  const secondTier = {
+    ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),
+    ...(!IS_CI && { FEWER_ROUNDS: 'true' }),
+    ...(!IS_NIGHTLY && { PRECOMPILED_PROGRAMS: scratch }),
+    ...(certificates !== undefined && { INSTALLER_CA_CERTS: certificates }),
+    ...inherited,
+    TEST_SEED: SEED,
+  };
+  return { firstTier: { ...secondTier, PATH: basicPath(scratch), FIRST_TIER: 'true' }, secondTier };
+}

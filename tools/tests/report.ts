@@ -1,0 +1,81 @@
+/** Prints a run for people: a line for each package when it has ended, then the failures in full, then the count. */
+import type { Cost } from './events.js';
+import { packageOf } from './files.js';
+import type { Listener, Result } from './test-process.js';
+
+export interface ReportOptions {
+  /** Whether each test and each of its notes gets a line. */
+  readonly isVerbose: boolean;
+  /** Returns the command that runs the file again as it ran now. */
+  readonly commandFor: (file: string) => string;
+  readonly print: (text: string) => void;
+}
+
+class Count {
+  passed = 0;
+  failed = 0;
+  skipped = 0;
+
+  toString(): string {
+    return `${this.passed} passed, ${this.failed} failed${this.skipped > 0 ? `, ${this.skipped} skipped` : ''}`;
+  }
+}
+
+export class Report implements Listener {
+  readonly count = new Count();
+  readonly costs = new Map<string, Cost>();
+  readonly #options: ReportOptions;
+  readonly #unfinished: Set<string>;
+  readonly #packages: ReadonlyMap<string, Count>;
+  readonly #failures: string[] = [];
+  /** Number of skipped tests and suites for each reason. */
+  readonly #skips = new Map<string, number>();
+
+  constructor(files: readonly string[], options: ReportOptions) {
+    this.#options = options;
+    this.#unfinished = new Set(files);
+    this.#packages = new Map(files.map((file) => [packageOf(file), new Count()]));
+  }
+
+  add(file: string, result: Result): void {
+    const { isVerbose, commandFor, print } = this.#options;
+    if (result.kind === 'note') {
+      if (isVerbose) print(`note     ${file}: ${result.text}`);
+      return;
+    }
+    for (const count of [this.count, this.#packages.get(packageOf(file))]) if (count) count[result.kind] += 1;
+    if (result.kind === 'skipped') this.#skips.set(result.reason, (this.#skips.get(result.reason) ?? 0) + 1);
+    if (result.kind === 'failed') {
+      const heading = `FAILED   ${file}: ${result.name}`;
+      print(heading);
+      this.#failures.push(`${heading}\n\n${result.details.replaceAll(/^/gm, '  ')}\n\n  Repeat: ${commandFor(file)}`);
+    } else if (isVerbose) print(`${result.kind.padEnd(8)} ${file}: ${result.name}`);
+  }
+
+  measured(file: string, cost: Cost): void {
+    this.costs.set(file, cost);
+  }
+
+  /** Takes note that the process of these files, which are all of one package, has ended. */
+  finish(files: readonly string[]): void {
+    for (const file of files) this.#unfinished.delete(file);
+    const name = packageOf(files[0] ?? '');
+    if ([...this.#unfinished].some((file) => packageOf(file) === name)) return;
+    const costs = [...this.costs].filter(([file]) => packageOf(file) === name);
+    const cpuSeconds = Math.round(costs.reduce((sum, [, cost]) => sum + cost.cpuSeconds, 0));
+    this.#options.print(
+      `${name.padEnd(13)}${String(cpuSeconds).padStart(4)} s of CPU  ${String(this.#packages.get(name))}`,
+    );
+  }
+
+  printFailures(): void {
+    for (const failure of this.#failures) this.#options.print(`\n${failure}`);
+  }
+
+  printSkips(): void {
+    if (this.#skips.size > 0) this.#options.print('\nSkipped tests and suites:');
+    for (const [reason, count] of [...this.#skips].toSorted((a, b) => b[1] - a[1])) {
+      this.#options.print(`${String(count).padStart(5)}  ${reason}`);
+    }
+  }
+}
