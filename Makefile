@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image simulate calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image freeze simulate calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -75,6 +75,9 @@ package: build ## make the archive that `npm install` takes, and print its path
 
 image: build ## make both container images without a container engine, and print their paths; NODE=path names the Node.js in them
 	@$(or $(NODE),node) tools/dist/image.js
+
+freeze: build ## keep this release's programs, data and public names for the tests of later releases
+	@node tools/dist/freeze/main.js
 
 simulate: build ## run clusters under virtual time and faults, from a fresh seed, for a minute; failures print how to replay them
 	@node packages/simulator/dist/src/bin.js --seed $$(date +%s) --minutes 1

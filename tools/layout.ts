@@ -34,7 +34,7 @@ const ORDER: Readonly<Record<string, string>> = {
     live metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',
   cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command sharing .',
-  testkit: 'common contracts processes . servers',
+  testkit: 'common contracts processes releases . servers',
 };
 
 /** Maps each folder that must be free of side effects to the packages that it may import besides common. Node.js modules are never allowed. */

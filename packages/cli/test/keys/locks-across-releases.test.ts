@@ -8,7 +8,7 @@ import { Programs } from '../processes/programs.js';
 const programs = new Programs();
 after(() => programs.remove());
 
-for (const release of ['previous', 'present'] as const) {
+for (const release of ['0.3.0', 'present'] as const) {
   test(`processes of both releases take turns in the order of arrival, at a member of the ${release} release`, async (t) => {
     const cluster = await programs.cluster([release]);
     const stores: Awaited<ReturnType<typeof connect>>[] = [];
@@ -19,7 +19,7 @@ for (const release of ['previous', 'present'] as const) {
     for (const member of cluster.members) member.start();
     await cluster.waitReady();
     const endpoints = cluster.members.map(({ address }) => address);
-    const old = await (await programs.previousConnect())(endpoints);
+    const old = await (await programs.connectOf('0.3.0'))(endpoints);
     const present = await connect(endpoints);
     stores.push(old, present);
     // The second round with each count reuses the leases, and so the keys, of the first.

@@ -1,11 +1,12 @@
 /** An operator must be able to tell from the printed version which cluster version a program writes. */
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { VERSIONS } from '@quorate/replica/internal';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { WORKSPACES } from '@quorate/testkit';
+import { frozenFile, previousRelease, type Version } from '@quorate/testkit/releases/frozen';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
@@ -25,4 +26,12 @@ test('the packages, the chart and the changelog have the version that the progra
   }
   assert.equal(/^appVersion: (.*)$/m.exec(read('deploy/helm/quorate/Chart.yaml'))?.[1], QUORATE_VERSION);
   assert.equal(/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
+});
+
+test("the changelog's release before the present one is frozen, and is the tests' previous release", () => {
+  const version = [...read('CHANGELOG.md').matchAll(/^## (.*)$/gm)][1]?.[1] as Version;
+  const missing = (['programs', 'data', 'names'] as const).filter((part) => !existsSync(frozenFile(part, version)));
+  const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
+  assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);
+  assert.equal(previousRelease(), version);
 });

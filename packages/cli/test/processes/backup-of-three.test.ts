@@ -30,7 +30,7 @@ it('three members that lose every disk come back with an uploaded write', async 
   const statuses = () => Promise.all(cluster.members.map((member) => member.status()));
 
   await startAll();
-  const body = JSON.stringify({ key: 'colour', value: 'blue' });
+  const body = { key: 'colour', value: 'blue' };
   expectStatus(await cluster.member('node2').call({ method: 'POST', path: '/key', body }), 200);
   const written = Math.max(...(await statuses()).map((status) => status?.appliedIndex ?? 0));
   await cluster.waitFor(

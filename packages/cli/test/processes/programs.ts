@@ -1,47 +1,34 @@
 /**
- * Provides the programs of several releases, and switches members between them.
+ * Provides the programs of the frozen releases and of this checkout, and switches members between them.
  *
- * The fixtures hold the minified bundles of releases 0.1.0 (commit 50db4be) and 0.3.0 (commit d912524), with at least the files that
- * `quorate serve` loads. Each is gzipped JSON that maps a path to the file's text. Third-party packages use their current versions.
+ * The fixtures hold minified bundles. Those of 0.1.0 (commit 50db4be) and 0.3.0 (commit d912524) have at least the files that
+ * `quorate serve` loads, and tools/freeze writes the later ones. Third-party packages use their current versions.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { gunzipSync } from 'node:zlib';
 import type { connect } from '@quorate/client';
 import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE } from '@quorate/testkit';
+import { unpack, type Version } from '@quorate/testkit/releases/frozen';
 
-/** Root of the package. Tests run from dist, but fixtures are not copied there. */
-const PACKAGE = fileURLToPath(new URL('../../..', import.meta.url));
-const NODE_MODULES = path.join(PACKAGE, '..', '..', 'node_modules');
-/** Path of the program within a release's directory. */
-const PROGRAM = path.join('dist', 'programs', 'quorate.js');
+const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
+/** Path of the bundles within a release's directory. */
+const BUNDLES = path.join('dist', 'programs');
 
-export type Release = 'first' | 'previous' | 'present';
+export type Release = Version | 'present';
 
 export class Programs {
   readonly #folder: string = mkdtempSync(path.join(tmpdir(), 'quorate-releases-'));
-  readonly #releases: Readonly<Record<Release, string>>;
 
-  constructor() {
-    this.#releases = {
-      first: this.#unpack('0.1.0'),
-      previous: this.#unpack('0.3.0'),
-      present: path.join(PACKAGE, '..', 'server'),
-    };
-  }
-
-  #unpack(version: string): string {
-    const folder = path.join(this.#folder, version);
-    const fixture = path.join(PACKAGE, 'test', 'fixtures', `quorate-${version}.json.gz`);
-    const files = JSON.parse(gunzipSync(readFileSync(fixture)).toString()) as Record<string, string>;
-    for (const [name, text] of Object.entries(files)) {
-      const file = path.join(folder, name);
-      mkdirSync(path.dirname(file), { recursive: true });
-      writeFileSync(file, text);
+  /** Returns a release's directory, which is unpacked at its first use. */
+  #folderOf(release: Release): string {
+    if (release === 'present') return path.join(ROOT, 'packages', 'server');
+    const folder = path.join(this.#folder, release);
+    if (!existsSync(folder)) {
+      unpack('programs', release, folder);
+      symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
     }
-    symlinkSync(NODE_MODULES, path.join(folder, 'node_modules'));
     return folder;
   }
 
@@ -50,7 +37,7 @@ export class Programs {
     let seats = 0;
     const command = (): readonly string[] => {
       seats += 1;
-      return [...SHORT_LIVED_NODE, path.join(this.#folder, `node${seats}`, PROGRAM), 'serve'];
+      return [...SHORT_LIVED_NODE, path.join(this.#folder, `node${seats}`, BUNDLES, 'quorate.js'), 'serve'];
     };
     const cluster = await ProcessCluster.create({ size: releases.length, command, env });
     for (const [at, member] of cluster.members.entries()) this.use(member, releases[at] ?? 'present');
@@ -61,14 +48,15 @@ export class Programs {
   use({ name }: ProcessMember, release: Release): void {
     const link = path.join(this.#folder, name);
     rmSync(link, { force: true });
-    symlinkSync(this.#releases[release], link);
+    symlinkSync(this.#folderOf(release), link);
   }
 
-  /** Returns connect() of release 0.3.0. Its stores lack the methods that came later. */
-  async previousConnect(): Promise<typeof connect> {
-    // The bundler has named the client's file, and the export.
-    const file = path.join(this.#releases.previous, 'dist', 'programs', 'src-Ckf-dWn0.js');
-    return ((await import(pathToFileURL(file).href)) as { readonly t: typeof connect }).t;
+  /** Returns connect() of a release from 0.3.0 on. Its stores lack the methods that came later. */
+  async connectOf(release: Version): Promise<typeof connect> {
+    // The fixture of 0.3.0 lacks the client's entry point, so the bundler has named the file and the export.
+    const [name, exported] = release === '0.3.0' ? ['src-Ckf-dWn0.js', 't'] : ['client.js', 'connect'];
+    const file = path.join(this.#folderOf(release), BUNDLES, name);
+    return ((await import(pathToFileURL(file).href)) as Record<string, unknown>)[exported] as typeof connect;
   }
 
   remove(): void {

@@ -23,7 +23,7 @@ async function serve(
   for (const member of cluster.members) member.start();
   await cluster.waitReady();
   const [address = ''] = cluster.addresses();
-  const old = await (await programs.previousConnect())(address);
+  const old = await (await programs.connectOf('0.3.0'))(address);
   const ours = await connect(address);
   const browser = await connectFromBrowser(`http://${address}`);
   stores.push(old, ours, browser);
@@ -74,7 +74,7 @@ test('a server of this release', async (t) => {
 });
 
 for (const [name, release, env] of [
-  ['a server of release 0.3.0', 'previous', {}],
+  ['a server of release 0.3.0', '0.3.0', {}],
   ['a cluster that is held at version 4', 'present', { QUORATE_CLUSTER_VERSION_MAX: '4' }],
 ] as const) {
   test(`${name} serves a limit to the clients of both releases`, async (t) => {

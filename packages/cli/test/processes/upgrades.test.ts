@@ -12,7 +12,7 @@ describe('a cluster of two releases', () => {
 
   before(async () => {
     programs = new Programs();
-    cluster = await programs.cluster(['first', 'present', 'present']);
+    cluster = await programs.cluster(['0.1.0', 'present', 'present']);
     for (const member of cluster.members) member.start();
     await cluster.waitReady();
   });
@@ -38,10 +38,10 @@ describe('a cluster of two releases', () => {
   it('serves while a member is taken back to the first release, and all are upgraded', async () => {
     const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
     await underLoad(cluster, async (workload) => {
-      for (const release of ['first', 'present'] as const) {
+      for (const release of ['0.1.0', 'present'] as const) {
         // When upgrading, stop the old release gracefully (SIGTERM). After SIGKILL, the new release would wait ten seconds before taking
         // over the data directory. An upgrade after SIGKILL is tested once, after this loop.
-        await restart(two, release, workload, release === 'first' ? 'SIGKILL' : 'SIGTERM');
+        await restart(two, release, workload, release === '0.1.0' ? 'SIGKILL' : 'SIGTERM');
         assert.equal((await statusOf(three)).clusterVersion, 1);
       }
       await restart(one, 'present', workload, 'SIGKILL');
@@ -57,7 +57,7 @@ describe('a cluster of two releases', () => {
   it('refuses a member that goes back after that', async () => {
     const member = await cluster.follower();
     await member.kill('SIGTERM');
-    programs.use(member, 'first');
+    programs.use(member, '0.1.0');
     member.start();
     await member.waitExit();
     assert.match(member.logText(5), /command format \d, known is 1/u);

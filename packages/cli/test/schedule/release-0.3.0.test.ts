@@ -44,7 +44,7 @@ describe('a schedule that both releases share', { concurrency: true }, () => {
   let ours: ClientStore;
   before(async () => {
     servers = await EtcdServers.start({ command: QUORATE_ETCD });
-    old = await (await programs.previousConnect())(servers.endpoints);
+    old = await (await programs.connectOf('0.3.0'))(servers.endpoints);
     ours = await connect(servers.endpoints);
   });
   after(async () => {

@@ -8,7 +8,7 @@ import { Programs } from '../processes/programs.js';
 async function stores(t: TestContext): Promise<{ readonly old: ClientStore; readonly ours: ClientStore }> {
   const programs = new Programs();
   const servers = await EtcdServers.start({ command: QUORATE_ETCD });
-  const old = await (await programs.previousConnect())(servers.endpoints);
+  const old = await (await programs.connectOf('0.3.0'))(servers.endpoints);
   const ours = await connect(servers.endpoints);
   t.after(async () => {
     await Promise.all([old.close(), ours.close()]);

@@ -1,0 +1,134 @@
+/** Tests the data directories and continuous backups of the frozen releases. tools/freeze/data.ts describes their contents. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { describe, it, type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { connect } from '@quorate/client';
+import { type MemberStore, open } from '@quorate/replica';
+import { VERSIONS } from '@quorate/replica/internal';
+import { waitUntil } from '@quorate/testkit';
+import { frozenVersions, unpack, type Version } from '@quorate/testkit/releases/frozen';
+import { APP_USER, type Expected, momentOf } from '@quorate/testkit/releases/state';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { runEtcd } from '@quorate/testkit/servers/server';
+
+const KINDS = ['plain', 'encrypted'] as const;
+
+interface Listing {
+  readonly timelines: readonly { readonly id: string; readonly parent?: string }[];
+}
+
+/** An unpacked data directory with its backup. */
+class Site {
+  readonly expected: Expected;
+  readonly backup: { readonly url: string; readonly keyFile: string };
+  readonly #folder: string;
+
+  constructor(t: TestContext, version: Version, kind: (typeof KINDS)[number]) {
+    const root = mkdtempSync(path.join(tmpdir(), 'quorate-released-'));
+    t.after(() => rmSync(root, { recursive: true }));
+    unpack('data', version, root);
+    this.#folder = path.join(root, kind);
+    this.expected = JSON.parse(readFileSync(this.#at('expected.json'), 'utf8')) as Expected;
+    this.backup = { url: pathToFileURL(this.#at('backup')).href, keyFile: kind === 'plain' ? 'none' : this.#at('key') };
+  }
+
+  #at(name: string): string {
+    return path.join(this.#folder, name);
+  }
+
+  /** Runs `work` on the member of a data directory, at the present cluster version. */
+  async member<T>(dir: string, work: (store: MemberStore) => Promise<T>, backup?: Site['backup']): Promise<T> {
+    // The history would otherwise be compacted as the files age.
+    const options = { dir: this.#at(dir), name: 'node1', historyMode: 'off', segmentBytes: 65_536 } as const;
+    const store = await open({ ...options, ...(backup && { backup: { ...backup, intervalMs: 100 } }) });
+    try {
+      await waitUntil(() => store.cluster.status().clusterVersion === VERSIONS.highest, 'the version rises');
+      if (backup) await waitUntil(() => store.cluster.status().backup?.state === 'ok', 'the backup goes on');
+      return await work(store);
+    } finally {
+      await store.close({ timeoutMs: 30_000 });
+    }
+  }
+
+  async command<T>(...words: readonly string[]): Promise<T> {
+    const { url, keyFile } = this.backup;
+    const { code, out, err } = await quorate(['backup', ...words, '--url', url, '--key-file', keyFile, '--json']);
+    assert.equal(code, 0, err);
+    return JSON.parse(out) as T;
+  }
+
+  async restore(dir: string, ...moment: readonly string[]): Promise<number> {
+    const words = ['restore', ...moment, '--data-dir', this.#at(dir), '--name', 'node1'];
+    return (await this.command<{ revision: number }>(...words)).revision;
+  }
+}
+
+for (const version of frozenVersions('data')) {
+  describe(`the files of release ${version}`, () => {
+    it('the data directory opens whole, with its history, passwords and recipes', async (t) => {
+      const site = new Site(t, version, 'plain');
+      await site.member('data', async (store) => {
+        assert.deepEqual(await momentOf(store), site.expected.latest);
+        const { address } = await runEtcd(t, { door: () => store.door });
+        await assert.rejects(
+          connect({ endpoints: [address], auth: { ...APP_USER, password: 'wrong' } }).then((one) =>
+            one.kv.get('app/moment'),
+          ),
+          /authentication failed/,
+        );
+        const app = await connect({ endpoints: [address], auth: APP_USER });
+        try {
+          await assert.rejects(app.kv.get('other'), /permission denied/);
+          for (const at of ['app/snapshot/', 'app/log/']) {
+            const { createRevision: revision = 0 } = (await app.kv.get(`${at}key`)) ?? {};
+            assert.equal((await app.kv.get(`${at}key`, { revision }))?.value.toString(), 'first');
+            await assert.rejects(app.lock(`${at}lock`, { waitMs: 0 }), { code: 'lock-held' });
+            await app.semaphore(`${at}semaphore`, { count: 2, waitMs: 0 });
+            await assert.rejects(app.semaphore(`${at}semaphore`, { count: 2, waitMs: 0 }), { code: 'lock-held' });
+            assert.equal((await app.scheduled(`${at}schedule`).status())?.paused, true);
+            const jobs = app.queue(`${at}jobs`);
+            assert.equal((await jobs.get('delayed'))?.state, 'delayed');
+            const done = new AbortController();
+            await jobs.work(({ value }) => done.abort(value), { signal: done.signal });
+            assert.equal(done.signal.reason, 'waiting');
+          }
+        } finally {
+          await app.close();
+        }
+      });
+    });
+
+    for (const kind of KINDS) {
+      it(`the ${kind} backup verifies, and restores its latest moment and an earlier one`, async (t) => {
+        const site = new Site(t, version, kind);
+        const { earlier, latest } = site.expected;
+        await site.command('verify', '--all');
+        assert.equal(await site.restore('latest', '--latest'), latest.revision);
+        assert.deepEqual((await site.member('latest', momentOf)).state, latest.state);
+        assert.equal(await site.restore('earlier', '--revision', String(earlier.revision)), earlier.revision);
+        assert.deepEqual((await site.member('earlier', momentOf)).state, earlier.state);
+      });
+
+      it(`the ${kind} backup is carried on in its timeline by today's member`, async (t) => {
+        const site = new Site(t, version, kind);
+        const idsOf = async (): Promise<readonly string[]> =>
+          (await site.command<Listing>('list')).timelines.map(({ id }) => id);
+        const ids = await idsOf();
+        const write = async (store: MemberStore) => {
+          assert.deepEqual(await momentOf(store), site.expected.latest);
+          await store.kv.put('app/moment', 'today');
+          assert.equal(store.cluster.status().backup?.gaps, 0);
+          return momentOf(store);
+        };
+        const today = await site.member('data', write, site.backup);
+        assert.deepEqual(await idsOf(), ids);
+        await site.command('verify', '--all');
+        assert.equal(await site.restore('today', '--latest'), today.revision);
+        assert.deepEqual((await site.member('today', momentOf)).state, today.state);
+      });
+    }
+  });
+}

@@ -1,0 +1,205 @@
+/**
+ * Tests a rolling upgrade from the previous release and a rollback to it, in one cluster with TLS and users. The clients of both
+ * releases write all the time, and share recipes at the servers of each.
+ */
+import assert from 'node:assert/strict';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { get } from 'node:https';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { text } from 'node:stream/consumers';
+import { after, before, describe, it } from 'node:test';
+import { Client, type ClientOptions, type ClientStore, connect } from '@quorate/client';
+import type { MemberStatus } from '@quorate/replica';
+import { VERSIONS } from '@quorate/replica/internal';
+import { QUORATE_VERSION } from '@quorate/server/common/version';
+import { type ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/testkit';
+import { clusterVersionOf, previousRelease } from '@quorate/testkit/releases/frozen';
+import { APP_USER, ROOT_USER } from '@quorate/testkit/releases/state';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { Programs, type Release } from './programs.js';
+import { SteadyWriter } from './steady-writer.js';
+
+const PREVIOUS = previousRelease();
+const OLD_VERSION = clusterVersionOf(PREVIOUS);
+const ROOT_LOGIN = `${ROOT_USER.user}:${ROOT_USER.password}`;
+/** Milliseconds between a client's writes while a member restarts. */
+const IDLE_PAUSE_MS = 100;
+
+describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, () => {
+  const programs = new Programs();
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgrade-'));
+  const file = (name: string): Buffer => readFileSync(path.join(dir, name));
+  const tls = () => ({ ca: file('ca.crt'), cert: file('app.crt'), key: file('app.key') });
+  const stores: ClientStore[] = [];
+  const writers: SteadyWriter[] = [];
+  let cluster: ProcessCluster;
+
+  function optionsOf(members: readonly ProcessMember[], auth: typeof APP_USER | typeof ROOT_USER): ClientOptions {
+    return { endpoints: members.map(({ address }) => `https://${address}`), tls: tls(), auth };
+  }
+
+  /** Returns the body of a successful response, or else undefined. */
+  function ask({ address }: ProcessMember, route: string): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      const options = { ...tls(), agent: false, auth: ROOT_LOGIN };
+      get(`https://${address}${route}`, options, (response) => {
+        text(response).then(
+          (body) => resolve(response.statusCode === 200 ? body : undefined),
+          () => resolve(undefined),
+        );
+      }).on('error', () => resolve(undefined));
+    });
+  }
+
+  async function versionAt(member: ProcessMember): Promise<number | undefined> {
+    return (JSON.parse((await ask(member, '/cluster/status')) ?? '{}') as Partial<MemberStatus>).clusterVersion;
+  }
+
+  async function ready(member: ProcessMember, release: Release): Promise<void> {
+    await cluster.waitFor(async () => (await ask(member, '/readyz')) !== undefined, `${member.name} is ready`);
+    const running = /^quorate_info\{version="(.*)"\}/m.exec((await ask(member, '/metrics')) ?? '')?.[1];
+    assert.equal(running, release === 'present' ? QUORATE_VERSION : release);
+  }
+
+  async function restart(member: ProcessMember, release: Release, versionMax: number | ''): Promise<void> {
+    await member.kill('SIGTERM');
+    programs.use(member, release);
+    appendFileSync(path.join(cluster.folder, `${member.name}.env`), `QUORATE_CLUSTER_VERSION_MAX=${versionMax}\n`);
+    member.start();
+  }
+
+  async function roll(release: Release, versionMax: number | '' = ''): Promise<void> {
+    for (const member of cluster.members) {
+      assert.equal(await versionAt(member), OLD_VERSION);
+      await restart(member, release, versionMax);
+      await ready(member, release);
+      await Promise.all(writers.map((writer) => writer.goesOn()));
+    }
+  }
+
+  /** Lets each client work with what the other has written, below `app/STEP/`. */
+  async function clientsWorkTogether(step: string): Promise<void> {
+    for (const [turn, one] of stores.entries()) {
+      const other = stores[1 - turn] as ClientStore;
+      const at = `app/${step}/${turn}/`;
+      const lease = await one.leases.grant({ ttlMs: 600_000, keepAlive: false });
+      const { revision } = await one.kv.put(`${at}key`, 'value', { lease: lease.id });
+      for await (const event of other.watch({ key: `${at}key`, startRevision: revision })) {
+        assert.equal(event.keyValue.value.toString(), 'value');
+        break;
+      }
+      await other.leases.revoke(lease.id);
+      assert.equal(await one.kv.get(`${at}key`), undefined);
+
+      const lock = await one.lock(`${at}lock`, { ttlMs: 600_000 });
+      await assert.rejects(other.lock(`${at}lock`, { waitMs: 0 }), { code: 'lock-held' });
+      await other.kv.put(`${at}fenced`, '', { fence: lock });
+      await lock.release();
+
+      const limit = { count: 1, perMs: 600_000 };
+      assert.equal((await one.rateLimit(`${at}limit`, limit)).allowed, true);
+      assert.equal((await other.rateLimit(`${at}limit`, limit)).allowed, false);
+
+      await one.queue(`${at}jobs`).add(step);
+      const done = new AbortController();
+      await other.queue(`${at}jobs`).work(({ value }) => done.abort(value), { signal: done.signal });
+      assert.equal(done.signal.reason, step);
+      await assert.rejects(one.kv.put('other', 'x'), /permission denied/);
+    }
+  }
+
+  /** Checks that all members have this cluster version and every acknowledged write, and that their states are equal. */
+  async function isSound(version: number): Promise<void> {
+    for (const member of cluster.members) {
+      await cluster.waitFor(async () => (await versionAt(member)) === version, `${member.name} has version ${version}`);
+      const client = new Client(optionsOf([member], APP_USER));
+      try {
+        for (const writer of writers) assert.deepEqual(await writer.missingAt(client), [], member.name);
+      } finally {
+        await client.close();
+      }
+    }
+    const env = { QUORATE_TLS_DIR: dir, QUORATE_USER: ROOT_LOGIN, QUORATE_ENDPOINTS: cluster.addresses().join() };
+    const { out, err } = await quorate(['check'], env);
+    assert.match(out, /all 3 members are equal/, err);
+  }
+
+  before(async () => {
+    const made = await quorate([
+      'certificates',
+      'node1',
+      'node2',
+      'node3',
+      '--client',
+      'app',
+      '--host',
+      '127.0.0.1',
+      '--dir',
+      dir,
+    ]);
+    assert.equal(made.code, 0, made.err);
+    const env = { ...STEADY_ENV, QUORATE_TLS_DIR: dir, QUORATE_ROOT_PASSWORD: ROOT_USER.password };
+    cluster = await programs.cluster([PREVIOUS, PREVIOUS, PREVIOUS], env);
+    for (const member of cluster.members) member.start();
+    for (const member of cluster.members) await ready(member, PREVIOUS);
+
+    const root = new Client(optionsOf(cluster.members, ROOT_USER));
+    try {
+      await root.auth.addRole('app');
+      await root.auth.grantPermission('app', 'readwrite', { prefix: 'app/' });
+      await root.auth.addUser(APP_USER.user, APP_USER.password);
+      await root.auth.grantRole(APP_USER.user, 'app');
+    } finally {
+      await root.close();
+    }
+    for (const open of [await programs.connectOf(PREVIOUS), connect]) {
+      const store = await open(optionsOf(cluster.members, APP_USER));
+      writers.push(new SteadyWriter(store.client, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS));
+    }
+  });
+
+  after(async () => {
+    await Promise.all(writers.map((writer) => writer.stop()));
+    await Promise.allSettled(stores.map((store) => store.close()));
+    await cluster?.stop();
+    programs.remove();
+    rmSync(dir, { recursive: true });
+  });
+
+  it('serves the clients of both releases', async () => {
+    await isSound(OLD_VERSION);
+    await clientsWorkTogether('before');
+  });
+
+  it('is upgraded under writes, with its cluster version held back', async () => {
+    await roll('present', OLD_VERSION);
+    await clientsWorkTogether('held');
+    await isSound(OLD_VERSION);
+  });
+
+  it('is rolled back under writes', async () => {
+    await roll(PREVIOUS);
+    await isSound(OLD_VERSION);
+  });
+
+  it('is upgraded for good, and still serves the clients of both releases', async () => {
+    await roll('present');
+    await isSound(VERSIONS.highest);
+    await clientsWorkTogether('after');
+  });
+
+  it('then takes back a member of the previous release only if the cluster version has not risen', async () => {
+    const member = cluster.member('node3');
+    await restart(member, PREVIOUS, '');
+    if (VERSIONS.highest === OLD_VERSION) {
+      await ready(member, PREVIOUS);
+    } else {
+      await member.waitExit();
+      assert.match(member.logText(10), /start this member with a newer release/);
+      await restart(member, 'present', '');
+      await ready(member, 'present');
+    }
+    await isSound(VERSIONS.highest);
+  });
+});

@@ -1,0 +1,68 @@
+/**
+ * Finds, packs and unpacks the files that tools/freeze keeps of each release.
+ *
+ * An archive is gzipped JSON that maps each file's path to its content: text for programs, and Base64 for data.
+ */
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { QUORATE_VERSION } from '@quorate/server/common/version';
+
+export type Version = `${number}.${number}.${number}`;
+export type Part = 'programs' | 'data' | 'names';
+type Archive = Exclude<Part, 'names'>;
+
+const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
+const ENCODINGS: Readonly<Record<Archive, BufferEncoding>> = { programs: 'utf8', data: 'base64' };
+
+export function frozenFile(part: Part, version: Version): string {
+  const files: Readonly<Record<Part, string>> = {
+    programs: `packages/cli/test/fixtures/quorate-${version}.json.gz`,
+    data: `packages/cli/test/fixtures/data-${version}.json.gz`,
+    names: `api-report/released/${version}.txt`,
+  };
+  return path.join(ROOT, files[part]);
+}
+
+function compare(one: string, other: string): number {
+  return one.localeCompare(other, 'en', { numeric: true });
+}
+
+/** Lists the releases of which this part is frozen, oldest first. */
+export function frozenVersions(part: Part): readonly Version[] {
+  const names = readdirSync(path.dirname(frozenFile(part, '0.0.0')));
+  const versionOf = (name: string): Version => /\d+\.\d+\.\d+/.exec(name)?.[0] as Version;
+  return names
+    .filter((name) => name === path.basename(frozenFile(part, versionOf(name))))
+    .map(versionOf)
+    .toSorted(compare);
+}
+
+/** Returns the newest frozen release before the present version, which is itself frozen shortly before its tag. */
+export function previousRelease(): Version {
+  const version = frozenVersions('programs').findLast((one) => compare(one, QUORATE_VERSION) < 0);
+  if (version === undefined) throw new Error(`no release before ${QUORATE_VERSION} is frozen`);
+  return version;
+}
+
+/** Returns a release's highest cluster version, from the table of the upgrade page. */
+export function clusterVersionOf(release: Version): number {
+  const page = readFileSync(path.join(ROOT, 'docs', 'operating', 'upgrades.md'), 'utf8');
+  const rows = [...page.matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
+  return Number(rows.findLast(([, , first = '']) => compare(first, release) <= 0)?.[1]);
+}
+
+export function pack(part: Archive, files: ReadonlyMap<string, Buffer>): Buffer {
+  const texts = [...files].map(([name, bytes]) => [name, bytes.toString(ENCODINGS[part])]);
+  return gzipSync(JSON.stringify(Object.fromEntries(texts)), { level: 9 });
+}
+
+export function unpack(part: Archive, version: Version, folder: string): void {
+  const files = JSON.parse(gunzipSync(readFileSync(frozenFile(part, version))).toString()) as Record<string, string>;
+  for (const [name, text] of Object.entries(files)) {
+    const file = path.join(folder, name);
+    mkdirSync(path.dirname(file), { recursive: true });
+    writeFileSync(file, text, ENCODINGS[part]);
+  }
+}
