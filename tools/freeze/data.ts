@@ -13,11 +13,9 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ClientStore, connect } from '@quorate/client';
 import type { MemberStatus } from '@quorate/replica';
-import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
-import { APP_USER, type Expected, momentOf, ROOT_USER } from '@quorate/testkit/releases/state';
+import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
+import { APP_USER, CENTURY_MS, type Expected, momentOf, ROOT_USER } from '@quorate/testkit/releases/state';
 
-/** A key's TTL also runs while no member does, so it must outlast the tests' use of the files. */
-const CENTURY_MS = 100 * 365 * 86_400_000;
 const HOUR_MS = 3_600_000;
 
 /** Writes each kind of data below `app/NAME/`, and adds a role and a user of that name. */
@@ -44,7 +42,11 @@ async function fill(root: ClientStore, app: ClientStore, name: string): Promise<
   await app.rateLimit(`${at}limit`, { count: 3, perMs: CENTURY_MS });
   await app.queue(`${at}jobs`).add('waiting', { id: 'waiting' });
   await app.queue(`${at}jobs`).add('delayed', { id: 'delayed', delayMs: CENTURY_MS });
-  await app.scheduled(`${at}schedule`).pause();
+  // The schedule ends when its store closes, after the member's end.
+  app.schedule(`${at}schedule`, '0 0 29 2 *', () => {}, { ttlMs: HOUR_MS, timeZone: 'UTC' }).catch(() => {});
+  const schedule = app.scheduled(`${at}schedule`);
+  await waitUntil(async () => (await schedule.status())?.nextAt !== undefined, 'the schedule is stored');
+  await schedule.pause();
 }
 
 async function statusOf(member: ProcessMember): Promise<MemberStatus> {

@@ -5,19 +5,20 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { connect } from '@quorate/client';
+import { type ClientStore, connect, type Queue } from '@quorate/client';
 import { type MemberStore, open } from '@quorate/replica';
 import { VERSIONS } from '@quorate/replica/internal';
-import { waitUntil } from '@quorate/testkit';
+import { ProcessCluster, waitUntil } from '@quorate/testkit';
 import { frozenVersions, unpack, type Version } from '@quorate/testkit/releases/frozen';
-import { APP_USER, type Expected, momentOf } from '@quorate/testkit/releases/state';
+import { APP_USER, CENTURY_MS, type Expected, momentOf } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
-import { runEtcd } from '@quorate/testkit/servers/server';
+import { shortLivedCommand } from '../processes/support.js';
 
 const KINDS = ['plain', 'encrypted'] as const;
+const PREFIXES = ['app/snapshot/', 'app/log/'];
 
 interface Listing {
-  readonly timelines: readonly { readonly id: string; readonly parent?: string }[];
+  readonly timelines: readonly { readonly id: string }[];
 }
 
 /** An unpacked data directory with its backup. */
@@ -31,18 +32,18 @@ class Site {
     t.after(() => rmSync(root, { recursive: true }));
     unpack('data', version, root);
     this.#folder = path.join(root, kind);
-    this.expected = JSON.parse(readFileSync(this.#at('expected.json'), 'utf8')) as Expected;
-    this.backup = { url: pathToFileURL(this.#at('backup')).href, keyFile: kind === 'plain' ? 'none' : this.#at('key') };
+    this.expected = JSON.parse(readFileSync(this.at('expected.json'), 'utf8')) as Expected;
+    this.backup = { url: pathToFileURL(this.at('backup')).href, keyFile: kind === 'plain' ? 'none' : this.at('key') };
   }
 
-  #at(name: string): string {
+  at(name: string): string {
     return path.join(this.#folder, name);
   }
 
   /** Runs `work` on the member of a data directory, at the present cluster version. */
   async member<T>(dir: string, work: (store: MemberStore) => Promise<T>, backup?: Site['backup']): Promise<T> {
     // The history would otherwise be compacted as the files age.
-    const options = { dir: this.#at(dir), name: 'node1', historyMode: 'off', segmentBytes: 65_536 } as const;
+    const options = { dir: this.at(dir), name: 'node1', historyMode: 'off', segmentBytes: 65_536 } as const;
     const store = await open({ ...options, ...(backup && { backup: { ...backup, intervalMs: 100 } }) });
     try {
       await waitUntil(() => store.cluster.status().clusterVersion === VERSIONS.highest, 'the version rises');
@@ -61,44 +62,53 @@ class Site {
   }
 
   async restore(dir: string, ...moment: readonly string[]): Promise<number> {
-    const words = ['restore', ...moment, '--data-dir', this.#at(dir), '--name', 'node1'];
+    const words = ['restore', ...moment, '--data-dir', this.at(dir), '--name', 'node1'];
     return (await this.command<{ revision: number }>(...words)).revision;
   }
 }
 
 for (const version of frozenVersions('data')) {
   describe(`the files of release ${version}`, () => {
-    it('the data directory opens whole, with its history, passwords and recipes', async (t) => {
+    it('the data directory opens whole, with its history', async (t) => {
       const site = new Site(t, version, 'plain');
       await site.member('data', async (store) => {
         assert.deepEqual(await momentOf(store), site.expected.latest);
-        const { address } = await runEtcd(t, { door: () => store.door });
-        await assert.rejects(
-          connect({ endpoints: [address], auth: { ...APP_USER, password: 'wrong' } }).then((one) =>
-            one.kv.get('app/moment'),
-          ),
-          /authentication failed/,
-        );
-        const app = await connect({ endpoints: [address], auth: APP_USER });
-        try {
-          await assert.rejects(app.kv.get('other'), /permission denied/);
-          for (const at of ['app/snapshot/', 'app/log/']) {
-            const { createRevision: revision = 0 } = (await app.kv.get(`${at}key`)) ?? {};
-            assert.equal((await app.kv.get(`${at}key`, { revision }))?.value.toString(), 'first');
-            await assert.rejects(app.lock(`${at}lock`, { waitMs: 0 }), { code: 'lock-held' });
-            await app.semaphore(`${at}semaphore`, { count: 2, waitMs: 0 });
-            await assert.rejects(app.semaphore(`${at}semaphore`, { count: 2, waitMs: 0 }), { code: 'lock-held' });
-            assert.equal((await app.scheduled(`${at}schedule`).status())?.paused, true);
-            const jobs = app.queue(`${at}jobs`);
-            assert.equal((await jobs.get('delayed'))?.state, 'delayed');
-            const done = new AbortController();
-            await jobs.work(({ value }) => done.abort(value), { signal: done.signal });
-            assert.equal(done.signal.reason, 'waiting');
-          }
-        } finally {
-          await app.close();
+        for (const at of PREFIXES) {
+          const { createRevision: revision = 0 } = (await store.kv.get(`${at}key`)) ?? {};
+          assert.equal((await store.kv.get(`${at}key`, { revision }))?.value.toString(), 'first');
         }
       });
+    });
+
+    it("today's server takes the data directory's passwords, and its recipes go on", async (t) => {
+      const site = new Site(t, version, 'plain');
+      const env = { SERVICE_RAFT_STORE_DIR: site.at('data'), QUORATE_SEGMENT_BYTES: '65536' };
+      const cluster = await ProcessCluster.create({ size: 1, command: shortLivedCommand, env });
+      const member = cluster.member('node1');
+      let app: ClientStore | undefined;
+      try {
+        member.start();
+        await member.waitReady();
+        const endpoints = [member.address];
+        await assert.rejects(connect({ endpoints, auth: { ...APP_USER, password: 'wrong' } }), /authentication failed/);
+        app = await connect({ endpoints, auth: APP_USER });
+        await assert.rejects(app.kv.get('other'), /permission denied/);
+        for (const at of PREFIXES) {
+          await assert.rejects(app.lock(`${at}lock`, { waitMs: 0 }), { kind: 'conflict' });
+          await app.semaphore(`${at}semaphore`, { count: 2, waitMs: 0 });
+          await assert.rejects(app.semaphore(`${at}semaphore`, { count: 2, waitMs: 0 }), { kind: 'conflict' });
+          assert.equal((await app.rateLimit(`${at}limit`, { count: 3, perMs: CENTURY_MS })).remaining, 1);
+          assert.equal((await app.scheduled(`${at}schedule`).status())?.paused, true);
+          const jobs: Queue<unknown> = app.queue(`${at}jobs`);
+          assert.equal((await jobs.get('delayed'))?.state, 'delayed');
+          const done = new AbortController();
+          await jobs.work(({ value }) => done.abort(value), { signal: done.signal });
+          assert.equal(done.signal.reason, 'waiting');
+        }
+      } finally {
+        await app?.close();
+        await cluster.stop();
+      }
     });
 
     for (const kind of KINDS) {

@@ -4,46 +4,48 @@
  */
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { get } from 'node:https';
+import { Agent, get } from 'node:https';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
-import { Client, type ClientOptions, type ClientStore, connect } from '@quorate/client';
+import { Client, type ClientStore, connect } from '@quorate/client';
 import type { MemberStatus } from '@quorate/replica';
 import { VERSIONS } from '@quorate/replica/internal';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { type ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { clusterVersionOf, previousRelease } from '@quorate/testkit/releases/frozen';
-import { APP_USER, ROOT_USER } from '@quorate/testkit/releases/state';
+import { APP_USER } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Programs, type Release } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
 
 const PREVIOUS = previousRelease();
 const OLD_VERSION = clusterVersionOf(PREVIOUS);
-const ROOT_LOGIN = `${ROOT_USER.user}:${ROOT_USER.password}`;
 /** Milliseconds between a client's writes while a member restarts. */
-const IDLE_PAUSE_MS = 100;
+const IDLE_PAUSE_MS = 250;
+
+const urlOf = ({ address }: ProcessMember): string => `https://${address}`;
 
 describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, () => {
   const programs = new Programs();
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgrade-'));
   const file = (name: string): Buffer => readFileSync(path.join(dir, name));
-  const tls = () => ({ ca: file('ca.crt'), cert: file('app.crt'), key: file('app.key') });
+  const tls = (name: string) => ({ ca: file('ca.crt'), cert: file(`${name}.crt`), key: file(`${name}.key`) });
   const stores: ClientStore[] = [];
   const writers: SteadyWriter[] = [];
   let cluster: ProcessCluster;
+  let agent: Agent;
 
-  function optionsOf(members: readonly ProcessMember[], auth: typeof APP_USER | typeof ROOT_USER): ClientOptions {
-    return { endpoints: members.map(({ address }) => `https://${address}`), tls: tls(), auth };
+  /** Root logs in by certificate, because each check of a password costs a hash. */
+  function rootAt(members: readonly ProcessMember[]): Client {
+    return new Client({ endpoints: members.map(urlOf), tls: tls('root') });
   }
 
   /** Returns the body of a successful response, or else undefined. */
-  function ask({ address }: ProcessMember, route: string): Promise<string | undefined> {
+  function ask(member: ProcessMember, route: string): Promise<string | undefined> {
     return new Promise((resolve) => {
-      const options = { ...tls(), agent: false, auth: ROOT_LOGIN };
-      get(`https://${address}${route}`, options, (response) => {
+      get(urlOf(member) + route, { agent }, (response) => {
         text(response).then(
           (body) => resolve(response.statusCode === 200 ? body : undefined),
           () => resolve(undefined),
@@ -93,7 +95,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
       assert.equal(await one.kv.get(`${at}key`), undefined);
 
       const lock = await one.lock(`${at}lock`, { ttlMs: 600_000 });
-      await assert.rejects(other.lock(`${at}lock`, { waitMs: 0 }), { code: 'lock-held' });
+      await assert.rejects(other.lock(`${at}lock`, { waitMs: 0 }), { kind: 'conflict' });
       await other.kv.put(`${at}fenced`, '', { fence: lock });
       await lock.release();
 
@@ -113,38 +115,30 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
   async function isSound(version: number): Promise<void> {
     for (const member of cluster.members) {
       await cluster.waitFor(async () => (await versionAt(member)) === version, `${member.name} has version ${version}`);
-      const client = new Client(optionsOf([member], APP_USER));
+      const client = rootAt([member]);
       try {
         for (const writer of writers) assert.deepEqual(await writer.missingAt(client), [], member.name);
       } finally {
         await client.close();
       }
     }
-    const env = { QUORATE_TLS_DIR: dir, QUORATE_USER: ROOT_LOGIN, QUORATE_ENDPOINTS: cluster.addresses().join() };
-    const { out, err } = await quorate(['check'], env);
+    const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
+    const env = { QUORATE_CACERT: path.join(dir, 'ca.crt'), QUORATE_ENDPOINTS: cluster.members.map(urlOf).join() };
+    const { out, err } = await quorate(['check', ...files], env);
     assert.match(out, /all 3 members are equal/, err);
   }
 
   before(async () => {
-    const made = await quorate([
-      'certificates',
-      'node1',
-      'node2',
-      'node3',
-      '--client',
-      'app',
-      '--host',
-      '127.0.0.1',
-      '--dir',
-      dir,
-    ]);
+    const words = 'certificates node1 node2 node3 --client app --client root --host 127.0.0.1'.split(' ');
+    const made = await quorate([...words, '--dir', dir]);
     assert.equal(made.code, 0, made.err);
-    const env = { ...STEADY_ENV, QUORATE_TLS_DIR: dir, QUORATE_ROOT_PASSWORD: ROOT_USER.password };
+    const env = { ...STEADY_ENV, QUORATE_TLS_DIR: dir, QUORATE_ROOT_CERTIFICATE: 'true' };
+    agent = new Agent({ ...tls('root'), keepAlive: true });
     cluster = await programs.cluster([PREVIOUS, PREVIOUS, PREVIOUS], env);
     for (const member of cluster.members) member.start();
     for (const member of cluster.members) await ready(member, PREVIOUS);
 
-    const root = new Client(optionsOf(cluster.members, ROOT_USER));
+    const root = rootAt(cluster.members);
     try {
       await root.auth.addRole('app');
       await root.auth.grantPermission('app', 'readwrite', { prefix: 'app/' });
@@ -154,7 +148,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
       await root.close();
     }
     for (const open of [await programs.connectOf(PREVIOUS), connect]) {
-      const store = await open(optionsOf(cluster.members, APP_USER));
+      const store = await open({ endpoints: cluster.members.map(urlOf), tls: tls('app'), auth: APP_USER });
       writers.push(new SteadyWriter(store.client, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS));
     }
   });
@@ -162,6 +156,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
   after(async () => {
     await Promise.all(writers.map((writer) => writer.stop()));
     await Promise.allSettled(stores.map((store) => store.close()));
+    agent?.destroy();
     await cluster?.stop();
     programs.remove();
     rmSync(dir, { recursive: true });

@@ -26,6 +26,8 @@ export interface Expected {
   readonly latest: Moment;
 }
 
+/** A key's TTL also runs while no member does, so it must outlast the tests' use of the files. */
+export const CENTURY_MS: number = 100 * 365 * 86_400_000;
 export const ROOT_USER = { user: 'root', password: 'the password of root' } as const;
 /** A user who may read and write only below `app/`. */
 export const APP_USER = { user: 'anna', password: 'the password of anna' } as const;
