@@ -53,14 +53,14 @@ function readArguments(): ReturnType<typeof parseArgs<{ options: typeof OPTIONS;
   }
 }
 
-function commandFor(file: string): string {
+function commandFor(files: readonly string[]): string {
   const nodeFolder = path.relative(ROOT, path.dirname(process.execPath));
   const names = [...(IS_CI ? ['CI'] : []), 'NIGHTLY', 'FEWER_ROUNDS', 'KUBERNETES', 'ETCD_RAFT'];
   return [
     ...(nodeFolder.startsWith('.tools') ? [`PATH="$PWD/${nodeFolder}:$PATH"`] : []),
     ...names.filter((name) => process.env[name]).map((name) => `${name}=${process.env[name]}`),
     ...(SEED === USUAL_SEED ? [] : [`TEST_SEED=${SEED}`]),
-    `node tools/dist/run-tests.js ${file}`,
+    `node tools/dist/run-tests.js ${files.join(' ')}`,
   ].join(' ');
 }
 

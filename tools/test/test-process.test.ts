@@ -26,7 +26,7 @@ async function run(t: TestContext, sources: readonly string[], limits = PATIENT)
   const files = [...paths.keys()];
   const report = new Report(files, {
     isVerbose: false,
-    commandFor: (file) => `run ${file}`,
+    commandFor: (again) => `run ${again.join(' ')}`,
     print: (text) => lines.push(text),
   });
   await runInProcess(paths, { env: { TEST_SEED: '1' }, limits }, report);
@@ -72,10 +72,19 @@ test('CPU time is charged to the file that uses it', async (t) => {
 });
 
 const FAULTS: readonly (readonly [name: string, source: string, shown: RegExp])[] = [
+  [
+    'hides a late error by its exit code',
+    `test('a', () => { setTimeout(() => { throw new Error('late'); }, 50); }); process.on('exit', () => { process.exitCode = 0; });`,
+    /late/,
+  ],
   ['throws while it loads', `throw new Error('at load');`, /0.test.ts: the file loads.*at load/s],
   ['has a suite that throws', `describe('s', () => { throw new Error('in suite'); });`, /in suite/],
   ['has a failing hook', `describe('s', () => { after(() => { throw new Error('in hook'); }); ${GOOD} });`, /in hook/],
-  ['has a failing hook at its top level', `after(() => { throw new Error('last hook'); }); ${GOOD}`, /last hook/],
+  [
+    'has a failing hook at its top level',
+    `after(() => { throw new Error('last hook'); }); ${GOOD}`,
+    /last hook.*Repeat: run \S+0.test.ts \S+1.test.ts/s,
+  ],
   ['exits with code 0', `test('a', () => process.exit(0));`, /ended with code 0 before.*1.test.ts.*did not run/s],
   [
     'is killed',

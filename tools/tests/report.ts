@@ -6,8 +6,8 @@ import type { Listener, Result } from './test-process.js';
 export interface ReportOptions {
   /** Whether each test and each of its notes gets a line. */
   readonly isVerbose: boolean;
-  /** Returns the command that runs the file again as it ran now. */
-  readonly commandFor: (file: string) => string;
+  /** Returns the command that runs the files again as they ran now. */
+  readonly commandFor: (files: readonly string[]) => string;
   readonly print: (text: string) => void;
 }
 
@@ -37,7 +37,7 @@ export class Report implements Listener {
     this.#packages = new Map(files.map((file) => [packageOf(file), new Count()]));
   }
 
-  add(file: string, result: Result): void {
+  add(file: string, result: Result, suspects: readonly string[] = [file]): void {
     const { isVerbose, commandFor, print } = this.#options;
     if (result.kind === 'note') {
       if (isVerbose) print(`note     ${file}: ${result.text}`);
@@ -48,7 +48,9 @@ export class Report implements Listener {
     if (result.kind === 'failed') {
       const heading = `FAILED   ${file}: ${result.name}`;
       print(heading);
-      this.#failures.push(`${heading}\n\n${result.details.replaceAll(/^/gm, '  ')}\n\n  Repeat: ${commandFor(file)}`);
+      this.#failures.push(
+        `${heading}\n\n${result.details.replaceAll(/^/gm, '  ')}\n\n  Repeat: ${commandFor(suspects)}`,
+      );
     } else if (isVerbose) print(`${result.kind.padEnd(8)} ${file}: ${result.name}`);
   }
 

@@ -6,6 +6,9 @@ import { BOUNDARY, type Cost, type Event, PREFIX } from './events.js';
 /** Matches the counts that node:test reports as diagnostics at its end. */
 const COUNT = /^(?:tests|suites|pass|fail|cancelled|skipped|todo|duration_ms) [\d.]+$/;
 
+/** Matches the diagnostic with which node:test reports an error that is thrown after the end of its test. */
+const LATE_ERROR = /asynchronous activity after the test ended/;
+
 function failure(name: string, error: Error & { readonly failureType?: string }): Event | undefined {
   // The subtests have reported their own failures.
   if (error.failureType === 'subtestsFailed') return undefined;
@@ -19,6 +22,7 @@ function translate({ type, data }: TestEvent, open: string[]): Event | undefined
   if (type === 'test:diagnostic') {
     const { message: text } = data;
     if (text.startsWith(BOUNDARY)) return { kind: 'boundary', used: JSON.parse(text.slice(BOUNDARY.length)) as Cost };
+    if (LATE_ERROR.test(text)) return { kind: 'failed', name: 'an error after the end of a test', details: text };
     return COUNT.test(text) ? undefined : { kind: 'note', text };
   }
   if (type !== 'test:pass' && type !== 'test:fail') return undefined;

@@ -68,7 +68,7 @@ const SECOND_TIER = [
   // These files run Chromium, an S3 server, unshare, or the installer of the tools.
   'api/test/browser.',
   'archive/test/s3-server.',
-  'replica/test/adapters/tcp/sockets.',
+  ...['disk/directory-lock.', 'disk/make-directory.', 'tcp/sockets.'].map((part) => `replica/test/adapters/${part}`),
   'server/test/run/data-directory.',
   'testkit/test/tools.',
 ];
@@ -122,6 +122,8 @@ export const ALONE = [
   '/hung-disk.',
   'test/member/process.',
   '/deploy/',
+  // This file has a `before` hook at its top level, whose failure would fail the other files too.
+  'migrate/revisions.',
 ];
 
 export function isFirstTier(file: string): boolean {

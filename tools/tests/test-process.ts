@@ -31,7 +31,8 @@ export interface ProcessOptions {
 export type Result = Exclude<Event, { kind: 'boundary' }>;
 
 export interface Listener {
-  add(file: string, result: Result): void;
+  /** `suspects` has all files of the process if any of them may have caused the failure. */
+  add(file: string, result: Result, suspects?: readonly string[]): void;
   /** Called once for each file that has run to its end. The cost leaves out the loading of modules, which the files share. */
   measured(file: string, cost: Cost): void;
 }
@@ -66,23 +67,19 @@ class Progress {
     const event = json === undefined ? undefined : parse(json);
     if (event === undefined) return false;
     if (event.kind === 'boundary') this.#cross(event.used);
-    else if (event.kind === 'failed') this.#fail(event.name, event.details);
+    else if (event.kind === 'failed') this.#fail(event.name, event.details, this.isComplete);
     else this.#listener.add(this.#file, event);
-    // Node.js reports an error that arrives after the end of its test as a note.
-    if (event.kind === 'note') this.#keep(event.text);
     return event.kind === 'boundary';
   }
 
   /** `problem` says how the process ended, unless it ended with code 0. */
   end(problem: string | undefined, isKilled: boolean): void {
     if (this.isComplete && !isKilled && (problem === undefined || this.#hasFailure)) return;
-    const isInFile = this.#at >= 0 && !this.isComplete;
-    const shared = isInFile || this.#files.length === 1 ? '' : `\nIt ran these files:\n${this.#files.join('\n')}`;
     const when = this.isComplete ? 'after' : 'before';
-    this.#fail('the test process', `The process ${problem ?? 'ended with code 0'} ${when} its last test.${shared}`);
+    this.#fail('the test process', `The process ${problem ?? 'ended with code 0'} ${when} its last test.`, true);
     for (const file of this.#files.slice(Math.max(0, this.#at) + 1)) {
-      const details = `The file did not run, because its process ended at ${this.#file}.`;
-      this.#listener.add(file, { kind: 'failed', name: 'the test process', details });
+      const details = 'The file did not run to its end, because its process ended.';
+      this.#listener.add(file, { kind: 'failed', name: 'the test process', details }, this.#files);
     }
   }
 
@@ -97,11 +94,11 @@ class Progress {
     if (this.#output.push(line) > OUTPUT_LINES) this.#output.shift();
   }
 
-  #fail(name: string, reason: string): void {
+  #fail(name: string, reason: string, isOfProcess: boolean): void {
     this.#hasFailure = true;
     const output = this.#output.splice(0);
     const details = output.length === 0 ? reason : `${reason}\n\nThe last output of the process:\n${output.join('\n')}`;
-    this.#listener.add(this.#file, { kind: 'failed', name, details });
+    this.#listener.add(this.#file, { kind: 'failed', name, details }, isOfProcess ? this.#files : undefined);
   }
 }
 
