@@ -31,7 +31,7 @@ it('three members that lose every disk come back with an uploaded write', async 
 
   await startAll();
   const body = { key: 'colour', value: 'blue' };
-  expectStatus(await cluster.member('node2').call({ method: 'POST', path: '/key', body }), 200);
+  expectStatus(await cluster.member('node2').call({ method: 'POST', path: '/key', body }), 201);
   const written = Math.max(...(await statuses()).map((status) => status?.appliedIndex ?? 0));
   await cluster.waitFor(
     async () => (await statuses()).some((status) => (status?.backup?.uploadedIndex ?? 0) >= written),

@@ -170,7 +170,8 @@ export function call<Request, Response>(
       decoding(method.response),
       request,
       metadataOf(fields),
-      { deadline: Date.now() + CONDITION_TIMEOUT_MS },
+      // The deadline only ends a hang. Many large calls at once take seconds of CPU time, which a busy machine stretches.
+      { deadline: Date.now() + 4 * CONDITION_TIMEOUT_MS },
       (error, response) => (response === undefined ? reject(error ?? new Error('no response')) : resolve(response)),
     );
   });
