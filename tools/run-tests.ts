@@ -35,7 +35,7 @@ const OPTIONS = {
   'write-costs': FLAG,
 };
 /** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
-const PROCESSES = availableParallelism() + 3;
+const PROCESSES = availableParallelism() + 2;
 const LIMITS: Limits = { fileMs: 900_000, exitMs: 120_000 };
 const COSTLIEST = 10;
 

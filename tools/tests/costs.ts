@@ -7,7 +7,7 @@ import path from 'node:path';
 import { ROOT, read } from '../files.js';
 import type { Cost } from './events.js';
 import { matches, packageOf } from './files.js';
-import { ALONE, isFirstTier } from './selections.js';
+import { ALONE, IN_TURN, isFirstTier } from './selections.js';
 
 const TABLE = 'tools/tests/costs.txt';
 const HEADING = 'CPU s  real s  file';
@@ -51,9 +51,11 @@ export function plan(files: readonly string[], costs: Costs): string[][] {
   const open = new Map<string, (typeof groups)[number]>();
   for (const file of files) {
     const { seconds } = costs.get(file) ?? UNMEASURED;
-    const key = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE) ? file : `${packageOf(file)} ${isFirstTier(file)}`;
+    const turn = IN_TURN.find((fragment) => matches(file, [fragment]));
+    const own = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE) ? file : `${packageOf(file)} ${isFirstTier(file)}`;
+    const key = turn ?? own;
     let group = open.get(key);
-    if (group === undefined || group.seconds + seconds > GROUP_SECONDS) {
+    if (group === undefined || (turn === undefined && group.seconds + seconds > GROUP_SECONDS)) {
       group = { files: [], seconds: 0 };
       groups.push(group);
       open.set(key, group);

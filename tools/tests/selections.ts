@@ -126,12 +126,15 @@ export const ALONE = [
   'migrate/revisions.',
 ];
 
+/** The files that run one after another in one process. Chromium may raise its own priority, and several browsers starve the members. */
+export const IN_TURN = ['cli/test/ui/'];
+
 export function isFirstTier(file: string): boolean {
   return matches(file, FIRST_TIER_CLUSTERS) || !matches(file, SECOND_TIER);
 }
 
 /** Returns the fragments of these lists that match none of the files. */
 export function staleFragments(files: readonly string[]): string[] {
-  const fragments = [...SECOND_TIER, ...FIRST_TIER_CLUSTERS, ...NODE_24, ...PORTABLE, ...ALONE];
+  const fragments = [...SECOND_TIER, ...FIRST_TIER_CLUSTERS, ...NODE_24, ...PORTABLE, ...ALONE, ...IN_TURN];
   return fragments.filter((fragment) => !files.some((file) => matches(file, [fragment])));
 }
