@@ -27,6 +27,8 @@ export class Reading {
   reached: Moment;
   /** True if the log has ended before the target's time. The cluster was idle since `reached`, or its last files never arrived. */
   isPastEnd = false;
+  /** The batch whose mark is the first after the target's time. A mark dates only the last entry, so others may precede the target. */
+  straddling: Batch | undefined;
   readonly #archive: Archive;
   readonly #plan: Plan;
   readonly #target: Target;
@@ -72,7 +74,10 @@ export class Reading {
     if (hasRevision()) return;
     try {
       for await (const batch of this.#batches()) {
-        if (target.kind === 'time' && isAfter(batch.moment, target)) return;
+        if (target.kind === 'time' && isAfter(batch.moment, target)) {
+          this.straddling = batch;
+          return;
+        }
         this.reached = batch.moment;
         yield batch;
         if (hasRevision()) return;

@@ -27,6 +27,7 @@ import { StateMachine } from '../core/state/state-machine.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
 import { VERSIONS } from '../wire/versions.js';
+import { entriesUntil } from './dates.js';
 
 /** Entries between two pauses. */
 const SLICE_ENTRIES = 8_192;
@@ -74,7 +75,9 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   };
   const state = await loadFull(reading, pause);
   const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
-  const moment = await new Replay(state, lastRevision, pause, options.stops).run(reading);
+  const replay = new Replay(state, lastRevision, pause, options.stops);
+  const marked = await replay.run(reading);
+  const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
   state.store.endExpecting();
   const { isPastEnd, warnings } = reading;
   const current = currentTimeline(catalog);
@@ -176,6 +179,17 @@ class Replay {
       reached = moment;
     }
     return reached;
+  }
+
+  /** Goes on from the last mark before `timeMs`, as far as the log dates its entries before that time too. */
+  async runOn({ straddling }: Reading, reached: Moment, timeMs: number): Promise<Moment> {
+    const state = this.#state;
+    const dated = straddling && entriesUntil(straddling.entries, state.store.dates.latestMs, timeMs);
+    if (straddling === undefined || dated === undefined) return reached;
+    requireKnown(straddling.clusterVersion, reached);
+    await this.#applyAll(dated.entries, false);
+    const { appliedIndex: index, store } = state;
+    return { index, revision: store.revision, timeMs: Math.max(reached.timeMs, dated.timeMs) };
   }
 
   async #applyAll(entries: readonly LogEntry[], mayPass: boolean): Promise<void> {

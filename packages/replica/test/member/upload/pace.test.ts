@@ -1,7 +1,8 @@
 /** Tests when log files and fulls are uploaded, and what that costs in requests. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BackupKey, listFulls } from '@quorate/archive';
+import { BackupKey, BucketError, listFulls } from '@quorate/archive';
+import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { BackedUpCluster, restored } from './support.js';
 
 test('a write is in the bucket within a second and a half, in one file a second', async () => {
@@ -162,5 +163,24 @@ test('a second means the same state in the backup as in the history, also if a f
   for (let timeMs = firstMs; timeMs <= firstMs + 3_000; timeMs += 1_000) {
     const { store } = await restored(backed.archive, { kind: 'time', timeMs });
     assert.equal(store.revision, dates.revisionAt(timeMs, revision));
+  }
+});
+
+test('writes that wait for their upload keep their seconds through a restart', async () => {
+  const backed = await BackedUpCluster.started();
+  const { bucket, leader } = backed;
+  const working = bucket.intercept;
+  bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
+  const firstMs = 1_000 * Math.ceil((leader.seams?.calendar.dateMs() ?? 0) / 1_000);
+  await backed.write(8, 700);
+  leader.kill();
+  bucket.intercept = working;
+  leader.start();
+  await backed.uploaded();
+  const { dates, revision } = backed.leader.store;
+  for (let timeMs = firstMs; timeMs <= firstMs + 5_000; timeMs += 1_000) {
+    const { state, moment } = await rebuild(backed.archive, { kind: 'time', timeMs });
+    const expected = dates.revisionAt(timeMs, revision);
+    assert.deepEqual([state.store.revision, moment.revision, moment.timeMs <= timeMs], [expected, expected, true]);
   }
 });
