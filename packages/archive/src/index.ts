@@ -20,10 +20,11 @@ export {
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
-export { type Full, listFulls } from './read/fulls.js';
+export { type Full, isFinished, listFulls } from './read/fulls.js';
 export { chooseTimeline, type Kin, kinOf } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';
+export { restorable, type Verdict } from './read/restorable.js';
 export { type IndexRange, type LogEnd, logEnd, type Run } from './read/runs.js';
 export type { Batch } from './read/splice.js';
 export {
@@ -33,4 +34,5 @@ export {
   planRetention,
   type RetentionPlan,
   type RetentionResult,
+  withoutTimelines,
 } from './retention.js';

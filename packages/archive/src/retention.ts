@@ -4,9 +4,10 @@ import { type Moment, momentOf } from './common/moment.js';
 import { mapInParallel } from './common/prefetch.js';
 import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
-import type { Catalog } from './read/catalog.js';
+import type { Catalog, Timeline } from './read/catalog.js';
 import { type Full, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
-import { ancestorsOf } from './read/lineage.js';
+import { ancestorsOf, chooseTimeline } from './read/lineage.js';
+import { restorable } from './read/restorable.js';
 
 const FULLS_MIN = 2;
 /** Deletions at a time. The number is small, because the uploads share the connection. */
@@ -129,32 +130,49 @@ export async function applyRetention(
   return { deleted: deletions.count, refused: undefined };
 }
 
-/**
- * Returns the timelines that no moment of the window needs, ancestors first. Such a timeline has a descendant whose oldest full lies before
- * the window, has no later moment itself, and has no ancestor that stays.
- */
-export function planPrune(catalog: Catalog, { nowMs, keepMs }: Window): string[] {
-  const startMs = nowMs - keepMs;
+/** Returns the catalog that the deletion of whole timelines would leave. */
+export function withoutTimelines(catalog: Catalog, ids: readonly string[]): Catalog {
+  return { ...catalog, timelines: catalog.timelines.filter(({ id }) => !ids.includes(id)) };
+}
+
+/** Returns the timelines that have a descendant with a full before `startMs`, and no ancestor that stays. Ancestors come first. */
+function replacedBefore(catalog: Catalog, startMs: number): string[] {
   const replaced = new Set(
     catalog.timelines
       .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
       .flatMap((timeline) => ancestorsOf(catalog, timeline)),
   );
-  for (const timeline of replaced) {
-    const isInUse = catalog.timelines.some(({ record }) => {
-      if (record?.parent?.timeline !== timeline.id) return false;
-      // A child that began inside the window finds its earlier moments here.
-      if (record.timeMs > startMs) return true;
-      return (timeline.latest?.timeMs ?? Infinity) > startMs && timeline.lastIndex > record.parent.lastIndex;
-    });
-    if (isInUse) replaced.delete(timeline);
-  }
+  // A child that began inside the window finds its earlier moments in its parent.
+  const isInUse = ({ id }: Timeline): boolean =>
+    catalog.timelines.some(({ record }) => record?.parent?.timeline === id && record.timeMs > startMs);
+  for (const timeline of replaced) if (isInUse(timeline)) replaced.delete(timeline);
   // Without the timeline between them, an ancestor would look unrelated to its descendants.
   return [...replaced]
     .map((timeline) => ({ id: timeline.id, ancestors: ancestorsOf(catalog, timeline) }))
     .filter(({ ancestors }) => ancestors.every((ancestor) => replaced.has(ancestor)))
     .toSorted((one, other) => one.ancestors.length - other.ancestors.length)
     .map(({ id }) => id);
+}
+
+/**
+ * Returns the timelines that no moment of the window needs, ancestors first. Rejects unless they are certainly replaced, and the remaining
+ * files restore both the start of the window and the latest moment.
+ */
+export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, keepMs }: Window): Promise<string[]> {
+  const startMs = nowMs - keepMs;
+  const ids = replacedBefore(catalog, startMs);
+  if (ids.length === 0) return ids;
+  // The deletion would settle an open choice between timelines, so this question is about all of them.
+  chooseTimeline(catalog);
+  const remaining = withoutTimelines(catalog, ids);
+  const latest = await restorable(archive, remaining, { evidence: 'read' });
+  if (latest.problem !== undefined) throw latest.problem;
+  const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
+  const full = fulls.findLast(({ record }) => record.timeMs <= startMs)?.name;
+  if (full === undefined || full === latest.reading?.full.name) return ids;
+  const { problem } = await restorable(archive, remaining, { evidence: 'read', full, isFullAlone: true });
+  if (problem !== undefined) throw problem;
+  return ids;
 }
 
 /** Deletes a whole timeline, and returns the number of its files. The record goes last, so an interrupted deletion can be repeated. */

@@ -121,14 +121,38 @@ test('timelines are kin if they share an ancestor, even a pruned one', () => {
 test('pruning takes only timelines that were replaced before the window', async () => {
   const { archive, bucket } = await withChild();
   await fill(archive, childOf('2', '3', 200, 120, 120));
-  await fill(archive, timelineOf('9'));
   const prunable = async (startSecond: number): Promise<string[]> =>
-    planPrune(await readCatalog(archive), { nowMs: 1_000_000, keepMs: 1_000_000 - startSecond * 1000 });
+    planPrune(archive, await readCatalog(archive), { nowMs: 1_000_000, keepMs: 1_000_000 - startSecond * 1000 });
   assert.deepEqual([await prunable(99), await prunable(199), await prunable(500)], [[], [id('1')], [id('1'), id('2')]]);
-  await new Writer(archive).log(600, 600);
-  await new Writer(archive).full(599);
-  assert.deepEqual(await prunable(500), []);
-  for (const digit of '129') await deleteTimeline(archive, id(digit));
+  for (const digit of '12') await deleteTimeline(archive, id(digit));
   assert.ok([...bucket.files.keys()].every((name) => name.includes(id('3'))));
   assert.deepEqual((await restore(archive)).span, [200, 220]);
+});
+
+async function prunedLongAfter(archive: Archive): Promise<string[]> {
+  return planPrune(archive, await readCatalog(archive), { nowMs: 1_000_000, keepMs: 500_000 });
+}
+
+test('pruning does not settle a choice between timelines, however old they are', async () => {
+  const grown = await withChild();
+  await new Writer(grown.archive).log(21, 22);
+  await assert.rejects(prunedLongAfter(grown.archive), { kind: 'ambiguous', message: /has grown/ });
+  const two = await withChild();
+  await fill(two.archive, childOf('1', '3', 200, 20));
+  await assert.rejects(prunedLongAfter(two.archive), { kind: 'ambiguous' });
+});
+
+test('pruning stops at damage in any file that the start of the window or the latest moment needs', async () => {
+  const { archive, bucket } = inMemory();
+  await fill(archive, timelineOf('1'));
+  const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
+  const needed = [`${await child.full(100)}/000001`, `${await child.full(600)}/000000`, await child.log(601, 602)];
+  await child.log(603, 604);
+  for (const file of needed) {
+    const bytes = bucket.files.get(file) as Uint8Array;
+    bucket.files.set(file, bytes.slice().fill(0, 70));
+    await assert.rejects(prunedLongAfter(archive), { kind: 'damaged', file });
+    bucket.files.set(file, bytes);
+  }
+  assert.deepEqual(await prunedLongAfter(archive), [id('1')]);
 });

@@ -1,13 +1,15 @@
 /** `quorate backup list`, `verify` and `prune`. */
 import {
+  type Archive,
   ArchiveError,
   type Catalog,
   deleteTimeline,
   type Moment,
   planPrune,
-  Reading,
   readCatalog,
+  restorable,
   type Timeline,
+  withoutTimelines,
 } from '@quorate/archive';
 import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
 import { verify } from '@quorate/replica/rebuild/verify';
@@ -44,11 +46,8 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
     const timelines = catalog.timelines.map((timeline) => described(timeline, timeline === current));
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
-    if (current instanceof ArchiveError) throw current;
-    const reading = await Reading.open(archive, catalog, { kind: 'latest' });
-    const [problem] = current.latest === undefined ? current.problems : [];
-    const shortfall = problem ?? (await reading.shortfall())?.after(current.latest);
-    if (shortfall !== undefined) throw shortfall;
+    const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
+    if (problem !== undefined) throw problem;
   });
 }
 
@@ -131,9 +130,12 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
   await withBucket(io, config, async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
     const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
-    const ids = flags.timeline === undefined ? planPrune(catalog, { nowMs: Date.now(), keepMs }) : [flags.timeline];
+    const ids = flags.timeline === undefined ? await replaced(io, archive, catalog, keepMs) : [flags.timeline];
     const timelines = ids.map((id) => timelineIn(catalog, id));
-    if (flags.timeline !== undefined) refuseLink(catalog, timelineIn(catalog, flags.timeline));
+    if (flags.timeline !== undefined) {
+      refuseLink(catalog, timelineIn(catalog, flags.timeline));
+      warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
+    }
     for (const { id, latest, bytes } of timelines) {
       const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
@@ -148,6 +150,26 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const result = { dryRun, timelines: timelines.map(({ id, bytes }) => ({ id, bytes })) };
     print(io, flags, result, ids.length === 0 ? 'no timeline is old enough to be deleted\n' : '');
   });
+}
+
+async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: number): Promise<string[]> {
+  try {
+    const window = { nowMs: Date.now(), keepMs };
+    return await withProgress(io, { label: 'reading what remains' }, () => planPrune(archive, catalog, window));
+  } catch (cause) {
+    if (!(cause instanceof ArchiveError)) throw cause;
+    const advice = cause.kind === 'ambiguous' ? '. Here, --timeline names the one to delete' : '';
+    const message = `nothing was deleted, because a restore fails: ${cause.message}${advice}`;
+    throw new CliFailure(EXIT.failed, message, { cause });
+  }
+}
+
+/** The operator has chosen the timeline, so the state of what remains is only a warning. */
+async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
+  const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), { evidence: 'read' });
+  if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
+  const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);
+  return isOlder ? [`without timeline ${id}, a restore gives an older state: ${momentText(reading.reached)}`] : [];
 }
 
 /** Without the timeline between them, a parent would have no child. No empty start could choose, and no restored cluster would upload. */

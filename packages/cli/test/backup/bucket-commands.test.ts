@@ -106,6 +106,7 @@ it('restores a revision as a new cluster, which is compacted above the old one a
   const { files } = site;
   assert.match((await site.run(`prune --timeline ${old?.id}`)).err, /for good.*add --yes/);
   assert.match((await site.run(`prune --timeline ${old?.id} --dry-run`)).out, /^would delete timeline/);
+  assert.match((await site.run(`prune --timeline ${current?.id}`)).err, /a restore gives an older state.*revision 4/);
   assert.deepEqual(site.files, files);
   assert.match((await site.run(`prune --timeline ${old?.id} --yes`)).out, /^deleted timeline/);
   assert.equal((await site.json<Listing>('list')).timelines.length, 1);
