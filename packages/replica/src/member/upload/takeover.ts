@@ -7,6 +7,9 @@ import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
+const KEYLESS =
+  'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix';
+
 export type Claim =
   | { readonly kind: 'owned'; readonly record: TimelineRecord }
   | { readonly kind: 'refused'; readonly problem: string }
@@ -18,9 +21,11 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
   const { replica, archive, attempts, calendar, ids } = context;
   const { directory, appliedIndex } = replica.state;
   const { timeline } = directory;
+  const branch = timeline === undefined ? directory.branchAt(appliedIndex) : timeline.parent;
+  const keyless = await keylessProblem(context, timeline?.id, branch?.id);
+  if (keyless !== undefined) return { kind: 'refused', problem: keyless };
   const stored = timeline && (await attempts.repeated((signal) => orFault(archive.readTimeline(timeline.id, signal))));
   if (stored !== undefined && !(stored instanceof ArchiveError)) return { kind: 'owned', record: stored };
-  const branch = timeline === undefined ? directory.branchAt(appliedIndex) : timeline.parent;
   const { revision } = replica.state.store;
   const timeMs = Math.floor(calendar.dateMs());
   const recordWith = (lastIndex: number): TimelineRecord => ({
@@ -46,6 +51,26 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
   return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };
 }
 
+/** A leader without a key would upload the whole store in plain text. The newest full of its timeline, or else of an ancestor, decides. */
+async function keylessProblem(
+  { archive, attempts, limits }: LeaderContext,
+  own: string | undefined,
+  parent: string | undefined,
+): Promise<string | undefined> {
+  if (archive.keyId !== undefined) return undefined;
+  const line = new Set([own, parent]);
+  for (const id of line) {
+    if (id === undefined) continue;
+    const fulls = await attempts.repeated((signal) => listFulls(archive, id, signal), limits.listingMs);
+    const newest = fulls.findLast(({ record, problem }) => record !== undefined || problem?.kind === 'wrong-key');
+    if (newest !== undefined) return newest.record === undefined ? KEYLESS : undefined;
+    if (id === own) continue;
+    const record = await attempts.repeated((signal) => orFault(archive.readTimeline(id, signal)));
+    if (!(record instanceof ArchiveError)) line.add(record?.parent?.timeline);
+  }
+  return undefined;
+}
+
 export function proposeTimeline(context: LeaderContext, parent: Branch | undefined): void {
   context.propose(encodePublication({ id: 0, timeline: { id: context.archive.newId(), parent } }));
 }
@@ -59,24 +84,15 @@ export type Continuation =
   | { readonly kind: 'fork' }
   | { readonly kind: 'refused'; readonly problem: string };
 
-const KEYLESS: Continuation = {
-  kind: 'refused',
-  problem:
-    'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix',
-};
-
 /** Finds the end of the timeline in the bucket, and compares it with this member's log. */
 export async function findContinuation(context: LeaderContext, timeline: string): Promise<Continuation> {
   const { replica, archive, attempts } = context;
   const near = replica.state.appliedIndex;
-  // A member that lacks its key file would go on with a full in plain text.
-  const lacksKey = (problem: ArchiveError | undefined): boolean =>
-    problem?.kind === 'wrong-key' && archive.keyId === undefined;
   const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
   const read = (signal: AbortSignal) => listed && orFault(archive.readLog(listed, signal));
   const file = await attempts.repeated(async (signal) => await read(signal), transferMs(listed?.bytes ?? 0));
   if (file instanceof ArchiveError) {
-    if (lacksKey(file)) return KEYLESS;
+    if (file.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
     const isAhead = (listed?.last ?? 0) > replica.state.appliedIndex;
     return isAhead ? { kind: 'fork' } : { kind: 'anew', gap: file.message, timeMs: 0 };
   }
@@ -86,7 +102,6 @@ export async function findContinuation(context: LeaderContext, timeline: string)
     return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
   }
   const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal), context.limits.listingMs);
-  if (fulls.some(({ problem }) => lacksKey(problem))) return KEYLESS;
   const full = newestFull(fulls)?.record;
   if (full !== undefined) {
     const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;

@@ -261,3 +261,24 @@ for (const writes of [0, 2]) {
     assert.equal(backed.fulls, 1);
   });
 }
+
+for (const reason of ['begins a child timeline', 'finds the last log file damaged'] as const) {
+  test(`a leader without a key adds nothing to an encrypted backup if it ${reason}`, async () => {
+    const backed = new BackedUpCluster({ limits: { refusedMs: 1_000 } });
+    const { leader } = backed;
+    const keys = [new BackupKey(new Uint8Array(32))];
+    backed.configure(leader, { keys });
+    await backed.uploaded();
+    await backed.write(2, 1_500);
+    backed.configure(leader, { keys: [] });
+    leader.kill();
+    if (reason === 'begins a child timeline') leader.isForced = true;
+    else backed.bucket.files.set(backed.names('/log/').at(-1) ?? '', new Uint8Array(1));
+    const files = backed.names('');
+    leader.start();
+    await backed.write(2, 1_500);
+    assert.deepEqual([backed.status().state, backed.names('')], ['refused', files]);
+    backed.configure(leader, { keys });
+    await backed.uploaded();
+  });
+}

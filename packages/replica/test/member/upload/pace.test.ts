@@ -72,7 +72,7 @@ test('a new leader does not list the log before the newest full', async () => {
   leader.start();
   await backed.uploaded();
   await backed.run(1_000);
-  assert.equal(bucket.requests.list - list, 5);
+  assert.equal(bucket.requests.list - list, 6);
 });
 
 test('a full is taken by age, but not of a cluster that has no new entry', async () => {
