@@ -65,6 +65,28 @@ export function planRetention(fulls: readonly Full[], window: RetentionWindow): 
   };
 }
 
+/** Rejects unless the oldest full that the plan keeps is whole, because that full takes over from the deleted files. It reads the full. */
+export async function proveRetention(
+  archive: Archive,
+  timeline: Timeline,
+  plan: RetentionPlan,
+  signal?: AbortSignal,
+): Promise<void> {
+  if (!plan.fulls.some(isFinished)) return;
+  // A key file that was replaced by mistake must not cost the files that the key in safe keeping restores.
+  const unread = plan.fulls.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
+  if (unread !== undefined) throw unread;
+  const fulls = timeline.fulls.filter((full) => !plan.fulls.includes(full));
+  const remaining = {
+    url: archive.bucket.url,
+    timelines: [{ ...timeline, fulls }],
+    highestRevision: timeline.highestRevision,
+  };
+  const question = { evidence: 'read', full: fulls.find(isUsable)?.name, isFullAlone: true, signal } as const;
+  const { problem } = await restorable(archive, remaining, question);
+  if (problem !== undefined) throw problem;
+}
+
 class Deletions {
   count = 0;
   readonly #archive: Archive;

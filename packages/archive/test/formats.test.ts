@@ -123,7 +123,7 @@ test('somebody without the key can add no entries, no full and no timeline', asy
     await new Writer(archive).full(0);
     await new Writer(archive).log(1, 2);
     await forge(inMemory([], bucket).archive);
-    await assert.rejects(restore(archive), { kind: 'foreign', message: /is not encrypted, although a key is set/ });
+    await assert.rejects(restore(archive), { kind: 'plain', message: /is not encrypted, although a key is set/ });
   }
 });
 

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
   type Archive,
+  BucketError,
   deleteTimeline,
   kinOf,
+  noteUnchosen,
   planPrune,
   readCatalog,
   readTimelines,
@@ -155,4 +157,22 @@ test('pruning stops at damage in any file that the start of the window or the la
     bucket.files.set(file, bytes);
   }
   assert.deepEqual(await prunedLongAfter(archive), [id('1')]);
+});
+
+test('a child that nobody chose needs a choice, and does not let its parent be pruned', async () => {
+  const { archive } = await withChild();
+  await noteUnchosen(archive, id('1'), id('2'));
+  for (const asked of [restore, prunedLongAfter])
+    await assert.rejects(asked(archive), { kind: 'ambiguous', choices: [id('1'), id('2')] });
+});
+
+test('refused files of a replaced timeline stop neither a restore nor the deletion of that timeline', async () => {
+  const { archive, bucket } = await withChild();
+  bucket.intercept = async (operation, name, perform) => {
+    if (operation === 'get' && name.includes(id('1'))) throw new BucketError('denied', 'archived');
+    return perform();
+  };
+  assert.deepEqual((await restore(archive)).span, [100, 120]);
+  await assert.rejects(restore(archive, at(5)), { kind: 'denied' });
+  assert.equal(await deleteTimeline(archive, id('1')), 6);
 });

@@ -29,8 +29,12 @@ export type ArchiveErrorKind =
   | 'invalid-setting'
   | 'missing'
   | 'damaged'
-  /** The file is intact but does not belong here: it is renamed, of another cluster, or unencrypted although a key is set. */
+  /** The file is intact but does not belong here: it is renamed, or of another cluster. */
   | 'foreign'
+  /** The file is not encrypted, although a key is set. */
+  | 'plain'
+  /** The bucket refuses to hand out the file, as when it is archived. */
+  | 'denied'
   | 'wrong-key'
   /** A later release wrote the file. */
   | 'unsupported'
@@ -86,8 +90,9 @@ export function damaged(file: string, problem: string): ArchiveError {
   return fileError('damaged', file, `is damaged: ${problem}`);
 }
 
-/** Returns an ArchiveError as a value, and throws any other error again. */
+/** Returns the fault of one file as a value, and throws any other error again. */
 export function asProblem(error: unknown): ArchiveError {
   if (error instanceof ArchiveError) return error;
+  if (error instanceof BucketError && error.kind === 'denied') return new ArchiveError('denied', error.message);
   throw error;
 }

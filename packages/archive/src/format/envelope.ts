@@ -107,7 +107,7 @@ function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): Backu
   if ((header.readUInt8(FLAGS_AT) & ENCRYPTED) === 0) {
     if (keys.length === 0) return undefined;
     // Anybody who can write to the bucket can make such a file.
-    throw fileError('foreign', name, 'is not encrypted, although a key is set');
+    throw fileError('plain', name, 'is not encrypted, although a key is set');
   }
   const id = header.toString('hex', KEY_ID_AT, SALT_AT);
   const key = keys.find((one) => one.id === id);

@@ -4,6 +4,7 @@ import { type Moment, momentOf } from '../common/moment.js';
 import { mapInParallel } from '../common/prefetch.js';
 import type { Archive } from '../format/archive.js';
 import { isId, parseTimelineName, TIMELINES_FOLDER, timelineName } from '../format/names.js';
+import { type Notes, readNotes } from '../format/notes.js';
 import type { Rehearsal, TimelineRecord } from '../format/records.js';
 import { type Fork, findForks } from './forks.js';
 import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
@@ -30,6 +31,7 @@ export interface Timeline {
   /** The moment up to which the log continues the newest usable full. Undefined also if the last file is unreadable. */
   readonly latest: Moment | undefined;
   readonly rehearsal: Rehearsal | undefined;
+  readonly notes: Notes;
   /** Faults in the files that the survey has read. It reads no part, and few log files. */
   readonly problems: readonly ArchiveError[];
 }
@@ -40,6 +42,14 @@ export interface Catalog {
   readonly timelines: readonly Timeline[];
   /** The highest revision of any timeline. The cluster may have been further when it stopped, so raise a revision far above this. */
   readonly highestRevision: number;
+}
+
+/** Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full is not listed. */
+export interface Recent {
+  /** Id of the only timeline to survey. The default is all. */
+  readonly timeline?: string;
+  /** An earlier result of listFulls() under the same keys. */
+  readonly fulls?: readonly Full[];
 }
 
 async function recordedIds(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
@@ -79,18 +89,25 @@ export async function readTimelines(archive: Archive, signal?: AbortSignal): Pro
   return records.filter((record) => record !== undefined);
 }
 
-async function survey(archive: Archive, id: string, signal?: AbortSignal): Promise<Omit<Timeline, 'children'>> {
+async function survey(
+  archive: Archive,
+  id: string,
+  signal?: AbortSignal,
+  recent?: Recent,
+): Promise<Omit<Timeline, 'children'>> {
   const problems: ArchiveError[] = [];
   const note = (error: unknown): undefined => void problems.push(asProblem(error));
   const own = await archive.readTimeline(id, signal).catch(note);
   if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
-  // The rehearsal is read before the listings, so that it never knows more than they do.
-  const rehearsal = await archive.readRehearsal(id, signal);
-  const fulls = await listFulls(archive, id, signal);
+  // The rehearsal and the notes are read before the listings, so that they never know more than those.
+  const rehearsal = await archive.readRehearsal(id, signal).catch((error: unknown) => void asProblem(error));
+  const notes = await readNotes(archive, id, signal);
+  const fulls = await listFulls(archive, id, signal, recent?.fulls);
   problems.push(...fulls.flatMap(({ problem }) => problem ?? []));
   const finished = fulls.filter(isFinished).map(({ index }) => index);
   const usable = fulls.filter(isUsable).map(({ record }) => record);
-  const runs = await listRuns(archive, id, finished, signal);
+  const after = recent === undefined ? 0 : (usable.at(-1)?.index ?? finished.at(-1) ?? 0);
+  const runs = await listRuns(archive, id, recent === undefined ? finished : [], signal, after);
   const forks = await findForks(archive, runs, signal);
   const lastIndex = runs.reduce((highest, { last }) => Math.max(highest, last), finished.at(-1) ?? 0);
 
@@ -108,7 +125,7 @@ async function survey(archive: Archive, id: string, signal?: AbortSignal): Promi
     record,
     fulls,
     runs,
-    gaps: gapsIn(runs, finished[0] ?? lastIndex, lastIndex),
+    gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
     forks,
     lastIndex,
     highestRevision: Math.max(record?.revision ?? 0, ...[...usable, ...marks].map(({ revision }) => revision)),
@@ -116,14 +133,18 @@ async function survey(archive: Archive, id: string, signal?: AbortSignal): Promi
     earliest: usable[0] && momentOf(usable[0]),
     latest: latest && momentOf(latest),
     rehearsal,
+    notes,
     problems,
   };
 }
 
-export async function readCatalog(archive: Archive, signal?: AbortSignal): Promise<Catalog> {
-  const ids = new Set([...(await recordedIds(archive, signal)), ...(await folderIds(archive, signal))]);
+export async function readCatalog(archive: Archive, signal?: AbortSignal, recent?: Recent): Promise<Catalog> {
+  const ids =
+    recent?.timeline === undefined
+      ? new Set([...(await recordedIds(archive, signal)), ...(await folderIds(archive, signal))])
+      : [recent.timeline];
   const surveys: Omit<Timeline, 'children'>[] = [];
-  for (const id of ids) surveys.push(await survey(archive, id, signal));
+  for (const id of ids) surveys.push(await survey(archive, id, signal, recent));
   surveys.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
   const timelines = surveys.map((timeline) => ({
     ...timeline,

@@ -78,15 +78,15 @@ function checkWithoutData(catalog: Catalog, current: Timeline): void {
   }
 }
 
-/** Returns the one timeline without children. Throws if there are none or several, or if an ancestor has grown since its branch. */
+/** Returns the one timeline without children. Throws if there are none or several, or if an ancestor has entries that nobody chose to drop. */
 export function chooseTimeline(catalog: Catalog): Timeline {
   const newest = catalog.timelines.at(-1);
   if (newest === undefined) throw new ArchiveError('empty', `${catalog.url} holds no backup`);
   const withData = catalog.timelines.filter(hasData);
-  const [unknown] = withData.flatMap(({ record, problems }) => (record === undefined ? problems : []));
-  if (unknown !== undefined) throw unknown.after(undefined);
   const ancestors = new Set(withData.flatMap((timeline) => ancestorsOf(catalog, timeline)));
   const leaves = withData.filter((timeline) => !ancestors.has(timeline));
+  const [unknown] = leaves.flatMap(({ record, problems }) => (record === undefined ? problems : []));
+  if (unknown !== undefined) throw unknown.after(undefined);
   const [current] = leaves;
   if (withData.length === 0) throw noFullError(newest);
   if (current === undefined) throw ambiguous('the timelines name each other as parents', withData);
@@ -95,6 +95,11 @@ export function chooseTimeline(catalog: Catalog): Timeline {
   for (const parent of ancestorsOf(catalog, current)) {
     if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
       throw ambiguous(`timeline ${parent.id} has grown since ${child.id} branched from it`, [parent, current]);
+    if (parent.notes.unchosen.includes(child.id))
+      throw ambiguous(
+        `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`,
+        [parent, current],
+      );
     child = parent;
   }
   checkWithoutData(catalog, current);

@@ -143,6 +143,8 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   // After a fork, a rehearsal or a child may know the other side.
   if (timeline.forks.length > 0) return proofs;
   if (timeline.rehearsal !== undefined) proofs.push({ index: timeline.rehearsal.index, source: 'the last rehearsal' });
+  const end = timeline.notes.ends.at(-1);
+  if (end !== undefined) proofs.push({ index: end.index, source: `the note of writer ${end.writer}` });
   for (const { id, record, earliest } of catalog.timelines) {
     // Only a full vouches for a record.
     if (earliest !== undefined && record?.parent?.timeline === timeline.id)
@@ -192,11 +194,12 @@ export async function planRead(
     const common = usable.findLast(({ index }) => index < forkIndex);
     throw fork.after(common && momentOf(common.record));
   }
+  const isAtFull = target.kind === 'revision' && full.record.revision === target.revision;
   return {
     timeline,
     full,
     olderFull: usable[usable.indexOf(full) - 1],
-    ...(await filesFor(archive, full, side, signal)),
+    ...(isAtFull ? { files: [], afterGap: undefined } : await filesFor(archive, full, side, signal)),
     fork,
     proofs: proofsOf(catalog, timeline, fulls),
     warnings: [...warningsOf(catalog, timeline, side, target)],

@@ -2,7 +2,7 @@
  * Reads a backup up to a target: the bytes of a full, and then the entries that follow it.
  *
  * A reading either reaches its target or throws. Only the loss of a timeline's very last files can go unnoticed, because nothing is written
- * after them. A later full, a rehearsal or a child timeline reveals even that.
+ * after them. A note of the end, a later full, a rehearsal or a child timeline reveals even that.
  */
 import { ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { describeMoment, type Moment, momentOf } from '../common/moment.js';

@@ -43,16 +43,17 @@ async function runsIn(archive: Archive, timeline: string, range: IndexRange, sig
   return [...byWriter.values()].flat();
 }
 
-/** Returns the runs in the order of their first entries. The listing is split at some of the rising `indexes`, to run in parallel. */
+/** Returns the runs beyond `after`, in the order of their first entries. The listing is split at some of the rising `indexes`, to run in parallel. */
 export async function listRuns(
   archive: Archive,
   timeline: string,
   indexes: readonly number[],
   signal: AbortSignal | undefined,
+  after = 0,
 ): Promise<Run[]> {
   const step = Math.ceil(indexes.length / LISTINGS_MAX);
   const ends = [...indexes.filter((_index, at) => at > 0 && at % step === 0), Infinity];
-  const ranges = ends.map((last, at) => ({ first: (ends[at - 1] ?? 0) + 1, last }));
+  const ranges = ends.map((last, at) => ({ first: (ends[at - 1] ?? after) + 1, last }));
   const pieces = await mapInParallel(ranges, (range, each) => runsIn(archive, timeline, range, each), signal);
   const byWriter = new Map<string, Run[]>();
   for (const run of pieces.flat()) add(byWriter, run);

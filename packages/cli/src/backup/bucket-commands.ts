@@ -17,7 +17,7 @@ import { memberIdText } from '@quorate/server/common/member-id';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import { amountOf, withProgress } from '../common/progress.js';
-import { type BucketFlags, bucketSettings, warn, withBucket } from './bucket.js';
+import { type BucketFlags, bucketSettings, knowsKeep, warn, withBucket } from './bucket.js';
 
 interface Flags extends BucketFlags {
   readonly json?: boolean;
@@ -129,8 +129,15 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
   const config = bucketSettings(io, flags);
   await withBucket(io, config, async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
-    const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
+    const noted = catalog.timelines.flatMap(({ notes }) => notes.ends.at(-1)?.keepMs ?? []);
+    const keepMs = Math.max(config.backupKeepMs ?? Number.POSITIVE_INFINITY, ...noted);
     const ids = flags.timeline === undefined ? await replaced(io, archive, catalog, keepMs) : [flags.timeline];
+    if (flags.timeline === undefined && ids.length > 0 && noted.length === 0 && !knowsKeep(io, flags)) {
+      throw new CliFailure(
+        EXIT.usage,
+        "the bucket does not say how long its members keep a backup: set QUORATE_BACKUP_KEEP, or give a member's --env-file",
+      );
+    }
     const timelines = ids.map((id) => timelineIn(catalog, id));
     if (flags.timeline !== undefined) {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));

@@ -53,6 +53,11 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
   return config;
 }
 
+/** Whether the command has been told QUORATE_BACKUP_KEEP, or a member's settings that leave it at its default. */
+export function knowsKeep(io: CliIo, { envFile }: BucketFlags): boolean {
+  return envFile !== undefined || (io.env[backupSettings.backupKeepMs.name] ?? '') !== '';
+}
+
 /** Runs `work` on the backup that `config` names, and turns the backup's errors into CliFailures. */
 export async function withBucket<T>(
   io: CliIo,

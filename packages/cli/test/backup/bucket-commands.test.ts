@@ -273,3 +273,29 @@ for (const isEncrypted of [true, false]) {
     assert.equal(all.includes(auth.rootPassword) || all.includes(readFileSync(site.at('key'), 'utf8')), false);
   });
 }
+
+it('notices that the last log file of a stopped cluster is lost', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  rmSync(path.join(site.bucket, site.files.findLast((name) => name.includes('log')) ?? ''));
+  for (const line of ['restore --latest', 'list', 'verify']) {
+    const { code, err } = await site.run(line);
+    assert.deepEqual([code, /existed according to the note/.test(err)], [1, true], err);
+  }
+});
+
+it("prunes by the members' retention, and does not guess it", async (t) => {
+  const site = new Site(t);
+  const backup = { url: site.url, keyFile: site.keyFile, keepMs: 90 * 86_400_000 };
+  await site.member('old', ({ kv }) => kv.put('a', '1'), { backup });
+  await site.json('restore --latest');
+  await site.member('new', async () => {}, { backup });
+  const laterMs = Date.now() + 8 * 86_400_000;
+  t.mock.method(Date, 'now', () => laterMs);
+  const prune = (): Promise<Ran> => quorate(['backup', 'prune', '--url', site.url, '--key-file', site.keyFile]);
+  assert.equal((await prune()).out, 'no timeline is old enough to be deleted\n');
+  for (const { id } of (await site.json<Listing>('list')).timelines)
+    rmSync(path.join(site.bucket, id, 'notes'), { recursive: true });
+  assert.match((await prune()).err, /set QUORATE_BACKUP_KEEP/);
+  assert.match((await site.run('prune')).out, /^deleted timeline/);
+});

@@ -49,7 +49,7 @@ export class LatestBackup {
       if (!(await hasTimeline(archive, signal))) return { kind: 'empty' };
       return isWhole ? await this.#rebuild(archive) : { kind: 'present' };
     } catch (error) {
-      if (error instanceof BucketError) {
+      if (error instanceof BucketError || (error instanceof ArchiveError && error.kind === 'denied')) {
         return await this.#wait(`the bucket cannot be read, and may hold a backup: ${error.message}`);
       }
       if (!(error instanceof ArchiveError)) throw error;

@@ -46,7 +46,10 @@ export async function verify(archive: Archive, options: VerifyOptions = {}): Pro
   const catalog = await readCatalog(archive, signal);
   // This plan fails as a restore of the latest moment would.
   const { timeline } = await Reading.open(archive, catalog, { kind: 'latest' }, options);
-  const [problem] = timeline.problems;
+  // The fulls from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
+  const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
+  const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
+  const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
   if (problem !== undefined) throw problem;
   const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const warnings: string[] = [];

@@ -6,10 +6,15 @@ import {
   type Archive,
   ArchiveError,
   type Full,
+  isFinished,
   kinOf,
   type ListedLog,
   listFulls,
+  type Reading,
+  readCatalog,
   readTimelines,
+  restorable,
+  type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
 import type { Branch } from '../../core/members/timeline.js';
@@ -38,7 +43,7 @@ export async function newestLog(
 export async function lastIndexOf(archive: Archive, { id, index }: Branch, signal: AbortSignal): Promise<number> {
   let last = index;
   for await (const file of archive.listLogs(id, index, signal)) ({ last } = file);
-  return Math.max(last, newestFull(await listFulls(archive, id, signal))?.index ?? 0);
+  return Math.max(last, (await listFulls(archive, id, signal)).findLast(isFinished)?.index ?? 0);
 }
 
 /** Returns the newest full that is complete and readable. */
@@ -46,31 +51,41 @@ export function newestFull(fulls: readonly Full[]): Full | undefined {
   return fulls.findLast(({ record }) => record !== undefined);
 }
 
-export interface LogSurvey {
-  /** Last index that the log reaches without a hole. */
+export interface OwnSurvey {
+  readonly timeline: Timeline;
+  /** The full from which a restore of the latest moment starts. Undefined if that restore cannot begin. */
+  readonly full: Reading['full'] | undefined;
+  /** The last index that such a restore reaches. */
   readonly reach: number;
-  /** Bytes that the files take in the bucket. */
-  readonly bytes: number;
-  /** The highest last index of each writer. */
-  readonly writers: ReadonlyMap<string, number>;
 }
 
-/** Lists the log after the index `from`. */
-export async function surveyLog(
+/** Asks how far a restore of the cluster's own timeline would come. `fulls` is the result of the last survey. */
+export async function surveyOwn(
   archive: Archive,
-  timeline: string,
-  from: number,
+  id: string,
+  fulls: readonly Full[],
   signal: AbortSignal,
-): Promise<LogSurvey> {
-  const writers = new Map<string, number>();
-  let reach = from;
-  let bytes = 0;
-  for await (const file of archive.listLogs(timeline, from, signal)) {
-    if (file.first <= reach + 1) reach = file.last;
-    bytes += file.bytes;
-    writers.set(file.writer, file.last);
-  }
-  return { reach, bytes, writers };
+): Promise<OwnSurvey> {
+  const catalog = await readCatalog(archive, signal, { timeline: id, fulls });
+  const { reading } = await restorable(archive, catalog, { evidence: 'listed', timeline: id, signal });
+  const timeline = catalog.timelines[0] as Timeline;
+  return { timeline, full: reading?.full, reach: (reading && timeline.latest?.index) ?? 0 };
+}
+
+/** Returns the reason why a restore that names no timeline would stop to ask, if it would. */
+export async function openChoice(archive: Archive, signal: AbortSignal): Promise<string | undefined> {
+  const { problem } = await restorable(archive, await readCatalog(archive, signal, {}), { evidence: 'listed', signal });
+  if (problem?.kind !== 'ambiguous') return undefined;
+  return `an empty start cannot restore until \`quorate backup prune --timeline\` has deleted the unwanted timeline: ${problem.message}`;
+}
+
+/** Returns a warning if the timeline has a full that the member's keys cannot read. */
+export function otherKey({ fulls }: Timeline): string | undefined {
+  const problem = fulls.findLast((full) => full.problem?.kind === 'wrong-key')?.problem;
+  return (
+    problem &&
+    `${problem.message}: newer files need this member's key, so keep both keys safe, and list both in the key file`
+  );
 }
 
 /** Sentences about the other timelines of the prefix. */

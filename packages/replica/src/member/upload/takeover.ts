@@ -63,6 +63,8 @@ async function keylessProblem(
     if (id === undefined) continue;
     const fulls = await attempts.repeated((signal) => listFulls(archive, id, signal), limits.listingMs);
     const newest = fulls.findLast(({ record, problem }) => record !== undefined || problem?.kind === 'wrong-key');
+    const denied = newest === undefined ? fulls.find(({ problem }) => problem?.kind === 'denied')?.problem : undefined;
+    if (denied !== undefined) return `the leader has no key, and the backup may be encrypted: ${denied.message}`;
     if (newest !== undefined) return newest.record === undefined ? KEYLESS : undefined;
     if (id === own) continue;
     const record = await attempts.repeated((signal) => orFault(archive.readTimeline(id, signal)));
@@ -71,8 +73,12 @@ async function keylessProblem(
   return undefined;
 }
 
-export function proposeTimeline(context: LeaderContext, parent: Branch | undefined): void {
-  context.propose(encodePublication({ id: 0, timeline: { id: context.archive.newId(), parent } }));
+export function proposeTimeline(
+  context: LeaderContext,
+  parent: Branch | undefined,
+  id: string = context.archive.newId(),
+): void {
+  context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
 }
 
 export type Continuation =

@@ -16,21 +16,25 @@ import {
   applyRetention,
   type Full,
   type FullRecord,
-  listFulls,
+  isFinished,
   type Moment,
+  noteUnchosen,
   planRetention,
+  proveRetention,
+  type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
 import { Attempts, reasonOf, transferMs } from './attempts.js';
 import type { LeaderContext, MemberContext } from './context.js';
+import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { LogUpload } from './log-upload.js';
 import type { Progress } from './progress.js';
-import { futureDates, neighboursOf, newestFull, orFault, surveyLog } from './survey.js';
+import { futureDates, neighboursOf, openChoice, orFault, otherKey, surveyOwn } from './survey.js';
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
-type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune';
-type Subject = 'gap' | 'neighbours' | 'prune' | 'clock';
+type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune' | 'note' | 'choice';
+type Subject = 'gap' | 'key' | 'choice' | 'neighbours' | 'prune' | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
@@ -71,6 +75,13 @@ export class Uploader {
   readonly #warnings = new Map<Subject, string>();
   /** The timeline in which another writer has been found. */
   #forked: TimelineRecord | undefined;
+  /** Id of the timeline that is to replace `#forked`. */
+  #childId: string | undefined;
+  readonly #notes: EndNotes;
+  /** Whether a survey has yet to be followed by a look at the other timelines, which needs this one's first full. */
+  #isChoiceDue = false;
+  /** The index of the full that retention has last read and found whole. */
+  #provenIndex: number | undefined;
   #isHurried = false;
   /** The last entry of this leadership, once it is over. */
   #last: Moment | undefined;
@@ -92,6 +103,7 @@ export class Uploader {
         this.#dates = { ...this.#dates, lastUploadMs: Math.floor(calendar.dateMs()) };
       },
     };
+    this.#notes = new EndNotes(this.#context);
     this.#termIndex = member.replica.state.appliedIndex;
     this.#startIndex = startIndex;
     this.#fullMs = member.clock.nowMs();
@@ -116,6 +128,13 @@ export class Uploader {
       this.#start('log', () => this.#uploadLog(log));
     }
     if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#start('survey', () => this.#survey(record));
+    if (this.#isNoteDue)
+      this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
+    if (this.#isChoiceDue && this.#base === 'present') this.#start('choice', () => this.#checkChoice());
+  }
+
+  get #isNoteDue(): boolean {
+    return this.#base === 'present' && this.#notes.isDue(this.#uploadedIndex, this.#isHurried);
   }
 
   /** Uploads from now on without waiting, because the member is about to stop. */
@@ -132,6 +151,7 @@ export class Uploader {
   get isFinished(): boolean {
     if (this.#refusal !== undefined || this.#context.attempts.hasEnded) return true;
     if (this.#record === undefined || this.#base === 'assumed') return false;
+    if (this.#isNoteDue || this.#running.has('note')) return false;
     if (this.#base === 'present') return (this.#log?.end.index ?? 0) >= this.#lastIndex;
     return !this.#running.has('full') && !this.#mayTakeFull;
   }
@@ -247,8 +267,12 @@ export class Uploader {
     this.#forked = record;
     this.#log = undefined;
     this.#record = undefined;
-    proposeTimeline(this.#context, { id: record.id, index: this.#startIndex });
-    await this.#context.attempts.sleep(this.#context.limits.retryMsMax);
+    const { archive, attempts, limits } = this.#context;
+    const id = (this.#childId ??= archive.newId());
+    // The note comes first, so that the child never exists without it.
+    await attempts.repeated((signal) => noteUnchosen(archive, record.id, id, signal));
+    proposeTimeline(this.#context, { id: record.id, index: this.#startIndex }, id);
+    await attempts.sleep(limits.retryMsMax);
   }
 
   // ---- log and fulls ---------------------------------------------------------------------------------------------
@@ -337,7 +361,9 @@ export class Uploader {
     const { archive, attempts, calendar, clock, limits } = this.#context;
     this.#surveyDueMs = clock.nowMs() + limits.surveyMs;
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
-    const fulls = await this.#checkBase(record);
+    const timeline = await this.#checkBase(record);
+    this.#warn('key', otherKey(timeline));
+    this.#dates = { ...this.#dates, verifiedMs: timeline.rehearsal?.timeMs };
     if (this.#record !== record) return;
     this.#context.changed();
     // Somebody may have emptied the prefix.
@@ -345,53 +371,63 @@ export class Uploader {
     const others = await attempts.repeated((signal) => orFault(neighboursOf(archive, record, signal)));
     // A timeline that came later does not stop this one, or any misconfigured cluster could end another's backups.
     this.#warn('neighbours', others instanceof ArchiveError ? others.message : (others.unrelated ?? others.child));
-    const rehearsal = await attempts.repeated((signal) => orFault(archive.readRehearsal(record.id, signal)));
-    this.#dates = { ...this.#dates, verifiedMs: rehearsal instanceof ArchiveError ? undefined : rehearsal?.timeMs };
-    if (!this.#isHurried) this.#start('prune', () => this.#prune(record, fulls));
+    this.#isChoiceDue = record.parent !== undefined;
+    if (!this.#isHurried) this.#start('prune', () => this.#prune(timeline));
   }
 
-  /** Checks that the newest full and the log after it reach as far as this uploader believes. Returns all fulls. */
-  async #checkBase(record: TimelineRecord): Promise<readonly Full[]> {
+  async #checkChoice(): Promise<void> {
+    const { archive, attempts, limits } = this.#context;
+    this.#isChoiceDue = false;
+    this.#warn('choice', await attempts.repeated((signal) => openChoice(archive, signal), limits.listingMs));
+  }
+
+  /** Checks that a restore of the latest moment reaches as far as this uploader believes. */
+  async #checkBase(record: TimelineRecord): Promise<Timeline> {
     const { archive, attempts, limits } = this.#context;
     const [log, known] = [this.#log, this.#newestFull];
     const expected = log?.end.index ?? 0;
-    const fulls = await attempts.repeated(
-      (signal) => listFulls(archive, record.id, signal, this.#fulls),
+    const { timeline, full, reach } = await attempts.repeated(
+      (signal) => surveyOwn(archive, record.id, this.#fulls, signal),
       limits.listingMs,
     );
+    const { fulls, runs, notes } = timeline;
     this.#fulls = fulls;
-    const full = newestFull(fulls)?.record;
-    const found =
-      full &&
-      (await attempts.repeated((signal) => surveyLog(archive, record.id, full.index, signal), limits.listingMs));
-    const writers = [...fulls.map(({ writer, index }) => [writer, index] as const), ...(found?.writers ?? [])];
-    if (writers.some(([writer, index]) => index >= this.#termIndex && !this.#writers.includes(writer))) {
+    this.#notes.known = notes.ends;
+    const written = [...fulls, ...notes.ends, ...runs.map(({ writer, last }) => ({ writer, index: last }))];
+    if (written.some(({ writer, index }) => index >= this.#termIndex && !this.#writers.includes(writer))) {
       await this.#branch(record);
-      return fulls;
+      return timeline;
     }
     // A full or a gap that came during the listing has outdated its result.
-    if (log === undefined || this.#log !== log || this.#newestFull !== known || this.#base === 'missing') return fulls;
-    if (full === undefined || found === undefined || found.reach < expected) {
-      this.#uploadedIndex = found?.reach ?? 0;
+    if (log === undefined || this.#log !== log || this.#newestFull !== known || this.#base === 'missing')
+      return timeline;
+    if (full === undefined || reach < expected) {
+      this.#uploadedIndex = reach;
       const isFirst = full === undefined && this.#base === 'assumed';
       this.#loseBase(isFirst ? undefined : `the bucket lacks the entries after index ${this.#uploadedIndex}`);
-      return fulls;
+      return timeline;
     }
     this.#base = 'present';
-    if (known?.index !== full.index) this.#logBytesBefore = found.bytes - log.bytes;
+    if (known?.index !== full.index) this.#logBytesBefore = runs.reduce((sum, { bytes }) => sum + bytes, 0) - log.bytes;
     this.#newestFull = full;
     this.#isKeyNew = full.keyId !== archive.keyId;
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs };
-    return fulls;
+    return timeline;
   }
 
-  async #prune({ id }: TimelineRecord, fulls: readonly Full[]): Promise<void> {
+  async #prune(timeline: Timeline): Promise<void> {
+    const { id, fulls } = timeline;
     const { archive, attempts, calendar, limits } = this.#context;
     const { keepMs, fullMs, surveyMs } = limits;
     const window = { nowMs: calendar.dateMs(), keepMs, stepMsMax: fullMs + surveyMs, writer: this.#writers[0] };
     const plan = planRetention(fulls, window);
     this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
     try {
+      // A bucket that locks its files would otherwise cost a download each hour.
+      if (plan.earliest?.index !== this.#provenIndex) {
+        await attempts.once((signal) => proveRetention(archive, timeline, plan, signal), limits.surveyMs);
+        if (plan.fulls.some(isFinished)) this.#provenIndex = plan.earliest?.index;
+      }
       const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);
       if (refused !== undefined) throw refused;
       this.#warn('prune', undefined);

@@ -59,8 +59,9 @@ test('a copy of a data directory leaves the timeline that the original has conti
   await write(join(root, 'original'), backup, 'a');
   cpSync(join(root, 'original'), join(root, 'copy'), { recursive: true });
   const original = await write(join(root, 'original'), backup, 'b');
-  await write(join(root, 'copy'), backup, 'c');
-  assert.equal(await keysIn(backup), 'ac');
+  const copy = await write(join(root, 'copy'), backup, 'c');
+  await assert.rejects(keysIn(backup), { kind: 'ambiguous' });
+  assert.equal(await keysIn(backup, copy.cluster.status().backup?.timeline), 'ac');
   assert.equal(await keysIn(backup, original.cluster.status().backup?.timeline), 'ab');
 });
 

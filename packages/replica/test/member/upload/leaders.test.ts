@@ -46,7 +46,7 @@ test('a put whose response is lost is repeated with the same bytes', async () =>
   };
   await backed.write(3, 1_500);
   await backed.uploaded();
-  assert.equal(backed.status().errors, backed.bucket.files.size);
+  assert.equal(backed.status().errors, backed.bucket.files.size - backed.names('/notes/').length);
 });
 
 test('followers keep the entries that are not uploaded, so that the next leader leaves no gap', async () => {

@@ -49,11 +49,11 @@ test('a leader lists when it begins, and then once a period, whatever it uploads
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
-  assert.ok(list <= 8, `${list} listings at the first start`);
+  assert.ok(list <= 10, `${list} listings at the first start`);
   await backed.write(8, 1_000);
   assert.equal(backed.bucket.requests.list, list);
   await backed.write(5, 1_000);
-  assert.equal(backed.bucket.requests.list, list + 4);
+  assert.equal(backed.bucket.requests.list, list + 6);
 });
 
 test('a new leader does not list the log before the newest full', async () => {
@@ -72,7 +72,7 @@ test('a new leader does not list the log before the newest full', async () => {
   leader.start();
   await backed.uploaded();
   await backed.run(1_000);
-  assert.equal(bucket.requests.list - list, 6);
+  assert.equal(bucket.requests.list - list, 8);
 });
 
 test('a full is taken by age, but not of a cluster that has no new entry', async () => {

@@ -1,8 +1,9 @@
 /** Tests what a cluster does about other writers in its prefix, and about files that are old or lost. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BucketError, readTimelines } from '@quorate/archive';
+import { Archive, BackupKey, BucketError, readTimelines } from '@quorate/archive';
 import { Directory } from '../../../src/core/members/directory.js';
+import { verify } from '../../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
 const OTHER = 'f'.repeat(16);
@@ -66,6 +67,8 @@ test('a cluster that finds a second writer in its timeline leaves it', async () 
   await backed.write(2, 1_500);
   assert.deepEqual(backed.eventsOf('backup-forked'), [{ timeline: backed.status().timeline, parent: timeline }]);
   await backed.assertRestores({ timeline: backed.status().timeline });
+  await assert.rejects(backed.assertRestores(), { kind: 'ambiguous' });
+  assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
 });
 
 test('only the first of two proposed timelines counts, and a state without one keeps its bytes', () => {
@@ -140,4 +143,47 @@ test('every member knows the date of the last rehearsal', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 2_000 } });
   await backed.archive.writeRehearsal(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
   await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
+});
+
+const keyOf = (byte: number): BackupKey => new BackupKey(new Uint8Array(32).fill(byte));
+const BRIEF = { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 };
+
+function restartWith(backed: BackedUpCluster, key: BackupKey): void {
+  const { leader } = backed;
+  backed.configure(leader, { keys: [key] });
+  leader.kill();
+  leader.start();
+}
+
+test('a leader whose key cannot read the backup warns, and deletes nothing that the other key restores', async () => {
+  const backed = new BackedUpCluster({ limits: BRIEF });
+  backed.configure(backed.leader, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  const fulls = backed.names('/full/');
+  restartWith(backed, keyOf(2));
+  await backed.write(12, 1_000);
+  assert.match(backed.status().warning ?? '', /keep both keys safe/);
+  assert.ok(fulls.every((name) => backed.bucket.files.has(name)));
+});
+
+test('retention keeps the last sound full while the later ones are damaged', async () => {
+  const backed = await BackedUpCluster.started({ limits: BRIEF });
+  const sound = backed.names('/full/');
+  backed.bucket.intercept = async (operation, name, perform) => {
+    const result = perform();
+    if (operation === 'put' && name.endsWith('/000000')) backed.bucket.files.get(name)?.fill(0, 70);
+    return result;
+  };
+  await backed.write(12, 1_000);
+  assert.match(backed.status().warning ?? '', /old files were not deleted: .* is damaged/);
+  assert.ok(sound.every((name) => backed.bucket.files.has(name)));
+});
+
+test('a rehearsal only warns of the fulls from before encryption was turned on', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(1, 1_500);
+  restartWith(backed, keyOf(1));
+  await backed.write(2, 1_500);
+  const { warnings } = await verify(new Archive({ bucket: backed.bucket, keys: [keyOf(1)] }));
+  assert.match(warnings.join(), /done is not encrypted/);
 });

@@ -1,0 +1,39 @@
+/** Notes the end of the log outside the log, so that a reader notices the loss of the last files. Each note also states `keepMs`. */
+import { deleteEnd, type EndNote, noteEnd } from '@quorate/archive';
+import type { LeaderContext } from './context.js';
+
+export class EndNotes {
+  /** The notes in the bucket, as far as they are known. */
+  known: readonly EndNote[] = [];
+  readonly #context: LeaderContext;
+  #tried = { index: -1, atMs: Number.NEGATIVE_INFINITY, isLast: false };
+  #notedIndex = -1;
+
+  constructor(context: LeaderContext) {
+    this.#context = context;
+  }
+
+  /** `isLast` is true if the member is stopping. It then makes one attempt at once, so that a failing bucket does not hold it. */
+  isDue(index: number, isLast: boolean): boolean {
+    const { clock, limits } = this.#context;
+    if (index <= this.#notedIndex) return false;
+    if (isLast) return !this.#tried.isLast || index > this.#tried.index;
+    return clock.nowMs() - this.#tried.atMs >= limits.renewalsMs;
+  }
+
+  /** Never rejects: the log's own uploads report a failing bucket, and a bucket may lock its files. */
+  async write(timeline: string, writer: string, index: number, isLast: boolean): Promise<void> {
+    const { archive, attempts, clock, limits } = this.#context;
+    const note = { index, keepMs: limits.keepMs, writer };
+    this.#tried = { index, atMs: clock.nowMs(), isLast };
+    try {
+      await attempts.once((signal) => noteEnd(archive, timeline, note, signal));
+      this.#notedIndex = index;
+      const older = this.known.filter((one) => one.index < index || (one.index === index && one.writer !== writer));
+      this.known = [note];
+      for (const one of older) await attempts.once((signal) => deleteEnd(archive, timeline, one, signal));
+    } catch {
+      // The next note takes this one's place.
+    }
+  }
+}
