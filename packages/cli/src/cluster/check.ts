@@ -23,8 +23,15 @@ export async function check(context: Context): Promise<void> {
   ]);
   const isEqual = status.result === 'equal';
   const summary = isEqual ? `all ${rows.length} members are equal at revision ${status.revision}\n` : '';
-  print(context.io, context, status, table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary);
+  print(context.io, context, status, table([['ID', 'NAME', 'HASH', 'RESULT'], ...rows]) + summary + copiesNote(status));
   if (!isEqual) throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, reasonOf(status));
+}
+
+/** Equal hashes look like proof, or like a majority, so the operator must learn when they are neither. */
+export function copiesNote({ members, witnesses }: Pick<CheckStatus, 'members' | 'witnesses'>): string {
+  const hashes = members.flatMap(({ hash }) => hash ?? []);
+  if (witnesses !== 1 || new Set(hashes).size === hashes.length) return '';
+  return 'the members with equal hashes count as one witness: they may have copied one state, with any damage that it had\n';
 }
 
 function reasonOf(status: CheckStatus): string {

@@ -10,6 +10,7 @@ import { Metrics } from '@quorate/server/metrics/metrics';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { runEtcd } from '@quorate/testkit/servers/server';
+import { copiesNote } from '../../src/cluster/check.js';
 
 async function openThree(t: TestContext): Promise<readonly [Member, Member, Member]> {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-check-'));
@@ -44,6 +45,15 @@ test('a lone member is not checked', async (t) => {
     [code, err],
     [4, 'quorate: not checked: this cluster has one member, so there is nothing to compare\n'],
   );
+});
+
+function noteOf(witnesses: number, ...hashes: number[]): string {
+  return copiesNote({ witnesses, members: hashes.map((hash, id) => ({ id, name: '', result: 'different', hash })) });
+}
+
+test('equal hashes come with a note if they are one witness', () => {
+  assert.match(noteOf(1, 7, 7, 8), /count as one witness/);
+  assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8)], ['', '']);
 });
 
 test('from equal members to an alarm, and to one member that differs', async (t) => {

@@ -189,6 +189,7 @@ export class Replica implements NetworkInput {
       directories: this.directories,
       state: () => this.#state,
       priorities: () => this.#priorities,
+      checks: () => this.checks,
       nowTick: () => this.#nowTick,
       deadlineTick: () => this.#deadline(),
       refusal: () => this.#refusal(),

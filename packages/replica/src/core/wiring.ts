@@ -44,6 +44,7 @@ export interface Parts {
   /** A snapshot from the leader replaces the state, so the result must not be kept. */
   readonly state: () => StateMachine;
   readonly priorities: () => Priorities;
+  readonly checks: () => Checks;
   readonly nowTick: () => number;
   readonly deadlineTick: () => number;
   readonly refusal: () => Failure | undefined;
@@ -60,6 +61,7 @@ export function makeSnapshots(parts: Parts, newest: SnapshotFile | undefined): S
     wal,
     state,
     isOtherHistory: (other) => directories.contradicts(other),
+    mayCopyTo: (to) => parts.checks().mayCopyTo(to),
     sendPeer: (to, message) => outbox.sendPeer(to, message),
     failed: parts.halt,
     requestTurn: () => owner.requestTurn(),

@@ -71,6 +71,8 @@ export interface TraceEvents {
     stopped: string;
     unchecked: string;
     hashes: string;
+    /** Number of independent witnesses for the hash that has the most. */
+    witnesses?: number | undefined;
     /** Whether the alarm CORRUPT is active. */
     isAlarmed: boolean;
   };

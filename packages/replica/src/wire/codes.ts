@@ -45,6 +45,8 @@ export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refus
 export const ACK_STATUSES: readonly SnapshotAck['status'][] = ['receiving', 'installed', 'rejected'];
 
 export const HASH_STATUSES: readonly HashMessage['status'][] = ['hashing', 'done', 'missed'];
+/** Status code of a hash that is `done` and is followed by its origin. */
+export const HASH_WITH_ORIGIN = 3;
 
 /** Entry header flags. CONFIG marks a configuration change. TERM means that a term field follows, because the term has changed. */
 export const ENTRY_CONFIG_BIT = 1;

@@ -15,11 +15,12 @@ import {
   ENTRY_TERM_BIT,
   FORWARD_STATUSES,
   HASH_STATUSES,
+  HASH_WITH_ORIGIN,
   PEER_CODES,
   RAFT_CODES,
 } from './codes.js';
 import { WireError } from './error.js';
-import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
+import { type HashMessage, type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
 import { frameReader, readShortString } from './reader.js';
 
 const RAFT_TYPES: ReadonlyMap<number, WireMessage['type']> = new Map(
@@ -110,7 +111,7 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
     case PEER_CODES['hash-request']:
       return { kind: 'hash-request', index: reader.varint() };
     case PEER_CODES.hash:
-      return { kind: 'hash', index: reader.varint(), status: readStatus(reader, HASH_STATUSES), hash: reader.varint() };
+      return readHash(reader);
     case PEER_CODES['date-request']:
       return { kind: 'date-request', requestId: reader.varint() };
     case PEER_CODES.date:
@@ -118,6 +119,20 @@ function readPeer(platform: Platform, reader: ByteReader, code: number): PeerMes
     default:
       throw new WireError(`no message has the code ${code}`);
   }
+}
+
+function readHash(reader: ByteReader): HashMessage {
+  const index = reader.varint();
+  const code = reader.byte();
+  const status = code === HASH_WITH_ORIGIN ? 'done' : HASH_STATUSES[code];
+  if (status === undefined) throw new WireError(`no status has the code ${code}`);
+  const message = { kind: 'hash', index, status, hash: reader.varint() } as const;
+  if (code !== HASH_WITH_ORIGIN) return message;
+  const copiedIndex = reader.varint();
+  const agreedIndex = reader.varint();
+  const sources: number[] = [];
+  for (let left = reader.varint(); left > 0; left -= 1) sources.push(reader.varint());
+  return { ...message, origin: { sources, copiedIndex, agreedIndex } };
 }
 
 function readRaft(

@@ -16,10 +16,11 @@ import {
   ENTRY_TERM_BIT,
   FORWARD_STATUSES,
   HASH_STATUSES,
+  HASH_WITH_ORIGIN,
   PEER_CODES,
   RAFT_CODES,
 } from './codes.js';
-import { type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
+import { type HashMessage, type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
 import { ByteWriter } from './writer.js';
 
 /** Entry data of at least this size is sent as a separate chunk instead of being copied. */
@@ -99,10 +100,7 @@ export class PeerEncoder {
       case 'hash':
         writer.u8(PEER_CODES[message.kind]);
         writer.varint(message.index);
-        if (message.kind === 'hash') {
-          writer.u8(codeOf(HASH_STATUSES, message.status));
-          writer.varint(message.hash);
-        }
+        if (message.kind === 'hash') writeHash(writer, message);
         return [writer.take()];
       case 'date-request':
       case 'date':
@@ -275,6 +273,14 @@ function unknownMessage(message: never): RangeError {
 }
 
 /** Returns the numeric code that encodes `name` in a frame: its index in `names`. */
+function writeHash(writer: ByteWriter, { status, hash, origin }: HashMessage): void {
+  writer.u8(origin === undefined ? codeOf(HASH_STATUSES, status) : HASH_WITH_ORIGIN);
+  writer.varint(hash);
+  if (origin === undefined) return;
+  const { copiedIndex, agreedIndex, sources } = origin;
+  for (const value of [copiedIndex, agreedIndex, sources.length, ...sources]) writer.varint(value);
+}
+
 function codeOf<Name extends string>(names: readonly Name[], name: Name): number {
   const code = names.indexOf(name);
   if (code < 0) throw new RangeError(`a status ${name}; known are ${names.join(', ')}`);

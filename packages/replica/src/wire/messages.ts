@@ -80,6 +80,16 @@ export type PriorityMessage =
   /** `index` is the last entry that the sender has both applied and written to its disk. */
   | { readonly kind: 'priority'; readonly priority: number; readonly isWilling: boolean; readonly index: number };
 
+/** Where a member's state comes from (core/members/origin.ts). */
+export interface Origin {
+  /** Ids of the members that the state was copied from, directly or through other copies. */
+  readonly sources: readonly number[];
+  /** Log index of the latest copy, or 0 if there are no sources. */
+  readonly copiedIndex: number;
+  /** Index of the latest equal check in which this state took part, or 0. A restart goes back to the value in the snapshot. */
+  readonly agreedIndex: number;
+}
+
 /** A member's hash of its state at a check entry. `missed` means that the member has passed the entry and has no hash for it. */
 export interface HashMessage {
   readonly kind: 'hash';
@@ -87,6 +97,8 @@ export interface HashMessage {
   readonly status: 'hashing' | 'done' | 'missed';
   /** 0 unless the status is `done`. */
   readonly hash: number;
+  /** Present only if the status is `done` and the check entry asks for origins. A leader of release 0.6.0 cannot read it. */
+  readonly origin?: Origin;
 }
 
 /**

@@ -29,7 +29,8 @@ const START_DATE_MS = Date.UTC(2030, 0, 1);
 const CLUSTER_ID = 99;
 const SEGMENT_BYTES = 1024 * 1024;
 
-type Settings = Partial<ReplicaOptions>;
+/** `isRestored` makes the members start like those of a restored cluster, whose states have no known origin. */
+export type Settings = Partial<ReplicaOptions> & { readonly isRestored?: true };
 
 /** A linear congruential generator is random enough for latencies and elections. */
 export function randomOf(seed: number): Random {
@@ -185,7 +186,8 @@ export class VirtualMember {
     }));
     const state = restoredState(nodePlatform, new StateMachine(nodePlatform), members, 0);
     const identity = { clusterId: CLUSTER_ID, memberId: this.id, name: `n${this.id}`, instance: 'x' };
-    const frozen = state.freeze();
+    // The stamp makes each state the member's own, as after a bootstrap.
+    const frozen = state.freeze(this.settings.isRestored === true ? undefined : this.id);
     const writer = new SnapshotWriter(this.#disk, nodePlatform, identity, frozen.metadata);
     const source = frozen.chunks();
     for (let chunk = source.next(65_536); chunk !== undefined; chunk = source.next(65_536)) {

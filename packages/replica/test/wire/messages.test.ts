@@ -115,12 +115,25 @@ const PEER_MESSAGES = {
   }),
   'check-request': fc.record({ kind: fc.constant('check-request' as const), index: fc.maxSafeNat() }),
   'hash-request': fc.record({ kind: fc.constant('hash-request' as const), index: fc.maxSafeNat() }),
-  hash: fc.record({
-    kind: fc.constant('hash' as const),
-    index: fc.maxSafeNat(),
-    status: fc.constantFrom('hashing', 'done', 'missed'),
-    hash: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
-  }),
+  hash: fc.oneof(
+    fc.record({
+      kind: fc.constant('hash' as const),
+      index: fc.maxSafeNat(),
+      status: fc.constantFrom('hashing', 'done', 'missed'),
+      hash: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+    }),
+    fc.record({
+      kind: fc.constant('hash' as const),
+      index: fc.maxSafeNat(),
+      status: fc.constant('done' as const),
+      hash: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+      origin: fc.record({
+        sources: fc.array(fc.maxSafeNat()),
+        copiedIndex: fc.maxSafeNat(),
+        agreedIndex: fc.maxSafeNat(),
+      }),
+    }),
+  ),
   'date-request': fc.record({ kind: fc.constant('date-request' as const), requestId: fc.maxSafeNat() }),
   date: fc.record({ kind: fc.constant('date' as const), requestId: fc.maxSafeNat(), dateMs: fc.maxSafeNat() }),
   'snapshot-ack': fc.record({

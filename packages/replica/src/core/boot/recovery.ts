@@ -44,6 +44,7 @@ export function* recover(
 ): Generator<void, RecoveredState> {
   const [snapshot] = listSnapshots(seams.disk);
   const state = written ?? (yield* loadSnapshot(seams, options, snapshot));
+  if (snapshot !== undefined) state.adopt(options.memberId);
   const { index, term } = state.position;
   const recent = new RecentEntries({ index, term });
   const reader = recoverWal(seams.disk, seams.platform, options, { index, term });

@@ -3,8 +3,10 @@
  *
  *     leader         appends a check entry                                  coordinator.ts, schedule.ts
  *     every member   hashes its state at that entry, and sends the hash     state-hash.ts
- *     leader         appends the result, and an alarm if need be            verdict.ts
+ *     leader         appends the result, and an alarm if need be            verdict.ts, witnesses.ts
  *     every member   keeps the result in its member directory               members/check-record.ts
+ *
+ * A check also precedes each snapshot transfer (copy-gate.ts), and every hash comes with its state's origin (members/origin.ts).
  *
  * A member that the result lists as differing refuses its clients, gives up leading and sends no snapshot. The member that the result names
  * as stopped also halts, now and after every start, until a repair has given it a new id.
@@ -12,12 +14,20 @@
 import { type Entry, isVoter, type MemberId, NO_MEMBER } from '@quorate/raft';
 import { SIXTH_VERSION } from '@quorate/store';
 import type { Tracer } from '../../seams/index.js';
-import type { CheckMessage, HashMessage, PeerMessage } from '../../wire/index.js';
+import type { CheckMessage, HashMessage, Origin, PeerMessage } from '../../wire/index.js';
 import { differs, type Failure, failure, noLeader, type Result, success } from '../common/failure.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
-import { type CheckResult, type CheckStatus, checkEntryKind, encodeCheck } from '../members/check-record.js';
+import {
+  asksForOrigins,
+  type CheckResult,
+  type CheckStatus,
+  checkEntryKind,
+  encodeCheck,
+} from '../members/check-record.js';
+import { UNKNOWN_SOURCE } from '../members/origin.js';
 import type { ReadDone } from '../requests/reads.js';
+import type { StateMachine } from '../state/state-machine.js';
 import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
 import { StateHash } from './state-hash.js';
 
@@ -44,14 +54,23 @@ interface Waiter {
   hopefulTick: number;
 }
 
+/** This member's part in one check. */
+interface Testimony {
+  readonly hash: StateHash;
+  /** The term of the check entry. */
+  readonly term: number;
+  /** Undefined if the leader runs release 0.6.0. */
+  readonly origin: Origin | undefined;
+}
+
 export class Checks {
   /** Numbers of the results that this member has applied since its start. */
   readonly totals: Record<CheckResult, number> = { equal: 0, different: 0, 'not-checked': 0 };
   readonly #options: ReplicaOptions;
   readonly #owner: ChecksOwner;
   readonly #coordinator: Coordinator;
-  /** The hash at the latest check entry that this process has applied. */
-  #hash: StateHash | undefined;
+  /** The testimony at the latest check entry that this process has applied. */
+  #testimony: Testimony | undefined;
   #slicesLeft = 0;
   #waiters: Waiter[] = [];
   #nextRequestTick = 0;
@@ -102,6 +121,15 @@ export class Checks {
     return this.#slicesLeft > 0 && this.#hash?.isRunning === true;
   }
 
+  get #hash(): StateHash | undefined {
+    return this.#testimony?.hash;
+  }
+
+  /** Whether this member, as the leader, may begin to send its state to another member. */
+  mayCopyTo(id: MemberId): boolean {
+    return !this.isInDoubt && this.#coordinator.mayCopyTo(id);
+  }
+
   /** Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member hashes. */
   request(done: Waiter['done']): void {
     this.#owner.read((read) => {
@@ -115,16 +143,20 @@ export class Checks {
   }
 
   /** Call this for each applied entry that is no store command, before the next entry is applied. */
-  applied({ data }: Entry): void {
+  applied({ data, term }: Entry): void {
     const kind = checkEntryKind(data);
     if (kind === undefined) return;
-    this.#hash?.abort();
-    this.#hash = undefined;
-    if (kind === 'check') {
-      this.#hash = new StateHash(this.#owner.platform, this.#owner.state());
-      this.#coordinator.reached(this.#hash.index, this.#hash.revision);
-    } else {
+    const state = this.#owner.state();
+    const former = this.#hash;
+    former?.abort();
+    this.#testimony = undefined;
+    if (kind === 'result') {
+      if (former !== undefined) this.#noteAgreement(former);
       this.#announce();
+    } else if (asksForOrigins(data) || !this.#abstains) {
+      const hash = new StateHash(this.#owner.platform, state);
+      this.#testimony = { hash, term, origin: asksForOrigins(data) ? state.origin : undefined };
+      this.#coordinator.reached(hash.index, hash.revision);
     }
   }
 
@@ -159,10 +191,31 @@ export class Checks {
     for (const { done } of this.#waiters.splice(0)) done(reason);
   }
 
+  /** A leader of release 0.6.0 would count a copy as a witness, so a copy gives it no hash until a check has found no difference. */
+  get #abstains(): boolean {
+    const { origin, directory } = this.#owner.state();
+    const { index = 0, result } = directory.check ?? {};
+    const isCopy = origin.sources.some((source) => source !== UNKNOWN_SOURCE);
+    return isCopy && !this.isInDoubt && (index <= origin.copiedIndex || result === 'different');
+  }
+
   #responseFor(index: number): HashMessage {
-    const { hash, isRunning = false } = this.#hash?.index === index ? this.#hash : {};
-    if (hash !== undefined) return { kind: 'hash', index, status: 'done', hash };
-    return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
+    const testimony = this.#hash?.index === index ? this.#testimony : undefined;
+    const { hash, isRunning = false } = testimony?.hash ?? {};
+    if (hash === undefined) return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
+    // The leader of a later term may run release 0.6.0.
+    const origin = testimony?.term === this.#owner.raft.term ? testimony.origin : undefined;
+    return { kind: 'hash', index, status: 'done', hash, ...(origin && { origin }) };
+  }
+
+  /** Records an equal check in the origin, if the state in memory is the one that took part. A replay must not do that: files may differ. */
+  #noteAgreement({ index, hash }: StateHash): void {
+    const state = this.#owner.state();
+    const { check } = state.directory;
+    const isEqual = check?.index === index && check.result === 'equal' && check.members[0]?.hash === hash;
+    // An alarm that outlasts an equal check must also outlast the next one.
+    if (isEqual && state.origin.copiedIndex < index && !isAlarmed(state))
+      state.origin = { ...state.origin, agreedIndex: index };
   }
 
   #send(to: MemberId, message: PeerMessage): void {
@@ -174,7 +227,7 @@ export class Checks {
     const { status } = this;
     // A new member that catches up applies results from before its time.
     if (status?.members.some(({ id }) => id === this.#options.memberId) !== true) return;
-    const { result, index, revision, members, differing, stopped } = status;
+    const { result, index, revision, members, witnesses, differing, stopped } = status;
     const names = (isMeant: (member: (typeof members)[number]) => boolean): string =>
       members
         .filter(isMeant)
@@ -188,10 +241,8 @@ export class Checks {
       differing: names(({ id }) => differing.includes(id)),
       stopped: names(({ id }) => id === stopped),
       unchecked: names(({ hash }) => hash === undefined),
-      isAlarmed: this.#owner
-        .state()
-        .store.alarms()
-        .some(({ alarm }) => alarm === 'corrupt'),
+      witnesses,
+      isAlarmed: isAlarmed(this.#owner.state()),
       hashes: members.map(({ name, hash }) => `${name}=${hash?.toString(16).padStart(8, '0') ?? 'none'}`).join(' '),
     });
   }
@@ -244,6 +295,10 @@ export class Checks {
       .toSorted((one, other) => other.match - one.match);
     if (best !== undefined && raft.transferee === NO_MEMBER) raft.transferLeadership(best.member);
   }
+}
+
+function isAlarmed({ store }: StateMachine): boolean {
+  return store.alarms().some(({ alarm }) => alarm === 'corrupt');
 }
 
 /** The result for a member that has nobody to compare with. */

@@ -9,8 +9,10 @@ import type { Calendar, Clock, Platform } from '../../seams/index.js';
 import type { HashMessage, PeerMessage } from '../../wire/index.js';
 import type { ReplicaOptions } from '../common/options.js';
 import { encodeCheck, encodeCheckResult } from '../members/check-record.js';
+import { unknownOrigin } from '../members/origin.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
+import { CopyGate } from './copy-gate.js';
 import { CHECK_INTERVAL_MS, isCheckDue } from './schedule.js';
 import { judge } from './verdict.js';
 
@@ -51,15 +53,25 @@ export class Coordinator {
   readonly #options: ReplicaOptions;
   readonly #owner: CoordinatorOwner;
   readonly #startedMs: number;
+  readonly #gate: CopyGate;
   #round: Round | undefined;
   /** Somebody waits for a check whose entry comes after this index. */
   #wantedAfter = -1;
+  /** True from the start of a snapshot transfer until a check begins that can confirm the copy. */
+  #hasCopied = false;
   #nowTick = 0;
 
   constructor(options: ReplicaOptions, owner: CoordinatorOwner) {
     this.#options = options;
     this.#owner = owner;
     this.#startedMs = owner.clock.nowMs();
+    this.#gate = new CopyGate(options, { ...owner, want: (afterIndex) => this.want(afterIndex) });
+  }
+
+  mayCopyTo(id: MemberId): boolean {
+    const isAdmitted = this.#gate.admits(id);
+    this.#hasCopied ||= isAdmitted;
+    return isAdmitted;
   }
 
   get isBusy(): boolean {
@@ -82,6 +94,7 @@ export class Coordinator {
 
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
+    this.#gate.tick(nowTick);
     const { raft } = this.#owner;
     const state = this.#owner.state();
     const isLeader = raft.role === 'leader' && state.appliedTerm === raft.term;
@@ -94,14 +107,22 @@ export class Coordinator {
 
   #isDue({ directory, store }: StateMachine): boolean {
     const { clock, calendar } = this.#owner;
+    if (this.#hasCopied && this.#isComplete) return true;
     return isCheckDue(directory.check, {
       intervalMs: this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS,
       dateMs: calendar.dateMs(),
       runningMs: clock.nowMs() - this.#startedMs,
       clusterVersion: store.clusterVersion,
       isMember: (id) => directory.get(id) !== undefined,
-      isComplete: () => directory.list().every((member) => this.#isConnected(member.id) && !member.promoteWhenCaughtUp),
+      isComplete: () => this.#isComplete,
     });
+  }
+
+  get #isComplete(): boolean {
+    const members = this.#owner.state().directory.list();
+    return members.every(
+      ({ id, promoteWhenCaughtUp }) => this.#isConnected(id) && !promoteWhenCaughtUp && !this.#gate.isNeedy(id),
+    );
   }
 
   #isConnected(id: MemberId): boolean {
@@ -111,6 +132,7 @@ export class Coordinator {
   #begin(attempt: number): void {
     const proposed = this.#owner.raft.propose(encodeCheck());
     if (!proposed.accepted) return;
+    if (this.#isComplete) this.#hasCopied = false;
     this.#round = {
       term: proposed.term,
       index: proposed.index,
@@ -141,6 +163,7 @@ export class Coordinator {
 
   /** A member may hash for any length of time. A member that is silent, because it is down or lags, has a limit. */
   #awaits({ responses, beganTick }: Round, id: MemberId): boolean {
+    if (this.#gate.isHeld(id)) return false;
     const { status = 'hashing', tick = beganTick } = responses.get(id) ?? {};
     const { electionTicks, requestTimeoutTicks } = this.#options;
     const patience = ABSENT_ELECTIONS * electionTicks + (this.#isConnected(id) ? requestTimeoutTicks : 0);
@@ -161,14 +184,20 @@ export class Coordinator {
       const response = round.responses.get(id);
       const hash = response?.status === 'done' ? response.hash : undefined;
       const isUp = id === self || peers.isHeardAfter(id, Math.max(0, this.#nowTick - electionTicks));
-      return { id, name, hash, isUp, isVoter: isVoter(config, id) };
+      // A member of release 0.6.0 reports no origin, and may have got a snapshot at any time.
+      const origin = response?.origin ?? unknownOrigin(round.index);
+      return { id, name, hash, origin, isUp, isVoter: isVoter(config, id) };
     });
     const alarms = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
     const previous = directory.check;
-    const { isUndecided, ...verdict } = judge(witnesses, { leader: self, previous, isAlarmed: alarms.length > 0 });
+    const { isUndecided, isResolved, ...verdict } = judge(witnesses, {
+      leader: self,
+      previous,
+      isAlarmed: alarms.length > 0,
+    });
     const isEqual = verdict.result === 'equal';
-    if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isEqual : isUndecided) {
-      const action = isEqual ? 'deactivate' : 'activate';
+    if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isResolved : isUndecided) {
+      const action = isResolved ? 'deactivate' : 'activate';
       const operation = { kind: 'alarm', action, alarm: 'corrupt', member: UNKNOWN_MEMBER } as const;
       if (!raft.propose(encodeCommand(platform, { operation, limits: undefined, author: SYSTEM })).accepted) return;
     }

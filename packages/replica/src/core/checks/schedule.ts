@@ -27,7 +27,9 @@ export function isCheckDue(last: CheckRecord | undefined, situation: Situation):
   const wasReplaced = last?.result === 'different' && last.members.some(({ id }) => !situation.isMember(id));
   if (wasReplaced && situation.isComplete()) return true;
   if (intervalMs === 0) return false;
-  if (last?.clusterVersion !== clusterVersion) return runningMs >= Math.min(intervalMs, SETTLE_MS);
+  // Release 0.6.0 has recorded no origins, so its members are one witness until a check is equal.
+  if (last?.clusterVersion !== clusterVersion || last.witnesses === undefined)
+    return runningMs >= Math.min(intervalMs, SETTLE_MS);
   // A date in the future, from a leader with a wrong clock, must not suspend the checks.
   const ageMs = Math.abs(dateMs - last.dateMs);
   return (

@@ -1,9 +1,9 @@
 /** Decides what the members' hashes mean: the result, who differs, who is stopped for repair, and whether to raise the alarm. */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { CheckedMember, CheckResult, CheckStatus } from '../members/check-record.js';
+import { countWitnesses, type Holder } from './witnesses.js';
 
-export interface Witness {
-  readonly id: MemberId;
+export interface Witness extends Holder {
   readonly name: string;
   readonly isVoter: boolean;
   /** Undefined if the member has sent no hash. */
@@ -20,8 +20,11 @@ export interface Circumstances {
 }
 
 export interface Verdict extends Pick<CheckStatus, 'differing' | 'members' | 'result' | 'stopped'> {
-  /** True if the hashes differ and no majority of the voters agrees, or the only voter has no member on its side. */
+  readonly witnesses: number;
+  /** True if the hashes differ, and none has both a majority of the voters and enough independent witnesses. */
   readonly isUndecided: boolean;
+  /** True if the check ends the alarm: all are equal, and not because a copy has replaced the state that differed. */
+  readonly isResolved: boolean;
 }
 
 /** `witnesses` are all members of a configuration that is not joint. */
@@ -30,8 +33,10 @@ export function judge(witnesses: readonly Witness[], { leader, previous, isAlarm
   const quorum = majorityOf(voters.length);
   const hashes = witnesses.flatMap(({ hash }) => hash ?? []);
   const count = (among: readonly Witness[], hash: number): number => among.filter((one) => one.hash === hash).length;
+  const outweighs = (hash: number): boolean =>
+    hashes.every((other) => other === hash || weightOf(witnesses, hash) > weightOf(witnesses, other));
   // The only voter is a quorum by itself, but as likely to be wrong as a learner that contradicts it.
-  const sound = hashes.find((hash) => count(voters, hash) >= quorum && count(witnesses, hash) > 1);
+  const sound = hashes.find((hash) => count(voters, hash) >= quorum && count(witnesses, hash) > 1 && outweighs(hash));
   const isUndecided = sound === undefined && new Set(hashes).size > 1;
   // Only a majority changes a verdict, and a stopped member never returns under its id.
   const differing = witnesses
@@ -50,7 +55,7 @@ export function judge(witnesses: readonly Witness[], { leader, previous, isAlarm
     return { id, name, result: resultOf(witness), hash };
   });
   const worst = (['different', 'not-checked'] as const).find((one) => members.some(({ result }) => result === one));
-  // During an alarm the operator decides: a member that was replaced by hand copies the leader's state, and could form a false majority.
+  // During an alarm the operator decides, and may still need every member's state.
   const canSpare =
     sound !== undefined &&
     !isAlarmed &&
@@ -58,5 +63,29 @@ export function judge(witnesses: readonly Witness[], { leader, previous, isAlarm
   // A member that is down cannot repair itself, and would hold up the others.
   const candidates = canSpare ? witnesses.filter(({ id, isUp }) => isUp && differing.includes(id)) : [];
   const next = candidates.find(({ id }) => id === leader) ?? candidates[0];
-  return { result: worst ?? 'equal', members, differing, stopped: previous?.stopped ?? next?.id, isUndecided };
+  const weight = Math.max(0, ...hashes.map((hash) => weightOf(witnesses, hash)));
+  const agreedIndex = Math.max(...witnesses.map(({ origin }) => origin.agreedIndex));
+  const hasNewCopy = witnesses.some(({ origin }) => origin.copiedIndex >= agreedIndex);
+  return {
+    result: worst ?? 'equal',
+    members,
+    witnesses: weight,
+    differing,
+    stopped: previous?.stopped ?? next?.id,
+    isUndecided,
+    isResolved: worst === undefined && (weight > 1 || !hasNewCopy),
+  };
+}
+
+/**
+ * Counts the witnesses for `hash`. A copy does not explain the difference if every contradicting state has been equal to that copy since,
+ * so a cluster that has grown from one member can still repair itself.
+ */
+function weightOf(witnesses: readonly Witness[], hash: number): number {
+  const against = witnesses.filter((one) => one.hash !== undefined && one.hash !== hash);
+  const sinceIndex = against.length === 0 ? 0 : Math.min(...against.map(({ origin }) => origin.agreedIndex));
+  return countWitnesses(
+    witnesses.filter((one) => one.hash === hash),
+    sinceIndex,
+  );
 }

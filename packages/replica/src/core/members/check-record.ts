@@ -1,8 +1,10 @@
 /**
  * The two log entries of a check, and the record of the latest check, which the member directory keeps (core/checks has the protocol).
  *
- *     check entry    06 D1          every member hashes its state at this index
+ *     check entry    06 D1 01       every member hashes its state at this index
  *     result entry   06 D2 JSON     replaces the record
+ *
+ * The last byte of a check entry asks for the origin of each state. Release 0.6.0 neither writes nor reads that byte.
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
 import { SIXTH_VERSION } from '@quorate/store';
@@ -34,6 +36,11 @@ export interface CheckStatus {
   /** `dateMs` of the latest check whose result was `equal`. Absent if there has been none. */
   readonly equalDateMs?: number | undefined;
   readonly members: readonly CheckedMember[];
+  /**
+   * Number of independent witnesses for the hash that has the most. Members whose states are copies of one source, or of an unknown one,
+   * are one witness together. Absent if the leader ran release 0.6.0, or had nobody to compare with.
+   */
+  readonly witnesses?: number | undefined;
   /** Ids of the present members that a majority has found to differ. These members refuse reads and writes. */
   readonly differing: readonly number[];
   /** Id of the one differing member that has been stopped for repair. Absent once the member has been replaced. */
@@ -47,6 +54,7 @@ export interface CheckRecord extends CheckStatus {
 
 const KIND_CHECK = 0xd1;
 const KIND_RESULT = 0xd2;
+const WITH_ORIGINS = 1;
 
 const isResult: Check = (value) => value === 'equal' || value === 'different' || value === 'not-checked';
 const MEMBER: Shape<CheckedMember> = { id: isInteger, name: isText, result: isResult, hash: [isInteger] };
@@ -58,12 +66,17 @@ export const CHECK_STATUS: Shape<CheckStatus> = {
   dateMs: isInteger,
   equalDateMs: [isInteger],
   members: (value) => Array.isArray(value) && value.every((member) => hasShape(member, MEMBER)),
+  witnesses: [isInteger],
   differing: (value) => Array.isArray(value) && value.every(isInteger),
   stopped: [isInteger],
 };
 
 export function encodeCheck(): Uint8Array {
-  return Uint8Array.of(SIXTH_VERSION, KIND_CHECK);
+  return Uint8Array.of(SIXTH_VERSION, KIND_CHECK, WITH_ORIGINS);
+}
+
+export function asksForOrigins(checkEntry: Uint8Array): boolean {
+  return checkEntry[2] === WITH_ORIGINS;
 }
 
 export function encodeCheckResult(record: CheckRecord): Uint8Array {

@@ -19,6 +19,7 @@ import {
   shaped,
 } from '../common/json-shape.js';
 import { type CheckRecord, withinConfig } from './check-record.js';
+import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
 import { type Branch, isTimeline, type Timeline } from './timeline.js';
 
@@ -122,6 +123,8 @@ interface DirectoryRecord {
   readonly timeline?: Timeline | undefined;
   /** Present only while there is no timeline. */
   readonly branch?: Branch | undefined;
+  /** Present only in a snapshot that a member has taken or sent. It describes that member, and is not replicated. */
+  readonly origin?: OriginStamp | undefined;
 }
 
 /** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below BARRING_VERSION. */
@@ -174,6 +177,7 @@ export class Directory {
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
   #branch: Branch | undefined;
+  #stamp: unknown;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
   #listed: readonly DirectoryMember[] | undefined;
@@ -243,6 +247,11 @@ export class Directory {
   /** The history that backups are written to. Undefined until a leader with backup settings has drawn it. */
   get timeline(): Timeline | undefined {
     return this.#timeline;
+  }
+
+  /** The stamp of the snapshot that this directory was decoded from, if any (origin.ts). */
+  get stamp(): unknown {
+    return this.#stamp;
   }
 
   /** Returns the parent of a history that continues this one after the entry at `index`. */
@@ -328,12 +337,13 @@ export class Directory {
   }
 
   /** The caller must not change the bytes. */
-  encode(): Uint8Array {
+  encode(origin?: OriginStamp): Uint8Array {
+    if (origin !== undefined) return this.#encode(origin);
     this.#encoded ??= this.#encode();
     return this.#encoded;
   }
 
-  #encode(): Uint8Array {
+  #encode(origin?: OriginStamp): Uint8Array {
     const removed = this.removedIds();
     const barred = removed.filter((id) => this.#barred.has(id));
     const record: DirectoryRecord = {
@@ -345,6 +355,7 @@ export class Directory {
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
       timeline: this.#timeline,
       branch: this.#branch,
+      origin,
     };
     return new TextEncoder().encode(JSON.stringify(record));
   }
@@ -368,6 +379,7 @@ export class Directory {
     directory.#firstVoters = record.firstVoters ?? [];
     directory.#timeline = record.timeline;
     directory.#branch = record.branch;
+    directory.#stamp = record.origin;
     return directory;
   }
 }

@@ -38,6 +38,8 @@ export interface SnapshotsOwner {
   readonly state: () => StateMachine;
   /** Whether a received state belongs to another history than this member's log [M9]. */
   readonly isOtherHistory: (state: StateMachine) => boolean;
+  /** Whether this member may begin to send its state to `to`. */
+  readonly mayCopyTo: (to: MemberId) => boolean;
   sendPeer(to: MemberId, message: PeerMessage): void;
   /** The disk failed: this member must stop. */
   failed(error: DiskError): void;
@@ -159,12 +161,12 @@ export class Snapshots {
    * applying any more entries.
    */
   send(message: InstallSnapshotMessage): void {
-    if (this.#owner.state().directory.differs(this.#options.memberId)) {
-      // A state that differs from the majority's must not spread.
+    if (!this.#owner.mayCopyTo(message.to)) {
+      // Raft asks again after the follower's next response to a heartbeat.
       this.#owner.raft.reportSnapshot(message.to, 'failed');
       return;
     }
-    const state = this.#owner.state().freeze();
+    const state = this.#owner.state().freeze(this.#options.memberId);
     assert(
       state.metadata.index === message.snapshot.index,
       () => `the snapshot to send is of ${message.snapshot.index}, the state is at ${state.metadata.index}`,
@@ -218,6 +220,7 @@ export class Snapshots {
     this.#arrived = undefined;
     this.#taker.abort();
     this.#coveredWorkBytes = 0;
+    arrived.state.adopt(this.#options.memberId, arrived.from);
     this.exchangedWith(arrived.from).received += 1;
     this.#owner.trace.event('snapshot-installed', { index, from: arrived.from });
     return arrived;
@@ -282,7 +285,7 @@ export class Snapshots {
     this.#isWanted = false;
     this.#isExtra = !this.#isDue();
     this.#coveredWorkBytes = this.#owner.state().workBytes;
-    this.#taker.start(this.#owner.state().freeze());
+    this.#taker.start(this.#owner.state().freeze(this.#options.memberId));
   }
 
   #isDue(): boolean {

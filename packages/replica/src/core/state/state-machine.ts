@@ -12,13 +12,16 @@ import {
   decodeConfigChange,
   EMPTY_CONFIG,
   type Entry,
+  type MemberId,
   type SnapshotMetadata,
 } from '@quorate/raft';
 import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, type StoreOptions } from '@quorate/store';
 import type { Platform } from '../../seams/index.js';
 import type { EntryRun } from '../../wal/entry-run.js';
+import type { Origin } from '../../wire/index.js';
 import { checkEntryKind, decodeCheckResult } from '../members/check-record.js';
 import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
+import { OWN_ORIGIN, originAfter, originOfLoaded } from '../members/origin.js';
 import { dateIn, raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
@@ -48,6 +51,8 @@ export class StateMachine {
   #config: ConfigState;
   /** Bytes of work that the applied entries have done beyond their own length (packages/store/src/write/cost.ts). The count starts at 0 in a loaded state. */
   workBytes = 0;
+  /** The origin of this member's state. Unlike the rest, it differs between members. */
+  origin: Origin = OWN_ORIGIN;
 
   constructor(
     platform: Platform,
@@ -123,7 +128,9 @@ export class StateMachine {
     }
     if (checkEntryKind(data) !== undefined) {
       const record = decodeCheckResult(data);
-      if (record !== undefined) this.directory.applyCheck(record, this.#config);
+      if (record === undefined) return undefined;
+      this.directory.applyCheck(record, this.#config);
+      this.origin = originAfter(this.origin, record);
       return undefined;
     }
     const version = raisedTo(data);
@@ -183,9 +190,15 @@ export class StateMachine {
     return run.length;
   }
 
-  /** Returns a point-in-time view of the state in O(1). */
-  freeze(): FrozenState {
-    return new FrozenState(this.position, this.directory.encode(), this.store.freeze());
+  /** Call this when a member makes a loaded snapshot its state, before it applies an entry. */
+  adopt(self: MemberId, sender: MemberId = self): void {
+    this.origin = originOfLoaded(this.directory.stamp, this.#index, self, sender);
+  }
+
+  /** Returns a point-in-time view of the state in O(1). With the id of the state's `holder`, the view includes the origin. */
+  freeze(holder?: MemberId): FrozenState {
+    const stamp = holder === undefined ? undefined : { ...this.origin, holder };
+    return new FrozenState(this.position, this.directory.encode(stamp), this.store.freeze());
   }
 
   static loader(platform: Platform): StateMachineLoader {

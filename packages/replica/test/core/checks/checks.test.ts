@@ -4,67 +4,13 @@ import { test } from 'node:test';
 import { putOf } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { StateHash } from '../../../src/core/checks/state-hash.js';
-import type { Result } from '../../../src/core/common/failure.js';
-import type { ReplicaOptions } from '../../../src/core/common/options.js';
-import { type CheckStatus, withinConfig } from '../../../src/core/members/check-record.js';
+import { withinConfig } from '../../../src/core/members/check-record.js';
 import { Directory, type RecordedMember } from '../../../src/core/members/directory.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
-import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+import { ask, attempt, check, clusterOf, flip, latest, pair, restart } from './support.js';
 
 /** Settings with which hashing takes several ticks. */
 const SLOW = { limits: { snapshotSliceBytes: 2 } };
-
-/** A cluster with one key. `halts` collects the members that halt, with their reasons' codes. */
-function clusterOf(size: number, settings: Partial<ReplicaOptions> = {}): VirtualCluster & { halts: string[] } {
-  const cluster = Object.assign(new VirtualCluster(size, { checkIntervalMs: 0, ...settings }), {
-    halts: [] as string[],
-  });
-  for (const member of cluster.members) {
-    member.halted = (reason) => {
-      cluster.halts.push(`${member.id} ${'code' in reason ? reason.code : reason.message}`);
-      cluster.after(0, () => member.kill());
-    };
-  }
-  cluster.theLeader.put('key', 'value');
-  cluster.catchUp();
-  return cluster;
-}
-
-/** The store returns a view of its own memory. */
-function flip({ store }: VirtualMember, bit = 1): void {
-  const { value } = store.get('key') ?? assert.fail('the key exists');
-  value[0] = (value[0] ?? 0) ^ bit;
-}
-
-function ask(member: VirtualMember): { result?: Result<CheckStatus> } {
-  const answer: { result?: Result<CheckStatus> } = {};
-  member.replica?.checks.request((result) => {
-    answer.result = result;
-  });
-  return answer;
-}
-
-function attempt(cluster: VirtualCluster, member: VirtualMember): Result<CheckStatus> {
-  const answer = ask(member);
-  cluster.until(() => answer.result !== undefined);
-  return answer.result as Result<CheckStatus>;
-}
-
-function check(cluster: VirtualCluster, member = cluster.theLeader): CheckStatus {
-  const result = attempt(cluster, member);
-  assert.ok(result.ok, result.ok ? '' : result.message);
-  return result.value;
-}
-
-function restart(cluster: VirtualCluster, members: readonly VirtualMember[]): void {
-  for (const member of members) member.kill();
-  for (const member of members) member.start();
-  cluster.until(() => members.every(({ replica }) => replica !== undefined));
-}
-
-const latest = (cluster: VirtualCluster): CheckStatus | undefined => cluster.theLeader.replica?.checks.status;
-const pair = (cluster: VirtualCluster): [VirtualMember, VirtualMember] =>
-  cluster.followers.slice(0, 2) as [VirtualMember, VirtualMember];
 
 test('a check that a follower asks for finds all equal, and leaves no view behind', () => {
   const cluster = clusterOf(3);

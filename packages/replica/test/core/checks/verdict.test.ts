@@ -5,7 +5,8 @@ import { type Circumstances, judge } from '../../../src/core/checks/verdict.js';
 
 /**
  * One word for each member, with ids from 1: its hash as a letter, or `-` for none. `l` after it marks a learner, and `!` a member that has
- * gone down since. Returns the result, the differing members, the stopped one, and whether the alarm is due.
+ * gone down since. `<1` marks a copy of member 1, `<0` an unknown origin, and `=` a state that has been in an equal check after all copies.
+ * Returns the result, the differing members, the stopped one, and whether the alarm is due.
  */
 function verdictOf(words: string, circumstances: Partial<Circumstances> = {}): string {
   const witnesses = words.split(' ').map((word, at) => ({
@@ -14,6 +15,11 @@ function verdictOf(words: string, circumstances: Partial<Circumstances> = {}): s
     isVoter: !word.includes('l'),
     hash: word.startsWith('-') ? undefined : word.charCodeAt(0) - 'A'.charCodeAt(0),
     isUp: !/[-!]/.test(word),
+    origin: {
+      sources: [...word.matchAll(/<(\d)/g)].map(([, id]) => Number(id)),
+      copiedIndex: word.includes('<') ? 10 : 0,
+      agreedIndex: word.includes('=') ? 20 : 0,
+    },
   }));
   const verdict = judge(witnesses, { leader: 1, previous: undefined, isAlarmed: false, ...circumstances });
   const { result, differing, stopped, isUndecided } = verdict;
@@ -46,6 +52,18 @@ const CASES: readonly (readonly [string, string, string, Partial<Circumstances>?
   ['a stopped member agrees again', 'A A A', 'different 3 stop 3', { previous: { differing: [3], stopped: 3 } }],
   ['a waiting member agrees again', 'A A A', 'equal', { previous: { differing: [3] } }],
   ['a waiting member is down', 'A A -', 'different 3', { previous: { differing: [3] } }],
+  ['a copy sides with its source', 'A A<1 B', 'different alarm'],
+  ['two copies of a member that has left', 'A<9 A<9 B', 'different alarm'],
+  ['a copy of a copy', 'A A<1 A<1<2 B C', 'different alarm'],
+  ['a copy of two members joins their families', 'A A A<1<2 B -', 'different alarm'],
+  ['a copy differs from two others', 'A A B<1', 'different 3 stop 3'],
+  ['a copy sides with a stranger', 'B A<1 A', 'different 1 stop 1'],
+  ['a learner is the second witness', 'A A<1 B Al', 'different 3 stop 3'],
+  ['two witnesses stand against two', 'A A<1 A B B', 'different alarm'],
+  ['an unknown origin is no second witness', 'A A<0 B', 'different alarm'],
+  ['two witnesses need no third', 'A A A<0 B<0 -', 'different 4 stop 4'],
+  ['the differing state has been equal to the copies', 'A A<1 B<1=', 'different 3 stop 3'],
+  ['the source has gone back to its files', 'B A<1= A<1=', 'different alarm'],
 ];
 
 for (const [name, hashes, expected, circumstances] of CASES) {

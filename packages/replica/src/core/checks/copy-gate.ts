@@ -1,0 +1,96 @@
+/**
+ * Holds a snapshot back until the leader has been compared with the members that are up to date. Without that, a damaged leader could fill
+ * one follower after the other between two checks, and leave no sound state.
+ *
+ * The gate never costs a majority: it opens at once if the cluster cannot commit without the members that wait for a snapshot.
+ */
+import { configMembers, type MemberId, majorityOf, type Raft } from '@quorate/raft';
+import { SIXTH_VERSION } from '@quorate/store';
+import type { ReplicaOptions } from '../common/options.js';
+import type { Peers } from '../members/peers.js';
+import type { StateMachine } from '../state/state-machine.js';
+
+/** Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang. */
+const STALL_ELECTIONS = 2;
+
+export interface CopyGateOwner {
+  readonly raft: Raft;
+  readonly peers: Peers;
+  state(): StateMachine;
+  /** Asks for a check whose entry comes after this index. */
+  want(afterIndex: number): void;
+}
+
+export class CopyGate {
+  readonly #options: ReplicaOptions;
+  readonly #owner: CopyGateOwner;
+  /** The members that need a snapshot. `afterIndex` is the leader's last index when the need arose. */
+  readonly #needy = new Map<MemberId, { readonly afterIndex: number; readonly isHeld: boolean }>();
+  #commit = 0;
+  /** The latest tick at which the commit index rose, or no entry awaited it. */
+  #flowingTick = 0;
+  #nowTick = 0;
+
+  constructor(options: ReplicaOptions, owner: CopyGateOwner) {
+    this.#options = options;
+    this.#owner = owner;
+  }
+
+  /** True from a member's need of a snapshot until the member has installed one, or has fallen silent. */
+  isNeedy(id: MemberId): boolean {
+    return this.#needy.has(id);
+  }
+
+  /** True if the member waits for a check, so that the check must not wait for the member. */
+  isHeld(id: MemberId): boolean {
+    return this.#needy.get(id)?.isHeld === true;
+  }
+
+  /** Whether the leader may send its state to `to` now. Raft asks again at each heartbeat. */
+  admits(to: MemberId): boolean {
+    if (this.#owner.state().store.clusterVersion < SIXTH_VERSION) return true;
+    const afterIndex = this.#needy.get(to)?.afterIndex ?? this.#owner.raft.lastIndex;
+    const isHeld = this.#canCompareWithout(to) && !this.#hasPassed(afterIndex);
+    this.#needy.set(to, { afterIndex, isHeld });
+    if (isHeld) this.#owner.want(afterIndex);
+    return !isHeld;
+  }
+
+  tick(nowTick: number): void {
+    const { raft } = this.#owner;
+    this.#nowTick = nowTick;
+    if (raft.role !== 'leader' || raft.commit !== this.#commit || raft.commit === raft.lastIndex)
+      this.#flowingTick = nowTick;
+    this.#commit = raft.commit;
+    if (this.#needy.size === 0) return;
+    const { progress, firstIndex } = raft.status();
+    for (const id of this.#needy.keys()) {
+      const match = progress.find(({ member }) => member === id)?.match;
+      if (match === undefined || match + 1 >= firstIndex || !this.#isHeard(id)) this.#needy.delete(id);
+    }
+  }
+
+  /** Whether a check after `afterIndex` has ended without a doubt about the leader. */
+  #hasPassed(afterIndex: number): boolean {
+    const { check } = this.#owner.state().directory;
+    if (check === undefined || check.index <= afterIndex) return false;
+    return !check.members.some(({ id, result }) => id === this.#options.memberId && result === 'different');
+  }
+
+  #canCompareWithout(to: MemberId): boolean {
+    const { memberId: self, electionTicks } = this.#options;
+    const { config, directory } = this.#owner.state();
+    const others = configMembers(config).filter(
+      (id) => id !== self && id !== to && !this.#needy.has(id) && this.#isHeard(id),
+    );
+    const voters = config.voters.filter((id) => id === self || others.includes(id));
+    const isStalled = this.#nowTick - this.#flowingTick > STALL_ELECTIONS * electionTicks;
+    return (
+      others.some((id) => !directory.differs(id)) && voters.length >= majorityOf(config.voters.length) && !isStalled
+    );
+  }
+
+  #isHeard(id: MemberId): boolean {
+    return this.#owner.peers.isHeardAfter(id, Math.max(0, this.#nowTick - this.#options.electionTicks));
+  }
+}

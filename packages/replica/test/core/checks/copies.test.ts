@@ -1,0 +1,245 @@
+/** A state that came in a snapshot is no witness for its source, and a leader is compared before it sends one [V5] [V6]. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { SIXTH_VERSION } from '@quorate/store';
+import { ELECTION_MS, type Settings, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+import { check, clusterOf, flip, latest, pair, restart } from './support.js';
+
+type Cluster = ReturnType<typeof clusterOf>;
+
+function shortLogged(size: number, settings: Settings = {}): Cluster {
+  return clusterOf(size, { limits: { logMemoryStepBytes: 64 }, ...settings });
+}
+
+/** Stops a member, and writes until the leader's memory lacks that member's next entry. */
+function outrun(cluster: VirtualCluster, member: VirtualMember): void {
+  const leader = cluster.theLeader;
+  const lastIndex = leader.replica?.raft.lastIndex ?? 0;
+  member.kill();
+  while ((leader.replica?.raft.status().firstIndex ?? 0) <= lastIndex + 1) leader.put('filler', 'x'.repeat(100));
+}
+
+function copies({ replica }: VirtualMember, from: VirtualMember): number {
+  return replica?.snapshots.exchangedWith(from.id).received ?? 0;
+}
+
+/** Gives `member` the leader's state while all other members are down, so that nobody is compared first. */
+function copyUnseen(cluster: VirtualCluster, member: VirtualMember): void {
+  const leader = cluster.theLeader;
+  const others = cluster.followers.filter((one) => one !== member);
+  outrun(cluster, member);
+  for (const other of others) other.kill();
+  member.start();
+  cluster.until(() => copies(member, leader) === 1);
+  cluster.until(() => member.replica?.state.appliedIndex === leader.replica?.raft.commit);
+}
+
+function startAll(cluster: VirtualCluster): void {
+  restart(
+    cluster,
+    cluster.members.filter(({ replica }) => replica === undefined),
+  );
+  cluster.catchUp();
+}
+
+function lead(cluster: VirtualCluster, member: VirtualMember): void {
+  cluster.until(() => {
+    cluster.leader?.replica?.raft.transferLeadership(member.id);
+    return cluster.leader === member;
+  });
+}
+
+function takeSnapshot(cluster: VirtualCluster, { replica }: VirtualMember): void {
+  replica?.snapshots.takeSoon();
+  cluster.until(() => replica?.snapshots.takenTotal === 1);
+}
+
+const isAlarmed = (cluster: VirtualCluster): boolean => cluster.theLeader.store.alarms().length > 0;
+const storedAt = ({ store }: VirtualMember): string => Buffer.from(store.get('key')?.value ?? []).toString();
+
+function assertUndecided(cluster: Cluster): void {
+  const { result, differing, witnesses } = check(cluster);
+  assert.deepEqual([result, differing, isAlarmed(cluster), cluster.halts], ['different', [], true, []]);
+  assert.equal(witnesses, 1);
+}
+
+/** Returns a cluster whose followers have both copied a damaged leader. */
+function allCopied(): Cluster {
+  const cluster = shortLogged(3);
+  const [first, second] = pair(cluster);
+  flip(cluster.theLeader);
+  outrun(cluster, second);
+  const leader = cluster.theLeader;
+  first.kill();
+  second.start();
+  cluster.until(() => copies(second, leader) === 1);
+  outrun(cluster, first);
+  first.start();
+  cluster.until(() => copies(first, leader) === 1 && latest(cluster)?.result === 'equal');
+  return cluster;
+}
+
+const AFTERWARDS: Readonly<Record<string, (cluster: Cluster, copy: VirtualMember, sound: VirtualMember) => void>> = {
+  'at once': () => {},
+  'after its restart': (cluster, copy) => restart(cluster, [copy]),
+  'after a restart from a snapshot of its own': (cluster, copy) => {
+    cluster.theLeader.put('later', '');
+    cluster.catchUp();
+    takeSnapshot(cluster, copy);
+    restart(cluster, [copy]);
+  },
+  'as the leader': (cluster, copy) => lead(cluster, copy),
+  'after checks without the sound member': (cluster) => {
+    assert.deepEqual([check(cluster).result, check(cluster).result], ['not-checked', 'not-checked']);
+  },
+};
+
+for (const [when, act] of Object.entries(AFTERWARDS)) {
+  test(`a copy of a damaged leader does not outvote the sound member, ${when}`, () => {
+    const cluster = shortLogged(3);
+    const [copy, sound] = pair(cluster);
+    check(cluster);
+    flip(cluster.theLeader);
+    copyUnseen(cluster, copy);
+    // The log must keep the entries that the sound member lacks.
+    for (const { replica } of cluster.members) if (replica) replica.window.compact = () => {};
+    copy.onStart = () => {
+      if (copy.replica) copy.replica.window.compact = () => {};
+    };
+    act(cluster, copy, sound);
+    startAll(cluster);
+    assertUndecided(cluster);
+    assert.equal(storedAt(sound), 'value');
+  });
+}
+
+test('a damaged leader is compared before it sends a snapshot, and sends none until its restart has healed it', () => {
+  const cluster = shortLogged(3);
+  const bad = cluster.theLeader;
+  const [lagging] = pair(cluster);
+  outrun(cluster, lagging);
+  flip(bad);
+  lagging.start();
+  assert.ok(cluster.until(() => isAlarmed(cluster)) < 4 * ELECTION_MS);
+  cluster.run(20 * ELECTION_MS);
+  assert.deepEqual([copies(lagging, bad), storedAt(lagging)], [0, 'value']);
+  restart(cluster, [bad]);
+  cluster.until(() => cluster.leader !== undefined && !isAlarmed(cluster));
+  assert.deepEqual([cluster.members.map(storedAt), cluster.halts], [['value', 'value', 'value'], []]);
+});
+
+test('in five members, the comparison before a snapshot stops the damaged leader, and its successor sends', () => {
+  const cluster = shortLogged(5);
+  const bad = cluster.theLeader;
+  const [lagging] = pair(cluster);
+  outrun(cluster, lagging);
+  flip(bad);
+  lagging.start();
+  cluster.until(() => cluster.halts.length > 0 && cluster.leader !== undefined && cluster.leader !== bad);
+  cluster.catchUp();
+  assert.deepEqual([storedAt(lagging), cluster.halts], ['value', [`${bad.id} corrupt`]]);
+});
+
+test('a leader and one lagging follower become a working majority, also during the alarm', () => {
+  const cluster = shortLogged(3);
+  const leader = cluster.theLeader;
+  const [lagging, other] = pair(cluster);
+  outrun(cluster, lagging);
+  flip(other);
+  lagging.start();
+  cluster.until(() => isAlarmed(cluster));
+  other.kill();
+  leader.ask({ kind: 'alarm', action: 'deactivate', alarm: 'corrupt', member: 0 });
+  assert.equal(leader.put('key', 'more').kind, 'put');
+});
+
+test('a snapshot does not wait for a member that responds but stores nothing', () => {
+  const cluster = shortLogged(3);
+  const leader = cluster.theLeader;
+  const [lagging, hanging] = pair(cluster);
+  outrun(cluster, lagging);
+  if (hanging.replica) hanging.replica.wal.append = () => {};
+  lagging.start();
+  assert.equal(leader.put('key', 'more').kind, 'put');
+});
+
+test('a check follows the transfer, and makes the confirmed copy a witness again', () => {
+  const cluster = shortLogged(3);
+  const [copy, other] = pair(cluster);
+  outrun(cluster, copy);
+  copy.start();
+  cluster.until(() => latest(cluster)?.result === 'equal');
+  assert.equal(latest(cluster)?.witnesses, 2);
+  restart(cluster, [copy, other]);
+  assert.equal(check(cluster).witnesses, 3);
+  restart(cluster, [other]);
+  cluster.catchUp();
+  flip(other);
+  assert.equal(check(cluster).stopped, other.id);
+});
+
+test('equal checks among the copies of one source prove nothing: the source is not repaired when a restart heals it', () => {
+  const cluster = allCopied();
+  const source = cluster.theLeader;
+  for (const { result, witnesses } of [check(cluster), check(cluster)])
+    assert.deepEqual([result, witnesses], ['equal', 1]);
+  restart(cluster, [source]);
+  cluster.catchUp();
+  assertUndecided(cluster);
+  assert.equal(storedAt(source), 'value');
+});
+
+test('copies of one source still repair damage that comes after an equal check', () => {
+  const cluster = allCopied();
+  const source = cluster.theLeader;
+  flip(source, 2);
+  assert.equal(check(cluster).stopped, source.id);
+});
+
+test('the alarm stays if the members are equal only because a copy has replaced the other state', () => {
+  const cluster = shortLogged(3);
+  const bad = cluster.theLeader;
+  const [first, second] = pair(cluster);
+  check(cluster);
+  outrun(cluster, first);
+  flip(bad);
+  assertUndecided(cluster);
+  second.kill();
+  first.start();
+  cluster.until(() => copies(first, bad) === 1);
+  outrun(cluster, second);
+  second.start();
+  cluster.until(() => latest(cluster)?.result === 'equal');
+  assert.deepEqual([check(cluster).result, isAlarmed(cluster)], ['equal', true]);
+});
+
+test('restored states, and those of release 0.6.0, are one witness until a check has been equal', () => {
+  const cluster = shortLogged(3, { isRestored: true });
+  const [bad] = pair(cluster);
+  flip(bad);
+  assertUndecided(cluster);
+  flip(bad);
+  assert.deepEqual([check(cluster).result, isAlarmed(cluster)], ['equal', true]);
+  cluster.theLeader.ask({ kind: 'alarm', action: 'deactivate', alarm: 'corrupt', member: 0 });
+  check(cluster);
+  cluster.catchUp();
+  flip(bad);
+  assert.equal(check(cluster).stopped, bad.id);
+});
+
+test('a leader of release 0.6.0 gets no origins, and no hash from a fresh copy', () => {
+  const cluster = shortLogged(3);
+  const leader = cluster.theLeader;
+  const [copy] = pair(cluster);
+  copyUnseen(cluster, copy);
+  const heard: string[] = [];
+  const checks = leader.replica?.checks ?? assert.fail('the leader is up');
+  checks.tick = () => {};
+  checks.receive = (from, message) => {
+    if (message.kind === 'hash') heard.push(`${from === copy.id ? 'copy' : 'other'} ${Object.keys(message).join()}`);
+  };
+  startAll(cluster);
+  leader.replica?.raft.propose(Uint8Array.of(SIXTH_VERSION, 0xd1));
+  cluster.run(ELECTION_MS);
+  assert.deepEqual(heard, ['other kind,index,status,hash', 'other kind,index,status,hash']);
+});
