@@ -4,6 +4,7 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
+import { isBelowRecipes, reasonToLeave } from '@quorate/server/common/put-back';
 
 /** A key in one of the two states. */
 export interface Stored {
@@ -45,8 +46,6 @@ export const SHOWN_BYTES = 160;
 /** Fixed bytes of a packed difference: kind u8 | revision f64 | key, value and present value, each after its length u32. */
 const HEAD_BYTES = 21;
 const NOTHING = Buffer.alloc(0);
-/** The records of schedules, rate limits and `once`. Old records would make work happen twice. */
-const RECIPES = Buffer.from('quorate/');
 
 export function isWrite({ kind }: Difference): boolean {
   return kind !== 'leased' && kind !== 'recipe';
@@ -141,13 +140,12 @@ function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: 
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
   const { key } = (then ?? now) as Stored;
   const skipped = { key, value: NOTHING, present: NOTHING, modRevision: now?.modRevision ?? 0 };
-  if (isRecipes(key) && !isRecipes(scope.prefix)) return { ...skipped, kind: 'recipe' };
-  // A lock or a session that came back would have no owner, and one that was deleted would still have one.
-  if ((then?.lease ?? 0n) !== 0n || (now?.lease ?? 0n) !== 0n) return { ...skipped, kind: 'leased' };
+  const reason = reasonToLeave({
+    isRecord: isBelowRecipes(key) && !isBelowRecipes(scope.prefix),
+    hadLease: (then?.lease ?? 0n) !== 0n,
+    hasLease: (now?.lease ?? 0n) !== 0n,
+  });
+  if (reason !== undefined) return { ...skipped, kind: reason };
   const kind = now === undefined ? 'create' : then === undefined ? 'delete' : 'change';
   return { ...skipped, kind, value: then?.value ?? NOTHING, present: now?.value.subarray(0, SHOWN_BYTES) ?? NOTHING };
-}
-
-function isRecipes(key: Buffer): boolean {
-  return key[0] === RECIPES[0] && RECIPES.equals(key.subarray(0, RECIPES.length));
 }

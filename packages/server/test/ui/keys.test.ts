@@ -106,6 +106,7 @@ test('a write fails unless its keys are as they were seen, and an edit keeps the
   const after = (await page.call('keys/get', { key })).found;
   assert.deepEqual([after.value, after.lease.id, after.lease.isTtl], [{ base64: 'gA==' }, before.lease.id, true]);
   assert.ok(after.lease.leftMs <= before.lease.leftMs);
+  const earlier = await fill(store, ['b']);
   const other = await fill(store, ['b']);
   const stale: [string, object][] = [
     ['keys/put', { key, value: '', ifRevision: before.modRevision }],
@@ -120,7 +121,7 @@ test('a write fails unless its keys are as they were seen, and an edit keeps the
       },
     ],
     ['keys/delete-prefix', { prefix: 'b', seenRevision: revision }],
-    ['keys/restore', { keys: [key], revision: 1, seenRevision: before.modRevision }],
+    ['keys/restore', { keys: ['b'], revision: 1, seenRevision: earlier }],
   ];
   for (const [name, request] of stale) assert.equal(await page.outcome(name, request), '409 conflict', name);
   assert.equal(store.door.header.revision, other);
@@ -128,7 +129,7 @@ test('a write fails unless its keys are as they were seen, and an edit keeps the
   assert.equal((await page.call('keys/delete-prefix', { prefix: 'none/', seenRevision: 2 ** 53 - 1 })).deleted, 0);
 });
 
-test('a restore creates, changes and deletes in one revision, and leaves out a key whose lease has ended', async (t) => {
+test('a restore creates, changes and deletes in one revision, and leaves out the keys that had a lease', async (t) => {
   const { page, store } = await runPage(t);
   const [kept, ended] = [await store.leases.grant(600), await store.leases.grant(600)];
   await store.kv.put('a/kept', 'old', { lease: kept.id });
@@ -139,12 +140,11 @@ test('a restore creates, changes and deletes in one revision, and leaves out a k
   await store.kv.delete('a/kept');
   await ended.revoke();
   const { counts, leaseGone, steps, latest } = await page.call('keys/restore-preview', { prefix: 'a/', revision });
-  assert.deepEqual([counts, leaseGone, steps], [{ created: 1, changed: 1, deleted: 1 }, 1, 1]);
+  assert.deepEqual([counts, leaseGone, steps], [{ created: 0, changed: 1, deleted: 1 }, 2, 1]);
   const request = { prefix: 'a/', revision, seenRevision: latest };
-  assert.deepEqual(await page.call('keys/restore', request), { revision: latest + 1, restored: 3, skipped: 1 });
-  const values = await Promise.all(['a/changed', 'a/new', 'a/ended', 'b'].map((key) => textOf(page, key)));
-  assert.deepEqual(values, ['old', undefined, undefined, 'new']);
-  assert.equal((await page.call('keys/get', { key: 'a/kept' })).found.lease.id, kept.id.toString(16));
+  assert.deepEqual(await page.call('keys/restore', request), { revision: latest + 1, restored: 2, skipped: 2 });
+  const values = await Promise.all(['a/changed', 'a/new', 'a/ended', 'a/kept', 'b'].map((key) => textOf(page, key)));
+  assert.deepEqual(values, ['old', undefined, undefined, undefined, 'new']);
   await page.call('keys/restore', { ...request, seenRevision: latest + 1, dropsLeases: true });
   const { value, lease } = (await page.call('keys/get', { key: 'a/ended' })).found;
   assert.deepEqual([value.text, lease], ['old', undefined]);
@@ -154,6 +154,24 @@ test('a restore creates, changes and deletes in one revision, and leaves out a k
     [status, body.error.message],
     [410, `revision ${revision} has been compacted; the history begins at revision ${latest}`],
   );
+});
+
+test('a restore deletes neither a held lock nor the records of `once`, whatever the visitor chooses', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, ['plain'], 'old');
+  await fill(store, ['plain', 'quorate/limits/a'], 'new');
+  const lock = await store.lock('job');
+  for (const dropsLeases of [false, true]) {
+    const request = { prefix: '', revision, dropsLeases };
+    const { differences, leftAlone, latest } = await page.call('keys/restore-preview', request);
+    assert.deepEqual([differences.length, leftAlone], [dropsLeases ? 0 : 1, 2]);
+    assert.equal((await page.call('keys/restore', { ...request, seenRevision: latest })).skipped, 2);
+  }
+  await assert.rejects(store.lock('job', { waitMs: 0 }), { code: 'conflict' });
+  assert.deepEqual([await textOf(page, 'plain'), await textOf(page, 'quorate/limits/a')], ['old', 'new']);
+  const seenRevision = store.door.header.revision;
+  assert.equal((await page.call('keys/restore', { prefix: 'quorate/', revision, seenRevision })).restored, 1);
+  await lock.release();
 });
 
 test('a prefix with too many keys or bytes for one transaction comes back in steps', async (t) => {

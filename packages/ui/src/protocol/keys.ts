@@ -84,7 +84,7 @@ export type Scope = { readonly prefix: BytesArgument } | { readonly keys: readon
 export type RestoreRequest = Scope & {
   /** The revision whose state is put back. */
   readonly revision: number;
-  /** Whether a key whose lease has ended comes back without a lease. Default: such a key is left as it is. */
+  /** Whether a key that had a lease, and has none now, comes back without a lease. Default: such a key is left as it is. */
   readonly dropsLeases?: boolean | undefined;
 };
 
@@ -92,8 +92,10 @@ export interface RestorePreview extends Span {
   /** The first differences, from the latest revision to the restored one. */
   readonly differences: readonly Difference[];
   readonly counts: Readonly<Record<ChangeKind, number>>;
-  /** Number of keys whose lease has ended. They are in `counts` only with `dropsLeases`. */
+  /** Number of keys that had a lease, and have none now. They are in `counts` only with `dropsLeases`. */
   readonly leaseGone: number;
+  /** Number of keys that have a lease now, or are records of the recipes. They are in no other field. */
+  readonly leftAlone: number;
   /** Number of transactions that the restore takes. */
   readonly steps: number;
   /** True if the counting stopped early, so that all figures are lower bounds. */

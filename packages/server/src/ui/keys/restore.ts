@@ -9,6 +9,7 @@ import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { compareRevisions, type Difference } from '@quorate/store/browse/changes';
 import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
+import { isBelowRecipes, reasonToLeave } from '../../common/put-back.js';
 import { checks } from '../common/arguments.js';
 import { read, type Table, write } from '../common/call.js';
 import { from, intervalsOf, KEYS_MAX, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
@@ -36,8 +37,15 @@ interface Step {
   readonly next: Key | undefined;
 }
 
-function isLeaseGone(view: BrowseView, { right }: Difference): boolean {
-  return right !== undefined && right.lease !== NO_LEASE && !view.keyspace.leases.has(right.lease);
+/** Whether a key stays as it is. With `dropsLeases`, a past lease does not count: the key comes back without it, and so has no owner. */
+function isLeft({ prefix, dropsLeases }: Restore, { key, left, right }: Difference): boolean {
+  const reason = reasonToLeave({
+    // Without a prefix, the visitor has named each key.
+    isRecord: isBelowRecipes(key) && !isBelowRecipes(prefix ?? key),
+    hadLease: dropsLeases !== true && (right?.lease ?? NO_LEASE) !== NO_LEASE,
+    hasLease: (left?.lease ?? NO_LEASE) !== NO_LEASE,
+  });
+  return reason !== undefined;
 }
 
 function* nextStep(view: BrowseView, restore: Restore, seenRevision: number, first: Key): Sliced<Step> {
@@ -55,15 +63,12 @@ function* nextStep(view: BrowseView, restore: Restore, seenRevision: number, fir
     return at > 0 && bytes > STEP_BYTES_MAX;
   });
   const differences = cut < 0 ? found.differences : found.differences.slice(0, cut);
-  // A lock or a session that came back without its lease would never end, so that takes an explicit choice.
-  const changes = differences.filter((one) => restore.dropsLeases === true || !isLeaseGone(view, one));
+  const changes = differences.filter((one) => !isLeft(restore, one));
   return { differences, changes, next: found.differences[cut]?.key ?? found.next };
 }
 
-function operationOf(view: BrowseView, difference: Difference): Operation {
-  const { key, right } = difference;
-  if (right === undefined) return deletionOf(key);
-  return putOf(key, right.value, { lease: isLeaseGone(view, difference) ? NO_LEASE : right.lease });
+function operationOf({ key, right }: Difference): Operation {
+  return right === undefined ? deletionOf(key) : putOf(key, right.value);
 }
 
 export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
@@ -73,14 +78,17 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
       browse(context, function* (view) {
         const counts = { created: 0, changed: 0, deleted: 0 };
         const shown: Difference[] = [];
-        let [leaseGone, steps, keyBytes] = [0, 0, 0];
+        const withChoice = { ...given, dropsLeases: true };
+        let [leaseGone, leftAlone, steps, keyBytes] = [0, 0, 0, 0];
         let next: Key | undefined = '';
         for (let counted = 0; next !== undefined && counted < COUNTED_STEPS_MAX; counted++) {
           const step: Step = yield* nextStep(view, given, given.seenRevision ?? view.revision, next);
           for (const { left, right } of step.changes)
             counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
-          leaseGone += step.differences.filter((one) => isLeaseGone(view, one)).length;
-          for (const one of step.differences) {
+          const possible = step.differences.filter((one) => !isLeft(withChoice, one));
+          leftAlone += step.differences.length - possible.length;
+          leaseGone += possible.filter(({ right }) => (right?.lease ?? NO_LEASE) !== NO_LEASE).length;
+          for (const one of possible) {
             if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
             keyBytes += one.key.length;
           }
@@ -91,6 +99,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
           differences: yield* rowsOf(view, shown, differenceRow),
           counts,
           leaseGone,
+          leftAlone,
           steps,
           isMore: next !== undefined,
         };
@@ -101,7 +110,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
   'keys/restore': write(shape({ ...RESTORE, seenRevision: revision, from }), async (given, context) => {
     const { differences, changes, next, operations, latest } = await browse(context, function* (view) {
       const step = yield* nextStep(view, given, given.seenRevision, given.from);
-      return { ...step, operations: step.changes.map((one) => operationOf(view, one)) };
+      return { ...step, operations: step.changes.map(operationOf) };
     });
     const compares = changes.map(({ key, left }) => isAt(key, left?.modRevision ?? 0));
     const otherwise = 'a key has changed since, and that change would be lost';

@@ -63,7 +63,7 @@ export function done(text: string, scope: Scope, revision: number): void {
   wrote(revision);
   const undo = async (): Promise<void> => {
     const { restored, skipped } = await restore({ ...scope, revision: revision - 1, seenRevision: revision });
-    const left = `Put back ${formatCount(restored, 'key')}, but not ${formatCount(skipped, 'key')} whose lease or TTL has ended. History can put those back without it.`;
+    const left = `Put back ${formatCount(restored, 'key')}, but not ${formatCount(skipped, 'key')} with a lease or a TTL, or below quorate/. History shows their values.`;
     toast(skipped === 0 ? 'Undone.' : left, { isError: skipped > 0 });
   };
   toast(text, { undo });

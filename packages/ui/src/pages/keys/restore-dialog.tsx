@@ -47,11 +47,20 @@ function EndedLeases({
   onChange: (isOn: boolean) => void;
 }): VNode {
   return (
-    <Notice tone="warn" title={`The lease or TTL of ${formatCount(count, 'key')} has ended.`}>
+    <Notice tone="warn" title={`${formatCount(count, 'key')} had a lease or a TTL.`}>
       <label class="row">
         <input type="checkbox" checked={isOn} onChange={() => onChange(!isOn)} />
         Put such keys back too. They will never expire, so a lock would stay taken.
       </label>
+    </Notice>
+  );
+}
+
+function LeftAlone({ count }: { count: number }): VNode {
+  return (
+    <Notice tone="warn" title={`This skips ${formatCount(count, 'key')}.`}>
+      Locks, sessions and other keys that have a lease or a TTL stay as they are. So do the records below{' '}
+      <code>quorate/</code>.
     </Notice>
   );
 }
@@ -103,7 +112,7 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
     >
       <Loaded resource={resource}>
         {(data) =>
-          data.differences.length === 0 ? (
+          data.differences.length + data.leftAlone === 0 ? (
             <AllDone title="Nothing differs">Everything here is as it was at {atRevision(revision)}.</AllDone>
           ) : (
             <>
@@ -111,10 +120,13 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
                 {progress === undefined ? sentenceOf(data) : `${formatCount(progress, 'key')} put back so far.`}
               </p>
               {data.steps > 1 && <Steps {...data} />}
+              {data.leftAlone > 0 && <LeftAlone count={data.leftAlone} />}
               {data.leaseGone > 0 && (
                 <EndedLeases count={data.leaseGone} isOn={dropsLeases} onChange={setDropsLeases} />
               )}
-              <Differences differences={data.differences} before={seen} after={revision} isRestore />
+              {data.differences.length > 0 && (
+                <Differences differences={data.differences} before={seen} after={revision} isRestore />
+              )}
               {total > data.differences.length && (
                 <p class="label">These are the first {data.differences.length} keys.</p>
               )}

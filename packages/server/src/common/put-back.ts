@@ -1,0 +1,27 @@
+/** The one rule for the keys that `quorate undo` and the page's Put back leave alone. */
+
+/** The prefix of the records of schedules, rate limits and `once`. */
+const RECIPES = 'quorate/';
+
+/** A key that differs between a past state and the present. */
+export interface Candidate {
+  /** Whether the key is below `quorate/`, although the user did not ask for keys there. */
+  readonly isRecord: boolean;
+  readonly hadLease: boolean;
+  readonly hasLease: boolean;
+}
+
+/**
+ * Returns why a key must stay as it is, if it must:
+ * - `recipe`: an old record would make work happen twice.
+ * - `leased`: a lock or a session that came back would have no owner, and one that was deleted would still have one.
+ */
+export function reasonToLeave({ isRecord, hadLease, hasLease }: Candidate): 'recipe' | 'leased' | undefined {
+  if (isRecord) return 'recipe';
+  return hadLease || hasLease ? 'leased' : undefined;
+}
+
+/** Whether a key or a prefix is below `quorate/`. Text has one character for each byte. */
+export function isBelowRecipes(key: Buffer | string): boolean {
+  return (typeof key === 'string' ? key : key.toString('latin1', 0, RECIPES.length)).startsWith(RECIPES);
+}
