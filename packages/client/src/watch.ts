@@ -23,7 +23,7 @@ import { DIALECT } from './arguments/dialect.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { ClientError, isPassing } from './common/errors.js';
-import { cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
+import { ClusterGuard, cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 
@@ -82,7 +82,7 @@ export class WatchStreams {
   readonly #settings: WatchSettings & Pick<WatchOptions, 'requireLeader'>;
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
-  #clusterId: bigint | undefined;
+  readonly #cluster = new ClusterGuard();
 
   constructor(calls: Calls, range: KeyRange, settings: WatchSettings) {
     this.#calls = calls;
@@ -122,7 +122,7 @@ export class WatchStreams {
     // The client itself refuses new calls once `callsMax` calls are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
-    return isPassing(error) || (isCrowdedOut && this.#clusterId !== undefined) || this.#calls.renewsToken(error);
+    return isPassing(error) || (isCrowdedOut && this.#cluster.isKnown) || this.#calls.renewsToken(error);
   }
 
   async *#read(stream: Stream): AsyncGenerator<WatchBatch, void, undefined> {
@@ -154,12 +154,7 @@ export class WatchStreams {
   /** Throws if the server refused or ended the watch, or if the endpoint belongs to another cluster. */
   #check(response: WatchResponse, endpoint: string): void {
     if (response.canceled) throw cancellationOf(response, endpoint);
-    const clusterId = response.header?.clusterId ?? 0n;
-    if (clusterId === 0n) return;
-    this.#clusterId ??= clusterId;
-    if (clusterId !== this.#clusterId) {
-      const message = 'etcdserver: cluster ID mismatch';
-      throw new ClientError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', message, { endpoint });
-    }
+    const error = this.#cluster.errorOf(response, endpoint);
+    if (error !== undefined) throw error;
   }
 }

@@ -83,7 +83,7 @@ export function storageDriver(store: Store | PromiseLike<Store>, options?: Drive
 
 type Batches = AsyncIterable<WatchBatch>;
 
-/** Reports changes until the watch ends. A watch that falls behind a compaction begins anew, because unstorage has no event for a gap. */
+/** Reports changes until the watch ends. After a compaction or a restore it begins anew, because unstorage has no event for a gap. */
 async function forward(first: Batches, anew: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
   for (let batches = first; ; batches = anew()) {
     try {
@@ -96,8 +96,8 @@ async function forward(first: Batches, anew: () => Batches, prefix: string, onCh
       }
       return;
     } catch (error) {
-      const { code, kind, message } = error as StoreError;
-      if (code === 'compacted') continue;
+      const { code, kind, message, etcdName } = error as StoreError & { readonly etcdName?: string };
+      if (code === 'compacted' || etcdName === 'ClusterIdMismatch') continue;
       if (kind !== 'cancelled' && code !== 'stopped')
         process.emitWarning(`the watch of ${prefix} has ended: ${message}`);
       return;

@@ -3,12 +3,14 @@ import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
+import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked, onAbort } from '../common/signals.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Codec } from './codecs.js';
 import { deadlineOf } from './deadline.js';
 import { type Change, follow } from './follow.js';
+import { warn } from './retry.js';
 
 export interface CacheOptions {
   /** Key prefix to cache. The prefix is stripped from the cache's keys. */
@@ -23,6 +25,8 @@ const CACHE: Table<CacheOptions> = { prefix: checks.bytes, ...CALL };
 
 /** Default timeout in milliseconds for the initial read and for current(). */
 const DEADLINE_MS = 10_000;
+/** Pause between the reads of a cache whose user has lost the permission. */
+const DENIED_PAUSE_MS = 2_000;
 
 /** A read-only, in-memory Map of the keys under a prefix. A watch applies changes shortly after they happen in the store. */
 export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable {
@@ -37,6 +41,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   /** Store revision that the cache reflects. */
   #revision = 0;
   #keys = 0;
+  /** Number of times that all keys were read. */
+  #reads = 0;
   #problem: unknown;
 
   private constructor(store: BasicStore, prefix: Uint8Array, codec: Codec<never, Value>) {
@@ -118,6 +124,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   async #catchUp(call: CallOptions): Promise<void> {
+    const [knownRevision, reads] = [this.#revision, this.#reads];
     const { keyValues, count, revision } = await this.#store.kv.range({
       prefix: this.#prefix,
       sort: { by: 'mod', descending: true },
@@ -130,7 +137,9 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     // keys as the store. Any later change would be a deletion, and a cache that missed a deletion would have more keys than the store.
     const isCurrent = (): boolean =>
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
-    while (!isCurrent()) {
+    // Revisions go back only in a restore, after which the cache must read all keys again.
+    const isFromFormerCluster = (): boolean => knownRevision > revision && this.#reads === reads;
+    while (isFromFormerCluster() || !isCurrent()) {
       if (this.#closed.signal.aborted) throw this.#ended();
       if (call.signal?.aborted === true) throw cancelled(call.signal);
       await new Promise<void>((resolve) => {
@@ -157,7 +166,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     const ends = linked(signal, this.#closed.signal);
     const deadline = deadlineOf(this.#store, 'cache', ends, deadlineMs);
     try {
-      for await (const change of follow(this.#store, { prefix: this.#prefix }, { signal: ends.signal })) {
+      for await (const change of this.#changes(ends.signal)) {
         deadline.clear();
         deadline.throwIfMissed();
         await this.#apply(change);
@@ -167,6 +176,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       deadline.throwIfMissed();
     } catch (error) {
       this.#problem = error;
+      this.#warn('has ended', error);
     } finally {
       deadline.clear();
       ends.end();
@@ -175,12 +185,32 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     }
   }
 
+  /** Follows the keys. A permission that is lost after the first read may come back, so the cache waits for it as for an outage's end. */
+  async *#changes(signal: AbortSignal): AsyncGenerator<Change, void, undefined> {
+    for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
+      try {
+        return yield* follow(this.#store, { prefix: this.#prefix }, { signal });
+      } catch (error) {
+        if (this.#reads === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
+        if (warnedAt !== this.#reads) this.#warn('waits for its permission', error);
+        warnedAt = this.#reads;
+      }
+    }
+  }
+
+  /** Reports that the values are getting old, because get() cannot. A failure of the first read is reported by open(). */
+  #warn(what: string, error: unknown): void {
+    if (this.#reads === 0 || this.#store.closing.aborted) return;
+    warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);
+  }
+
   async #apply({ state, revision, events }: Change): Promise<void> {
     if (events === undefined) {
       const [values, refused] = [new Map<string, Value>(), new Map<string, StoreError>()];
       for (const { key, value } of state.values()) await this.#read(key, value, values, refused);
       // Swap in the complete maps, so that readers never see a partial reload.
       [this.#values, this.#refused] = [values, refused];
+      this.#reads += 1;
     } else {
       for (const { type, keyValue } of events) {
         if (type === 'put') await this.#read(keyValue.key, keyValue.value, this.#values, this.#refused);

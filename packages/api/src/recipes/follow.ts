@@ -1,17 +1,16 @@
 /**
  * Yields the current state of a key range, then every change. Recipes that track keys build on this module.
  *
- * The module reads the keys, then watches from the next revision. If that revision has been compacted, it reads the keys again.
+ * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
-import { StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
 import { linked } from '../common/signals.js';
 import type { KeyValue, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
-import { persist } from './retry.js';
+import { isGap, persist } from './retry.js';
 
 /** Key-value pairs, indexed by idOf(key). */
 export type State = ReadonlyMap<string, KeyValue>;
@@ -23,7 +22,7 @@ export interface Change {
   readonly revision: number;
   /**
    * The watch events since the previous result. Undefined if this result comes from a full read of the keys, as happens at the start and
-   * after a compaction.
+   * after a compaction or a restore.
    */
   readonly events: readonly WatchEvent[] | undefined;
 }
@@ -73,7 +72,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
         const watch = store.watch({ ...selection, startRevision: revision + 1, signal: ends.signal });
         for await (const { events } of watch.batches()) yield* changes(state, events, keysOnly);
       } catch (error) {
-        if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
+        if (!isGap(error)) throw error;
         readAt = 0;
       }
     }

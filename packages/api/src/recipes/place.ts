@@ -11,7 +11,7 @@ import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
 import { OWN_FENCE } from '../store/writes.js';
-import { persist } from './retry.js';
+import { isGap, persist } from './retry.js';
 
 /** A lock, leadership or semaphore permit. Held until it is released or its lease expires. */
 export interface Hold extends AsyncDisposable {
@@ -196,8 +196,8 @@ export async function discard(store: BasicStore, { granted }: PooledLease): Prom
 }
 
 /**
- * Returns true once one of `keys` is deleted after the revision `seen`. Returns false if the signal is aborted first, or if that revision
- * is compacted. Several keys must begin with `prefix`.
+ * Returns true once one of `keys` is deleted after the revision `seen`. Returns false if the signal is aborted first, or after a
+ * compaction or a restore. Several keys must begin with `prefix`.
  */
 export async function deletion(
   store: BasicStore,
@@ -211,11 +211,7 @@ export async function deletion(
   try {
     for await (const { keyValue } of store.watch(options)) if (keys.includes(textOf(keyValue.key))) return true;
   } catch (error) {
-    if (!isCompacted(error)) throw error;
+    if (!isGap(error)) throw error;
   }
   return false;
-}
-
-export function isCompacted(error: unknown): boolean {
-  return error instanceof StoreError && error.code === 'compacted';
 }

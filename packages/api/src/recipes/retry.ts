@@ -22,6 +22,15 @@ export function isPassing(error: unknown): boolean {
   return error instanceof StoreError && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
 }
 
+/**
+ * Whether a watch has failed because it cannot continue from its revision: that revision is compacted, or belongs to a cluster that a
+ * restore has replaced. Whoever follows keys must then read them again.
+ */
+export function isGap(error: unknown): boolean {
+  if (!(error instanceof StoreError)) return false;
+  return error.code === 'compacted' || ('etcdName' in error && error.etcdName === 'ClusterIdMismatch');
+}
+
 /** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */
 export function isPassingSomeDay(error: unknown): boolean {
   return isPassing(error) || (error instanceof StoreError && error.kind === 'no-space');

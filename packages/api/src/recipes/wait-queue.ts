@@ -23,8 +23,8 @@ import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
 import { deadlineOf } from './deadline.js';
-import { deletion, discard, type Hold, isCompacted, Place } from './place.js';
-import { isPassing, persist } from './retry.js';
+import { deletion, discard, type Hold, Place } from './place.js';
+import { isGap, isPassing, persist } from './retry.js';
 
 export type { Hold };
 
@@ -266,7 +266,7 @@ async function isReportedHolder(
       return version === 0;
     }
   } catch (error) {
-    if (!isCompacted(error)) throw error;
+    if (!isGap(error)) throw error;
   } finally {
     for (const stop of stops) stop();
     end();

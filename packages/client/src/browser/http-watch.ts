@@ -2,7 +2,7 @@
 
 import { type KeyRange, onAbort, type WatchBatch, type WatchSettings } from '@quorate/api';
 import type { WatchResponse } from '@quorate/proto';
-import { createRequestOf, eventsOf } from '../common/watch-messages.js';
+import { ClusterGuard, createRequestOf, eventsOf } from '../common/watch-messages.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
 /**
@@ -33,6 +33,7 @@ class Inbox implements Subscriber {
   readonly #range: KeyRange;
   readonly #settings: WatchSettings;
   readonly #unread: WatchBatch[] = [];
+  readonly #cluster = new ClusterGuard();
   #unreadBytes = 0;
   /** First revision that has not been received, or 0 if not yet known. */
   #nextRevision: number;
@@ -79,7 +80,14 @@ class Inbox implements Subscriber {
     this.#nextRevision = revision;
   }
 
-  receive({ header, created, events }: WatchResponse): void {
+  receive(response: WatchResponse): void {
+    const { header, created, events } = response;
+    const error = this.#cluster.errorOf(response);
+    if (error !== undefined) {
+      this.leave();
+      this.fail(error);
+      return;
+    }
     // Prefer the last event's revision. The header's revision can be newer, so resuming from it could skip events.
     const revision = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;
     if (created ? this.#isCreated : revision < this.#nextRevision) return;

@@ -52,3 +52,20 @@ export function cancellationOf({ compactRevision, cancelReason }: WatchResponse,
   const grpcCode = name === undefined ? GRPC_CODES.INVALID_ARGUMENT : ETCD_ERRORS[name].grpcCode;
   return new ClientError(grpcCode, 'invalid', reason, { endpoint });
 }
+
+/** Notices that a watch has reconnected to another cluster, where its revision means nothing. */
+export class ClusterGuard {
+  #id: bigint | undefined;
+
+  /** Whether the watch has had a response. */
+  get isKnown(): boolean {
+    return this.#id !== undefined;
+  }
+
+  /** Returns the watch's error if the response comes from another cluster than the first did. */
+  errorOf({ header }: WatchResponse, endpoint?: string): ClientError | undefined {
+    const id = header?.clusterId ?? 0n;
+    if (id === 0n || id === (this.#id ??= id)) return undefined;
+    return new ClientError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', 'etcdserver: cluster ID mismatch', { endpoint });
+  }
+}

@@ -26,7 +26,7 @@ const SWEEP_KEYS = 20_000;
 
 const ADVICE =
   'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
-  'watch keys or work on queues';
+  'do not handle the failure of a watch';
 
 /** Changes `rebuilt.state`, and returns what an operator must know about the restore. */
 export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promise<TraceEvents['restored']> {

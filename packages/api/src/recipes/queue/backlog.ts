@@ -88,6 +88,11 @@ export class Backlog {
     return this.#changed(revision, undefined);
   }
 
+  /** Forgets which jobs the worker leaves alone. After a restore, the revisions that say so may lie far in the future. */
+  forgetRevisions(): void {
+    for (const entry of this.#entries.values()) entry.afterRevision = entry.skippedRevision = 0;
+  }
+
   /** Applies the events of whole revisions. */
   apply(events: readonly WatchEvent[], revision: number): Changes {
     const changed = new Set<Entry>();

@@ -11,7 +11,7 @@ import { type Linked, linked, onAbort } from '../../common/signals.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { deadlineOf } from '../deadline.js';
-import { persist, warn } from '../retry.js';
+import { isGap, persist, warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
 import { Backlog, type Changes, type Entry, type KeyState } from './backlog.js';
 import { type Choice, type Claim, Claims, type Crashes } from './claims.js';
@@ -145,7 +145,8 @@ class Worker<Type> implements Neighbour {
         this.#see(read);
         await this.#watch();
       } catch (error) {
-        if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
+        if (!isGap(error)) throw error;
+        backlog.forgetRevisions();
       }
     }
   }

@@ -1,0 +1,98 @@
+/** Tests that whatever follows keys is current again after a restore, and after a lost permission has come back. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import type { Store } from '@quorate/api';
+import { connect } from '@quorate/client';
+import { connect as connectFromBrowser } from '@quorate/client/browser';
+import type { MemberDoor } from '@quorate/replica';
+import { waitUntil } from '@quorate/testkit';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { doorWith, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
+
+function withAnotherId(door: MemberDoor): MemberDoor {
+  return doorWith(door, {
+    get header() {
+      return { ...door.header, clusterId: 2 };
+    },
+  });
+}
+
+/** Starts two clusters behind one address, which leads to the first until restore() is called. The second has lower revisions. */
+async function twoClusters(t: TestContext) {
+  const [first, second] = [await runEtcd(t), await runEtcd(t, { door: withAnotherId })];
+  for (let count = 0; count < 50; count += 1) await first.member.kv.put('other', '');
+  let target: RunningEtcd = first;
+  const sockets: Socket[] = [];
+  const cut = (): void => {
+    for (const socket of sockets.splice(0)) socket.destroy();
+  };
+  const proxy = createServer((near) => {
+    const { hostname, port } = new URL(`http://${target.address}`);
+    const far = createConnection(Number(port), hostname.replace(/[[\]]/g, ''));
+    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
+    near.pipe(far).pipe(near);
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => proxy.close(cut) && cut());
+  const restore = (): void => {
+    target = second;
+    cut();
+  };
+  return { address: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, restored: second.member.kv, restore };
+}
+
+const CLIENTS: Readonly<Record<string, (address: string) => Promise<Store>>> = {
+  'the client': (address) => connect({ endpoints: [address] }),
+  "the browser's client": async (address) => await connectFromBrowser(`http://${address}`),
+};
+
+for (const [name, open] of Object.entries(CLIENTS)) {
+  test(`a cache and a worker of ${name} go on after a restore, and a plain watch fails`, async (t) => {
+    const { address, restored, restore } = await twoClusters(t);
+    await using store = await open(address);
+    await store.kv.put('flags/lost', 'old');
+    const cache = await store.cache({ prefix: 'flags/' });
+    const watch = store.watch({ prefix: 'flags/' }).batches();
+    await watch.next();
+    const [done, stop] = [[] as unknown[], new AbortController()];
+    const working = store.queue('mail').work((job) => void done.push(job.value), { signal: stop.signal });
+    await store.queue('mail').add('before', { id: 'same' });
+    await waitUntil(async () => (await store.kv.range({ prefix: 'mail/jobs/' })).count === 0, 'the first job is done');
+    await store.kv.put('flags/seen', 'old');
+    await cache.current();
+    await watch.next();
+
+    await restored.put('flags/sale', 'new');
+    restore();
+    await waitUntil(() => cache.current().then(() => true), 'the client reaches the new cluster');
+    assert.deepEqual([...cache.keys()], ['sale']);
+    await assert.rejects(watch.next(), /cluster ID mismatch/);
+    await store.queue('mail').add('after', { id: 'same' });
+    await Promise.race([working, waitUntil(() => done.length === 2, 'the second job is done')]);
+    stop.abort();
+    await working;
+    assert.deepEqual(done, ['before', 'after']);
+  });
+}
+
+test('a cache warns when its user loses the permission, and goes on when it is back', async (t) => {
+  const server = await runEtcd(t);
+  await guard(server);
+  const as = (user: string) => connect({ endpoints: [server.address], auth: { user, password: PASSWORD } });
+  await using root = await as('root');
+  await using reader = await as('reader');
+  const cache = await reader.cache({ prefix: 'shared' });
+  await root.kv.put('shared/sale', 'old');
+  await waitUntil(() => cache.size === 1, 'the cache follows');
+  const warnings = t.mock.method(process, 'emitWarning', () => {});
+  await root.client.auth.revokeRole('reader', 'reads');
+  await root.kv.put('shared/sale', 'new');
+  await waitUntil(() => warnings.mock.callCount() === 1, 'the cache warns');
+  assert.match(String(warnings.mock.calls[0]?.arguments[0]), /^the cache of "shared" keeps its old values/);
+  await assert.rejects(cache.current(), { kind: 'denied' });
+  await root.client.auth.grantRole('reader', 'reads');
+  await cache.current();
+  assert.equal(String(cache.get('/sale')), 'new');
+});
