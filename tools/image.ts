@@ -245,7 +245,11 @@ function writeLayout(layout: string, made: Image, manifest: Manifest): void {
     config: { mediaType: `${TYPE}.config.v1+json`, ...config },
     layers: blobs.map((blob) => ({ mediaType: `${TYPE}.layer.v1.tar+gzip`, ...blob })),
   });
-  const annotations = { 'org.opencontainers.image.ref.name': manifest.version };
+  const annotations = {
+    'org.opencontainers.image.ref.name': manifest.version,
+    // containerd does not complete the name of an image that it imports, whereas a kubelet asks for the complete name.
+    'io.containerd.image.name': `docker.io/library/${made.name}:${manifest.version}`,
+  };
   const index = {
     schemaVersion: 2,
     mediaType: `${TYPE}.index.v1+json`,
