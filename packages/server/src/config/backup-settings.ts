@@ -134,6 +134,10 @@ export function checkBackupRelations(
   if (config.debug === true) warnings.push('QUORATE_BACKUP_URL is ignored: a member with SERVICE_DEBUG has no log');
   if (backupUrl.startsWith('s3:') && backupKeyFile === undefined) {
     errors.push('a backup to S3 needs QUORATE_BACKUP_KEY_FILE: a file with keys, or none for no encryption');
+  } else if (backupKeyFile === undefined) {
+    warnings.push(
+      'the backup is not encrypted, and whoever can read it can also sign tokens: set QUORATE_BACKUP_KEY_FILE to a file with keys, or to none',
+    );
   }
   if ((id === undefined) !== (secret === undefined)) {
     errors.push('set both QUORATE_BACKUP_S3_ACCESS_KEY_ID and QUORATE_BACKUP_S3_SECRET_ACCESS_KEY, or neither');

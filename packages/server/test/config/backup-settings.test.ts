@@ -67,6 +67,9 @@ test('settings that cannot work are refused, and those that do nothing cause a w
   assert.match(problemsOf({ QUORATE_BACKUP_URL: '/backups' }), /^QUORATE_BACKUP_URL.*file:\/\/\/directory/);
   assert.match(problemsOf({ ...S3, QUORATE_BACKUP_S3_ACCESS_KEY_ID: 'id' }), /^set both/);
   assert.match(problemsOf({ QUORATE_BACKUP_KEY_FILE: 'key' }), /^warned: no backup is taken/);
+  const directory = { QUORATE_BACKUP_URL: 'file:///backups' };
+  assert.match(problemsOf(directory), /^warned: the backup is not encrypted, and whoever can read it can also sign/);
+  assert.equal(problemsOf({ ...directory, QUORATE_BACKUP_KEY_FILE: 'none' }), 'warned: ');
 });
 
 test('a secret in the place of a URL or a path is refused, and not repeated', () => {
