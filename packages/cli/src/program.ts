@@ -328,13 +328,13 @@ function requireText(command: Command): void {
 const members = () => import('./cluster/members.js');
 
 function addCluster(program: Command, io: CliIo): void {
-  const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.').action(
-    async (options: ClientOptions) => {
+  const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.')
+    .option('--strict', 'exit with 1 if there is any problem, such as a failing backup')
+    .action(async (options: ClientOptions & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
       const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';
-      return status(contextOf(io, options), isTold ? [] : neighbours(io.env));
-    },
-  );
+      return status(contextOf(io, options), isTold ? [] : neighbours(io.env), options.strict);
+    });
   examples(show, 'quorate status', 'quorate status --json -e localhost:8889');
   const check = clientCommand(program, 'check', 'Compare the data of all members now.', '1h').action(
     async (options: ClientOptions) => (await import('./cluster/check.js')).check(contextOf(io, options)),

@@ -63,8 +63,11 @@ interface Report {
 
 type Ask = (address: string) => Promise<MemberStatus | NoStatus>;
 
-/** Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. */
-export async function status(context: Context, neighbours: readonly string[]): Promise<void> {
+/**
+ * Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. With `isStrict`, any problem fails the
+ * command.
+ */
+export async function status(context: Context, neighbours: readonly string[], isStrict = false): Promise<void> {
   const within = (timeoutMs: number): Promise<Report> =>
     collect((address) => askStatus(context, address, timeoutMs), context.addresses, neighbours);
   const quick = await within(MEMBER_TIMEOUT_MS);
@@ -79,6 +82,7 @@ export async function status(context: Context, neighbours: readonly string[]): P
   ].flat();
   if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor, check })}\n`);
   else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
+  if (isStrict && remarks.length > 0) throw new CliFailure(EXIT.failed, `the cluster has a problem: ${remarks[0]}`);
 }
 
 /** Fetches the member list from the endpoints, then queries each member directly for its status. */

@@ -35,6 +35,12 @@ export function backupSummary(views: readonly View[]): string | undefined {
   return `backup to ${url}: ${facts.join(', ')}`;
 }
 
+/** Returns the status without the texts that can name the bucket, its endpoint or its files. */
+export function withoutPlace(backup: BackupStatus): BackupStatus {
+  const hidden = 'the reason is shown to users with the permission monitor';
+  return { ...backup, url: '(hidden)', problem: backup.problem && hidden, warning: backup.warning && hidden };
+}
+
 function pendingText({ pendingMs }: BackupStatus): string {
   return pendingMs === 0 ? 'all writes are uploaded' : `${Math.ceil(pendingMs / 1000)} s of writes wait`;
 }

@@ -3,7 +3,7 @@
  * first. Routing such a request takes a single await, and needs neither a URL object nor a table lookup.
  */
 
-import type { Cluster, Kv, ServedDoor } from '@quorate/replica';
+import type { Cluster, Kv, ServedDoor, UserDoor } from '@quorate/replica';
 import { directDoor, type Limits, type Member } from '@quorate/replica';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
@@ -117,7 +117,7 @@ export class HttpApi implements RequestHandler {
     this.health.diskHang = () => reports?.diskHang;
     const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: Note): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
-      cluster: new ClusterCalls({ kv, cluster }, this.#onFault, founders),
+      cluster: new ClusterCalls({ kv, cluster, mayMonitor: () => mayMonitor(through) }, this.#onFault, founders),
       rotateTokenKey: () => {
         noted?.({});
         return rotateTokenKey(through);
@@ -326,4 +326,9 @@ function decoded(segment: string | undefined, act: (text: string) => Answer): An
     return answers.jsonError(400, 'invalid-argument', 'the path is not valid percent-encoding');
   }
   return act(text);
+}
+
+/** Other members use the member's own interface, which refuses nothing. */
+function mayMonitor(door: ServedDoor & Partial<Pick<UserDoor, 'refusalOf'>>): boolean {
+  return door.refusalOf?.({ kind: 'monitor' }) === undefined;
 }

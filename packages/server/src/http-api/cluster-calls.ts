@@ -8,6 +8,7 @@
 import { isUtf8 } from 'node:buffer';
 import { isNestedTooDeep } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
+import { withoutPlace } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
@@ -20,20 +21,23 @@ const DENIALS: ReadonlySet<string> = new Set(['user-empty', 'user-not-found', 'a
 
 type Resolved = { readonly member: MemberInfo } | { readonly refusal: HttpResponse };
 
+/** The member as one caller may use it. */
+interface Caller extends Pick<Member, 'cluster' | 'kv'> {
+  readonly mayMonitor: () => boolean;
+}
+
 export class ClusterCalls {
+  readonly #mayMonitor: () => boolean;
   readonly #cluster: Cluster;
   readonly #kv: Kv;
   readonly #onFault: (error: unknown) => void;
   readonly #founders: readonly unknown[] | undefined;
 
   /** `founders` lists the members that created the cluster. Status responses include this list while the cluster has no leader. */
-  constructor(
-    { cluster, kv }: Pick<Member, 'cluster' | 'kv'>,
-    onFault: (error: unknown) => void,
-    founders?: readonly unknown[],
-  ) {
+  constructor({ cluster, kv, mayMonitor }: Caller, onFault: (error: unknown) => void, founders?: readonly unknown[]) {
     this.#cluster = cluster;
     this.#kv = kv;
+    this.#mayMonitor = mayMonitor;
     this.#onFault = onFault;
     this.#founders = founders;
   }
@@ -67,6 +71,7 @@ export class ClusterCalls {
   /** `givesWay` is the reason why this member gives way to a second cluster, if it does. */
   status(givesWay?: string): HttpResponse {
     const status = { ...this.#cluster.status(), ...(givesWay !== undefined && { givesWay }) };
+    if (status.backup !== undefined && !this.#mayMonitor()) status.backup = withoutPlace(status.backup);
     const isFounding = status.leaderId === 0 && this.#founders !== undefined;
     return answers.json(200, isFounding ? { ...status, founders: this.#founders } : status);
   }

@@ -1,0 +1,32 @@
+/** What `quorate status` says about a failing backup, and to whom. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type BackupStatus, openStandalone } from '@quorate/replica';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { runEtcd } from '@quorate/testkit/servers/server';
+
+const COUNTS = { uploadedIndex: 1, pendingMs: 0, uploads: 1, uploadedBytes: 1, errors: 0, gaps: 0 };
+
+test('--strict fails for a failing backup, whose place only a user who may monitor sees', async (t) => {
+  const alone = openStandalone();
+  t.after(() => alone.close());
+  let backup: BackupStatus = { url: 's3://vault/app', state: 'ok', ...COUNTS };
+  const cluster = { ...alone.cluster, status: () => ({ ...alone.cluster.status(), backup }) };
+  const server = await runEtcd(t, { cluster });
+  await guard(server);
+  const status = (user: string, ...flags: string[]) =>
+    quorate(['status', '-e', server.address, '--user', `${user}:${PASSWORD}`, ...flags]);
+  assert.equal((await status('root', '--strict')).code, 0);
+
+  backup = { ...backup, state: 'failing', problem: 'storage.example refuses', warning: 'vault is slow' };
+  const [plain, strict, outsider] = [
+    await status('root'),
+    await status('root', '--strict'),
+    await status('outsider', '--strict', '--json'),
+  ];
+  assert.deepEqual([plain.code, strict.code, outsider.code], [0, 1, 1]);
+  assert.match(strict.out, /backup to s3:\/\/vault\/app is failing: storage\.example refuses/);
+  assert.match(outsider.out, /is failing/);
+  assert.doesNotMatch(outsider.out + outsider.err, /vault|storage\.example/);
+});
