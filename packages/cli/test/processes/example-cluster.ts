@@ -1,0 +1,134 @@
+/** The manual's example cluster with TLS and users, in a shell that runs the manual's commands. Only the ports differ. */
+import assert from 'node:assert/strict';
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { TestContext } from 'node:test';
+import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
+import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+
+export const NAMES = ['node1', 'node2', 'node3'] as const;
+export const WITH_SHELL = { skip: process.platform === 'win32' };
+const BLOCK = /```sh\n([^`]+)```/g;
+const END = 'the commands have ended with';
+
+/** A page below docs/operating. */
+export class Page {
+  readonly #text: string;
+  readonly #taken = new Set<string>();
+
+  constructor(name: string) {
+    this.#text = readFileSync(new URL(`../../../../../docs/operating/${name}.md`, import.meta.url), 'utf8');
+  }
+
+  /** Returns the commands of a numbered step under a heading. Step 0 is the text before the first step. */
+  commands(heading: string, step = 0): string {
+    const section = this.#text.split(/^#+ /m).find((one) => one.startsWith(`${heading}\n`)) ?? '';
+    const [found] = (section.split(/^(?=\d\. )/m)[step] ?? '').matchAll(BLOCK);
+    const commands = found?.[1] ?? assert.fail(`no commands in step ${step} of ${heading}`);
+    this.#taken.add(commands);
+    return commands;
+  }
+
+  /** The blocks of commands that no test has asked for. */
+  get untried(): readonly string[] {
+    return [...this.#text.matchAll(BLOCK)].flatMap(([, block = '']) => (this.#taken.has(block) ? [] : [block]));
+  }
+}
+
+export class ExampleCluster {
+  readonly folder = mkdtempSync(path.join(tmpdir(), 'quorate-example-'));
+  readonly #ports: readonly number[];
+  readonly #shell: ChildProcessWithoutNullStreams;
+  #output = '';
+
+  private constructor(ports: readonly number[], program: readonly string[]) {
+    this.#ports = ports;
+    const bin = path.join(this.folder, 'bin');
+    mkdirSync(bin);
+    writeFileSync(path.join(bin, 'quorate'), `#!/bin/sh\nexec '${program.join("' '")}' "$@"\n`, { mode: 0o755 });
+    // The images have neither of these programs.
+    for (const name of ['etcdctl', 'curl'])
+      writeFileSync(path.join(bin, name), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
+    const env = { ...STEADY_ENV, QUORATE_ENDPOINTS: this.#endpoint(0), PATH: `${bin}:${process.env['PATH']}` };
+    // The shell leads a process group, so that one signal ends the members too.
+    this.#shell = spawn('bash', ['-o', 'pipefail'], { cwd: this.folder, env, detached: true });
+    this.#shell.stdout.on('data', (text) => (this.#output += text));
+  }
+
+  /** Writes the settings and the certificates. start() starts the members. */
+  static async create(t: TestContext, program: readonly string[] = shortLived('quorate')): Promise<ExampleCluster> {
+    const cluster = new ExampleCluster(await freePorts(6), program);
+    t.after(() => cluster.#stop());
+    const security = new Page('security');
+    await cluster.run(new Page('deploying').commands('The example cluster', 1));
+    for (const step of [1, 2]) await cluster.run(security.commands('Start a secure cluster', step));
+    return cluster;
+  }
+
+  async start(): Promise<void> {
+    await this.run(new Page('security').commands('Start a secure cluster', 3));
+    await this.untilWhole();
+    assert.match(await this.run('quorate auth status'), /is enabled/);
+  }
+
+  /** Runs commands, and returns their output. Fails at the first command that fails, unless `mayFail` is set. */
+  async run(commands: string, { mayFail = false } = {}): Promise<string> {
+    const local = commands
+      .replace('$((8887 + n))', `$(echo ${this.#ports.slice(0, 3).join()} | cut -d, -f$n)`)
+      .replace('$((21000 + n))', `$(echo ${this.#ports.slice(3).join()} | cut -d, -f$n)`)
+      .replace(/\b88(?:88|89|90)\b/g, (port) => String(this.#ports[Number(port) - 8888]))
+      .replace(/\b2100([123])\b/g, (_, n: string) => String(this.#ports[2 + Number(n)]));
+    this.#output = '';
+    this.#shell.stdin.write(`failed=0; trap 'failed=$?' ERR\n{\n${local}\n} 2>&1 </dev/null\necho "${END} $failed."\n`);
+    const ended = new RegExp(`^([^]*)${END} (\\d+)\\.`);
+    const [, output = '', code] = await this.until(commands, () => ended.exec(this.#output) ?? undefined);
+    assert.ok(mayFail || code === '0', `${commands} ended with ${code}\n${this.#evidence()}`);
+    return output;
+  }
+
+  /** Runs a command in this process, which is cheaper, at the member with the given index. */
+  ask(at: number, ...words: readonly string[]): Promise<Ran> {
+    return quorate([...words, '-e', this.#endpoint(at)], { QUORATE_TLS_DIR: path.join(this.folder, 'certificates') });
+  }
+
+  until<Result>(what: string, isMet: () => Promise<Result | false | undefined> | Result | false | undefined) {
+    return waitUntil(isMet, what, { evidence: () => this.#evidence(), timeoutMs: 120_000 }) as Promise<Result>;
+  }
+
+  /** Waits until three voters report no problem, and have uploaded all writes if they have a backup. */
+  async untilWhole(): Promise<void> {
+    await this.until('three voters report no problem', async () => {
+      const { code, out } = await this.ask(2, 'status', '--strict');
+      const roles = out.match(/ (?:leader|follower) /g) ?? [];
+      return code === 0 && roles.length === 3 && !/writes wait|no full backup/.test(out);
+    });
+  }
+
+  /** Kills members, and deletes their data directories. */
+  async lose(...names: readonly string[]): Promise<void> {
+    for (const name of names)
+      await this.run(`kill -9 $(cat ${name}.pid); wait $(cat ${name}.pid); rm -r ${name}`, { mayFail: true });
+  }
+
+  logOf(name: string): string {
+    const file = path.join(this.folder, `${name}.log`);
+    return existsSync(file) ? readFileSync(file, 'utf8') : '';
+  }
+
+  #endpoint(at: number): string {
+    return `localhost:${this.#ports[at]}`;
+  }
+
+  #evidence(): string {
+    return [this.#output, ...NAMES.map((name) => this.logOf(name).slice(-2_000))].join('\n');
+  }
+
+  async #stop(): Promise<void> {
+    process.kill(-(this.#shell.pid as number), 'SIGKILL');
+    await once(this.#shell, 'close');
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+}
