@@ -3,7 +3,8 @@
  * CPU time finding and compiling modules, because Node.js 20 does not cache compiled code.
  *
  * This tool joins the bundled programs and their dependencies into one script, and has V8 compile it once. It writes the result to a
- * directory, with a launcher `NAME.cjs` for each program.
+ * directory, with a launcher `NAME.cjs` for each program. These programs differ from the shipped ones in one way: they hash passwords
+ * at a low cost. A hash names its cost, so both kinds check each other's hashes.
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -14,6 +15,8 @@ import { rolldown } from 'rolldown';
 
 const PROGRAMS = fileURLToPath(new URL('../../packages/server/dist/programs/', import.meta.url));
 const NAMES = ['quorate', 'quorate-etcd'];
+/** The cost of scrypt. At the shipped cost, each new user and each login takes 100 ms of CPU time. */
+const SCRYPT_COST = { shipped: 'const LOG2_N = 15;', low: 'const LOG2_N = 4;' } as const;
 
 function fileOf(name: string): string {
   return path.join(PROGRAMS, `${name}.js`);
@@ -32,8 +35,10 @@ async function scriptOf(folder: string): Promise<string> {
   const input = path.join(folder, 'choice.mjs');
   const choices = NAMES.map((name) => `if (PROGRAM === '${name}') import(${JSON.stringify(fileOf(name))});\n`);
   writeFileSync(input, choices.join(''));
-  const transform = (code: string, id: string): string | undefined =>
-    NAMES.some((name) => fileOf(name) === id) ? withoutTopLevelAwait(code) : undefined;
+  const transform = (code: string, id: string): string | undefined => {
+    if (NAMES.some((name) => fileOf(name) === id)) return withoutTopLevelAwait(code);
+    return code.includes(SCRYPT_COST.shipped) ? code.replace(SCRYPT_COST.shipped, SCRYPT_COST.low) : undefined;
+  };
   const build = await rolldown({ input, platform: 'node', plugins: [{ name: 'scripts', transform }] });
   const { output } = await build.generate({
     format: 'cjs',
@@ -42,7 +47,9 @@ async function scriptOf(folder: string): Promise<string> {
     dynamicImportInCjs: false,
   });
   await build.close();
-  return `(function (PROGRAM, require, __filename, __dirname) {${output[0].code}\n})`;
+  const [{ code }] = output;
+  if (!/\bLOG2_N\S* = 4;/.test(code)) throw new Error(`the programs no longer contain "${SCRYPT_COST.shipped}"`);
+  return `(function (PROGRAM, require, __filename, __dirname) {${code}\n})`;
 }
 
 /**

@@ -19,7 +19,8 @@ async function loggedIn({ credentials: { tls, rootPassword: password }, caller, 
 
 async function survivesScalingAndLosses({ pods, upgrade }: Installed): Promise<void> {
   const clusterId = await pods.clusterId();
-  const options = { call: await loggedIn(pods) };
+  // The scenario mostly waits for pods, and a faster load would only take their CPU time.
+  const options = { call: await loggedIn(pods), thinkMs: 100 };
   await underLoad(
     pods.cluster,
     async (workload) => {

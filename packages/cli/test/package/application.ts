@@ -6,7 +6,7 @@
  *     npm install --package-lock-only --omit-lockfile-registry-resolved
  */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
@@ -47,12 +47,31 @@ async function pack(): Promise<string> {
   return (await run(process.execPath, [path.join('tools', 'dist', 'pack.js'), folder], ROOT)).trim();
 }
 
+let registry: Promise<string> | undefined;
+
+/**
+ * Adds the address of each package's archive to a lockfile. Without it, npm would first download and parse the list of all versions of
+ * each package. The committed lockfiles have no addresses, because each machine may have its own registry.
+ */
+async function addAddresses(lockfile: string): Promise<void> {
+  const base = (await (registry ??= run('npm', ['config', 'get', 'registry'], tmpdir()))).trim().replace(/\/$/, '');
+  const lock = JSON.parse(readFileSync(lockfile, 'utf8')) as {
+    packages: Record<string, { name?: string; version?: string; resolved?: string }>;
+  };
+  for (const [place, entry] of Object.entries(lock.packages)) {
+    const name = entry.name ?? place.replace(/^.*node_modules\//, '');
+    if (place !== '') entry.resolved = `${base}/${name}/-/${path.posix.basename(name)}-${entry.version}.tgz`;
+  }
+  writeFileSync(lockfile, JSON.stringify(lock));
+}
+
 /** Installs an application. If npm cannot get its dependencies, skips the test and returns undefined, or throws in CI. */
 export async function installApplication(t: TestContext, name: string): Promise<Application | undefined> {
   const file = await (archive ??= pack());
   const folder = mkdtempSync(path.join(tmpdir(), `quorate-${name}-`));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   cpSync(path.join(APPLICATIONS, name), folder, { recursive: true });
+  await addAddresses(path.join(folder, 'package-lock.json'));
   const options = ['--prefer-offline', '--ignore-scripts', '--no-audit', '--no-fund'];
   try {
     await run('npm', ['install', ...options, file], folder);
