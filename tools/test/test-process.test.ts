@@ -52,10 +52,10 @@ test('a failure shows its file, its full name, its error and the command that re
 
 test('skipped tests are counted by their reason', async (t) => {
   const { count, output } = await run(t, [
-    `test('a', { skip: 'no etcd' }); test('b', (t) => t.skip('no etcd')); ${GOOD}`,
+    `test('a', { skip: 'no etcd' }); test('b', (t) => t.skip('no etcd')); test.todo('c'); ${GOOD}`,
   ]);
-  assert.equal(count, '1 passed, 0 failed, 2 skipped');
-  assert.match(output, / 2 {2}no etcd$/);
+  assert.equal(count, '1 passed, 0 failed, 3 skipped');
+  assert.match(output, / 2 {2}no etcd$/m);
 });
 
 test('the `after` hook of a file waits for the tests of the next', async (t) => {

@@ -32,6 +32,7 @@ function translate({ type, data }: TestEvent, open: string[]): Event | undefined
     const [reason = ''] = (data.skip === true ? `no reason given for "${data.name}"` : data.skip).split('\n');
     return { kind: 'skipped', name, reason };
   }
+  if (data.todo !== undefined && data.todo !== false) return { kind: 'skipped', name, reason: 'marked as todo' };
   return data.details.type === 'suite' || name === BOUNDARY ? undefined : { kind: 'passed', name };
 }
 

@@ -39,7 +39,7 @@ const SECOND_TIER = [
   // These files run etcd or its tools.
   ...[
     'arguments/call-limits.',
-    'contract.',
+    'contract.servers.',
     'corners.',
     'etcdctl.',
     'permissions.',

@@ -4,7 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
 import type { MovableClock } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
-import { type Opened, STORES } from './stores.js';
+import { type Opened, type StoreKind } from './stores.js';
 
 /** Awaits a call that must fail, and returns the `kind` and `outcome` fields of its error. */
 async function errorOf(call: Promise<unknown>): Promise<readonly [kind: string, outcome: string]> {
@@ -35,7 +35,7 @@ function replace(store: Store, expected: string): Promise<TxnResult> {
     .commit();
 }
 
-for (const kind of STORES) {
+export function testContract(kind: StoreKind): void {
   describe(`the common interface on ${kind.name}`, { skip: kind.skip }, () => {
     let opened: Opened;
     let store: Store;

@@ -201,15 +201,19 @@ function openTestStore(mode: Mode): Promise<Opened> {
 
 export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
   [
-    { name: 'a member in this process', skip: false as const, open: () => openMember(mode) },
-    { name: 'a shared directory', skip: false as const, open: () => openShared(mode) },
-    { name: 'a client of Quorate', skip: false as const, open: () => openClients(QUORATE_ETCD, mode) },
-    { name: "a browser's client of Quorate", skip: false as const, open: () => openBrowserClients(mode) },
-    { name: 'a client of etcd', skip: skipWithoutEtcd(), open: () => openClients(['etcd'], mode) },
-    { name: 'the store for tests', skip: false as const, open: () => openTestStore(mode) },
+    { name: 'a member in this process', open: () => openMember(mode) },
+    { name: 'a shared directory', open: () => openShared(mode) },
+    { name: 'a client of Quorate', open: () => openClients(QUORATE_ETCD, mode) },
+    { name: "a browser's client of Quorate", open: () => openBrowserClients(mode) },
+    { name: 'a client of etcd', open: () => openClients(['etcd'], mode) },
+    { name: 'the store for tests', open: () => openTestStore(mode) },
   ].map((kind) => ({
     ...kind,
     mode,
+    // The first tier of tests must not even ask for etcd.
+    get skip() {
+      return kind.name.includes('etcd') && skipWithoutEtcd();
+    },
     hasServer: kind.name.includes('client'),
     name: mode === 'plain' ? kind.name : `${kind.name} ${mode}`,
   })),
