@@ -1,6 +1,7 @@
 /** The files of a continuous backup: their formats, the buckets that hold them, and how they are read and removed. */
 export type { Bucket, ListedFile } from './bucket/bucket.js';
 export { type BucketOperation, type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
+export { overdue, pauseAfter, RETRY_POLICY, type RetryPolicy, type Waiter } from './bucket/retrying-bucket.js';
 export { type BackupTarget, checkBackupTarget, type S3Settings } from './bucket/target.js';
 export { ArchiveError, type ArchiveErrorKind, BucketError, type BucketErrorKind } from './common/errors.js';
 export { describeMoment, type Moment } from './common/moment.js';

@@ -3,6 +3,7 @@ import { anchorsIn } from '@quorate/api/common/tls-files';
 import type { Bucket } from './bucket/bucket.js';
 import { credentialSource } from './bucket/credentials.js';
 import { DirectoryBucket } from './bucket/directory-bucket.js';
+import { RETRY_POLICY, systemWaiter } from './bucket/retrying-bucket.js';
 import { readSettingFile } from './bucket/setting-file.js';
 import { type BackupTarget, checkBackupTarget, type Environment, invalidSetting } from './bucket/target.js';
 import { Archive } from './format/archive.js';
@@ -13,6 +14,8 @@ export interface OpenOptions {
   readonly mustExist?: boolean;
   /** The source of Amazon's variables. The default is the process's environment. */
   readonly env?: Environment;
+  /** Makes requests patient, and hears why they wait. Without it, each request is one attempt. */
+  readonly waiting?: (problem: string) => void;
 }
 
 /** Returns no keys for `none` and for undefined. */
@@ -45,5 +48,6 @@ async function openBucket(
 
 /** Reads the files that the settings name, and rejects with an `invalid-setting` if one is unusable. It does not contact the bucket. */
 export async function openArchive(target: BackupTarget, options: OpenOptions = {}): Promise<Archive> {
-  return new Archive({ bucket: await openBucket(target, options), keys: await readKeyFile(target.keyFile) });
+  const archive = new Archive({ bucket: await openBucket(target, options), keys: await readKeyFile(target.keyFile) });
+  return options.waiting === undefined ? archive : archive.retrying(RETRY_POLICY, systemWaiter(options.waiting));
 }

@@ -18,6 +18,7 @@ export async function checkBucket(bucket: Bucket): Promise<void> {
   await bucket.put('a/log/1', Buffer.from('a/log/1'));
   assert.equal(Buffer.from((await bucket.get('a/log/1', 7)) ?? []).toString(), 'a/log/1');
   await assert.rejects(bucket.get('a/log/1', 6), { name: 'BucketError', kind: 'too-large' });
+  assert.deepEqual([await bucket.has('a/log/1'), await bucket.has('a/log/4')], [true, false]);
 
   assert.deepEqual(await namesIn(bucket), names);
   assert.deepEqual(await namesIn(bucket, 'a/log/', 'a/log/1'), ['a/log/2', 'a/log/3']);

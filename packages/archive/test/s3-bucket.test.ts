@@ -7,9 +7,10 @@ import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { type Issued, TestCa } from '@quorate/testkit/common/test-ca';
+import { RETRY_POLICY, RetryingBucket, systemWaiter } from '../src/bucket/retrying-bucket.js';
 import { S3Bucket } from '../src/bucket/s3-bucket.js';
 import type { S3Location } from '../src/bucket/target.js';
-import { checkBackupTarget, openArchive } from '../src/index.js';
+import { type Bucket, checkBackupTarget, openArchive } from '../src/index.js';
 import { namesIn } from './bucket-contract.js';
 
 type Reply = (response: ServerResponse) => unknown;
@@ -42,11 +43,11 @@ async function scripted(t: TestContext, replies: readonly Reply[], options: { ti
   t.after(() => server.close().closeAllConnections());
   const endpoint = `http${options.tls ? 's' : ''}://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const location = checkBackupTarget({ ...TARGET, s3: { endpoint } }, {}) as S3Location;
-  const bucket = new S3Bucket(location, { ...options, credentials: async () => CREDENTIALS, readPausesMs: [0, 0] });
+  const bucket = new S3Bucket(location, { ...options, credentials: async () => CREDENTIALS });
   return { bucket, requests, endpoint };
 }
 
-test('a put has a length, a signed body and the session token', async (t) => {
+test('a put has a length, a checksum, a signed body and the session token', async (t) => {
   const { bucket, requests } = await scripted(t, [reply(200)]);
   await bucket.put('x/y', Buffer.from('abc'));
   const { url, headers } = requests[0] as IncomingMessage;
@@ -60,7 +61,11 @@ test('a put has a length, a signed body and the session token', async (t) => {
     ],
     ['/bucket/a%26b/x/y', '3', undefined, createHash('sha256').update('abc').digest('hex'), 'hunter3'],
   );
-  assert.match(headers.authorization ?? '', /SignedHeaders=host;x-amz-content-sha256;x-amz-date;x-amz-security-token/);
+  assert.equal(headers['content-md5'], createHash('md5').update('abc').digest('base64'));
+  assert.match(
+    headers.authorization ?? '',
+    /SignedHeaders=content-md5;host;x-amz-content-sha256;x-amz-date;x-amz-security-token/,
+  );
 });
 
 test('a listing follows its tokens, also through an empty page', async (t) => {
@@ -78,12 +83,7 @@ test('a listing follows its tokens, also through an empty page', async (t) => {
 
 test('no other response passes for a short listing, a missing file or a stored one', async (t) => {
   const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
-  for (const one of [
-    reply(200, '<html></html>'),
-    reply(200, '<ListBucketResult>'),
-    page(['1'], '<IsTruncated>true</IsTruncated>'),
-    endless,
-  ])
+  for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless])
     await assert.rejects(namesIn((await scripted(t, [one])).bucket), /not a listing of S3/);
   await assert.rejects(
     (await scripted(t, [reply(404, 'Not Found')])).bucket.get('a', 1),
@@ -96,15 +96,24 @@ test('no other response passes for a short listing, a missing file or a stored o
   assert.equal(requests.length, 1);
 });
 
-test('reads are repeated after a passing fault, and puts are left to the caller', async (t) => {
+test('every kind of request outlasts passing faults, also the first of a command', async (t) => {
   const busy = reply(503, '<Error><Code>SlowDown</Code></Error>');
-  const { bucket } = await scripted(t, [busy, busy, cut, reply(200, 'whole'), busy]);
-  await assert.rejects(bucket.put('a', Buffer.of(1)), {
-    kind: 'unavailable',
-    message: /^writing a in .* 503 SlowDown$/,
-  });
-  assert.equal(String(await bucket.get('a', 9)), 'whole');
-  await assert.rejects(bucket.get('a', 9), { kind: 'unavailable' });
+  const faults = [busy, busy, cut, busy, busy, reply(400, '<Error><Code>BadDigest</Code></Error>')];
+  const cutListing = reply(200, '<ListBucketResult><Contents><Key>a&amp;b/9</Key>');
+  const requests: [(bucket: Bucket) => Promise<unknown>, Reply[], unknown][] = [
+    [(bucket) => bucket.put('a', Buffer.of(1)), [...faults, reply(200)], undefined],
+    [(bucket) => bucket.delete('a'), [...faults, reply(204)], undefined],
+    [(bucket) => bucket.has('a'), [busy, reply(404)], false],
+    [async (bucket) => String(await bucket.get('a', 9)), [...faults, reply(200, 'whole')], 'whole'],
+    [namesIn, [cutListing, page(['1'], more('t')), cutListing, page(['1', '2'])], ['1', '2']],
+  ];
+  const policy = { ...RETRY_POLICY, retryMsMax: 1, doubtMs: 0 };
+  for (const [request, replies, expected] of requests) {
+    const problems: string[] = [];
+    const waiter = systemWaiter((problem) => problems.push(problem));
+    assert.deepEqual(await request(new RetryingBucket((await scripted(t, replies)).bucket, policy, waiter)), expected);
+    assert.match(problems[0] ?? '', /failed: (status 503|the listing is cut off)/);
+  }
 });
 
 test("an error leaves out the server's message, which may quote credentials", async (t) => {

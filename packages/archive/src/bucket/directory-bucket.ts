@@ -115,6 +115,14 @@ export class DirectoryBucket implements Bucket {
     });
   }
 
+  has(name: string, signal?: AbortSignal): Promise<boolean> {
+    return this.#run(`looking for ${name}`, signal, async () => {
+      const found = await ifExists(stat(join(this.#root, name)));
+      await this.#checkRoot();
+      return found?.isFile() === true;
+    });
+  }
+
   async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
     const what = `listing ${folder || 'the directory'}`;
     const isWanted = (name: string): boolean =>

@@ -67,7 +67,10 @@ export async function send(options: HttpRequest): Promise<HttpResponse> {
   try {
     const [response] = (await once(outgoing.end(body), 'response')) as [IncomingMessage];
     const status = response.statusCode ?? 0;
-    const received = await bodyOf(response, status === 200 ? options.bytesMax : ERROR_BYTES_MAX);
+    const bytesMax = status === 200 ? options.bytesMax : ERROR_BYTES_MAX;
+    // The length in a response to HEAD is the file's, and no body follows.
+    if (method === 'HEAD') delete response.headers['content-length'];
+    const received = await bodyOf(response, bytesMax);
     // A server may refuse a request before it has read the body.
     if (!outgoing.writableFinished) outgoing.destroy();
     return { status, headers: response.headers, body: received };

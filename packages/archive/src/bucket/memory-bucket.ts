@@ -37,6 +37,10 @@ export class MemoryBucket implements Bucket {
     });
   }
 
+  has(name: string, signal?: AbortSignal): Promise<boolean> {
+    return this.#request('get', name, signal, () => this.files.has(name));
+  }
+
   async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
     const names: string[] = [];
     for (let start = 0; start === 0 || start < names.length; start += PAGE_FILES_MAX) {

@@ -1,8 +1,8 @@
 /**
- * A bucket of Amazon S3 or a compatible service. It uses only what all of them offer: PUT, GET, DELETE and LIST, with a signed body of a
- * known length. There are no multipart uploads and no conditional writes.
+ * A bucket of Amazon S3 or a compatible service. It uses only what all of them offer: PUT, GET, HEAD, DELETE and LIST, with a signed body
+ * of a known length. There are no multipart uploads and no conditional writes.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { getFips } from 'node:crypto';
 import { AwsV4Signer } from 'aws4fetch';
 import { BucketError } from '../common/errors.js';
 import { THREAD_POOL } from '../common/work.js';
@@ -13,8 +13,6 @@ import { failureOf, parseListing } from './s3-responses.js';
 import type { S3Location } from './target.js';
 
 const TIMEOUT_MS = 20_000;
-/** A restore makes thousands of requests, and one that fails must not end it. The uploader repeats its puts itself. */
-const READ_PAUSES_MS: readonly number[] = [100, 400, 1600];
 /** A page has 1,000 names of at most 1,024 bytes, which XML may escape. */
 const LISTING_BYTES_MAX = 8 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
@@ -25,12 +23,10 @@ export interface S3Options {
   readonly ca?: string | undefined;
   /** Milliseconds without progress after which a request fails. */
   readonly timeoutMs?: number;
-  /** Milliseconds before each repetition of a read. */
-  readonly readPausesMs?: readonly number[];
 }
 
 interface Call {
-  readonly method: 'PUT' | 'GET' | 'DELETE';
+  readonly method: 'PUT' | 'GET' | 'HEAD' | 'DELETE';
   /** The operation and its object, for messages. */
   readonly what: string;
   /** The path and query after the bucket's address. */
@@ -43,6 +39,12 @@ interface Call {
 /** Escapes as the signature does, so that the server sees the path that was signed. */
 function escaped(text: string): string {
   return encodeURIComponent(text).replaceAll(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+/** A bucket with an object lock demands a checksum. Every service knows MD5, but Node.js lacks it in FIPS mode. */
+async function checksumOf(body: Uint8Array, sha256: string): Promise<Record<string, string>> {
+  if (getFips() === 1) return { 'x-amz-checksum-sha256': Buffer.from(sha256, 'hex').toString('base64') };
+  return { 'content-md5': (await THREAD_POOL.digest('md5', body)).toString('base64') };
 }
 
 export class S3Bucket implements Bucket {
@@ -64,10 +66,15 @@ export class S3Bucket implements Bucket {
 
   async get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     const call: Call = { method: 'GET', what: `reading ${name}`, path: this.#pathOf(name), bytesMax, signal };
-    const { status, body } = await this.#read(call);
+    const { status, body } = await this.#attempt(call);
     if (status === 404) return undefined;
     if (body === undefined) throw new BucketError('too-large', `${name} has more than ${bytesMax} bytes`);
     return body;
+  }
+
+  async has(name: string, signal?: AbortSignal): Promise<boolean> {
+    const call: Call = { method: 'HEAD', what: `looking for ${name}`, path: this.#pathOf(name), signal };
+    return (await this.#attempt(call)).status !== 404;
   }
 
   async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
@@ -76,14 +83,18 @@ export class S3Bucket implements Bucket {
     const query = `${this.#location.base.split('/').length > 3 ? '' : '/'}?list-type=2&prefix=${escaped(prefix + folder)}`;
     let from = after === '' ? '' : `&start-after=${escaped(prefix + after)}`;
     for (;;) {
-      const { body } = await this.#read({
+      const { body } = await this.#attempt({
         method: 'GET',
         what,
         path: query + from,
         bytesMax: LISTING_BYTES_MAX,
         signal,
       });
-      const listing = parseListing(body?.toString() ?? '');
+      const xml = body?.toString() ?? '';
+      const listing = parseListing(xml);
+      // S3 sends its status before it has the whole listing, and may fail after that.
+      if (xml.includes('<ListBucketResult') && !xml.includes('</ListBucketResult>'))
+        throw new BucketError('unavailable', this.#message(what, 'the listing is cut off'), true);
       const next = listing?.next === undefined ? undefined : `&continuation-token=${escaped(listing.next)}`;
       if (listing === undefined || next === from)
         throw new BucketError(
@@ -110,18 +121,6 @@ export class S3Bucket implements Bucket {
     return `${what} in ${this.url} at ${new URL(this.#location.base).origin} failed: ${problem}`;
   }
 
-  async #read(call: Call): Promise<HttpResponse> {
-    for (const pauseMs of this.#options.readPausesMs ?? READ_PAUSES_MS) {
-      try {
-        return await this.#attempt(call);
-      } catch (error) {
-        if (!(error instanceof BucketError) || error.kind !== 'unavailable') throw error;
-      }
-      await sleep(pauseMs, undefined, { signal: call.signal }).catch(() => undefined);
-    }
-    return this.#attempt(call);
-  }
-
   /** Returns a success, or the 404 of a file that does not exist. */
   async #attempt({ method, what, path, body, bytesMax = 0, signal }: Call): Promise<HttpResponse> {
     signal?.throwIfAborted();
@@ -138,8 +137,9 @@ export class S3Bucket implements Bucket {
     );
     if (response.status === 200 || (response.status === 204 && method !== 'GET')) return response;
     const { kind, code, problem } = failureOf(response);
-    if (response.status === 404 && code === 'NoSuchKey' && method !== 'PUT') return response;
-    throw new BucketError(kind, this.#message(what, problem));
+    // A response to HEAD has no body, and so no code.
+    if (response.status === 404 && (method === 'HEAD' || (code === 'NoSuchKey' && method !== 'PUT'))) return response;
+    throw new BucketError(kind, this.#message(what, problem), true);
   }
 
   async #sign(method: string, url: URL, body: Uint8Array | undefined, what: string): Promise<Record<string, string>> {
@@ -147,12 +147,13 @@ export class S3Bucket implements Bucket {
       throw new BucketError('denied', this.#message(what, (error as Error).message));
     });
     if (this.#signingKeys.size > 1) this.#signingKeys.clear();
+    const sha256 = await THREAD_POOL.sha256(body ?? NO_BYTES);
     const signer = new AwsV4Signer({
       ...credentials,
       method,
       url: url.href,
       // The library would leave the body unsigned, which some services refuse.
-      headers: { 'x-amz-content-sha256': await THREAD_POOL.sha256(body ?? NO_BYTES) },
+      headers: { 'x-amz-content-sha256': sha256, ...(body && (await checksumOf(body, sha256))) },
       service: 's3',
       region: this.#location.region,
       cache: this.#signingKeys,

@@ -17,9 +17,12 @@ export type BucketErrorKind =
 export class BucketError extends Error {
   override readonly name = 'BucketError';
   readonly kind: BucketErrorKind;
+  /** True if the service itself has reported a passing fault, which shows that its address is right. */
+  readonly isFromService: boolean;
 
-  constructor(kind: BucketErrorKind, message: string) {
+  constructor(kind: BucketErrorKind, message: string, isFromService = false) {
     super(message);
+    this.isFromService = isFromService;
     this.kind = kind;
   }
 }

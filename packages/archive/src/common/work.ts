@@ -40,9 +40,13 @@ export class Work {
 
   /** Returns the hash in hexadecimal. */
   async sha256(bytes: Uint8Array): Promise<string> {
-    const hash = createHash('sha256');
+    return (await this.digest('sha256', bytes)).toString('hex');
+  }
+
+  async digest(algorithm: 'sha256' | 'md5', bytes: Uint8Array): Promise<Buffer> {
+    const hash = createHash(algorithm);
     await this.inSlices(bytes, (slice) => hash.update(slice));
-    return hash.digest('hex');
+    return hash.digest();
   }
 
   async compress(bytes: Uint8Array): Promise<Uint8Array> {

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { assert } from '@quorate/common/assert';
 import type { Bucket, ListedFile } from '../bucket/bucket.js';
+import { RetryingBucket, type RetryPolicy, type Waiter } from '../bucket/retrying-bucket.js';
 import { ArchiveError, BucketError, damaged, fileError } from '../common/errors.js';
 import { momentOf } from '../common/moment.js';
 import { INLINE, THREAD_POOL } from '../common/work.js';
@@ -62,12 +63,19 @@ export class Archive {
   /** Id of the key that writes, if any. */
   readonly keyId: string | undefined;
   readonly #sealer: Sealer;
+  readonly #options: ArchiveOptions;
 
   constructor(options: ArchiveOptions) {
+    this.#options = options;
     this.bucket = options.bucket;
     this.keyId = options.keys[0]?.id;
     const work = options.isInline ? INLINE : THREAD_POOL;
     this.#sealer = { keys: options.keys, work, randomBytes: options.randomBytes ?? randomBytes };
+  }
+
+  /** Returns the same archive with requests that are repeated. */
+  retrying(policy: RetryPolicy, waiter: Waiter): Archive {
+    return new Archive({ ...this.#options, bucket: new RetryingBucket(this.bucket, policy, waiter) });
   }
 
   /** Draws an id for a timeline or a writer. */

@@ -69,7 +69,8 @@ export async function withBucket<T>(
     throw new CliFailure(EXIT.usage, "no backup is named: set QUORATE_BACKUP_URL, or give a member's --env-file");
   }
   try {
-    return await work(await openArchive(options, { mustExist: true, env: io.env }));
+    const waiting = (problem: string): void => warn(io, [`waiting for the bucket: ${problem}`]);
+    return await work(await openArchive(options, { mustExist: true, env: io.env, waiting }));
   } catch (cause) {
     if (cause instanceof BucketError) {
       throw new CliFailure(cause.kind === 'unavailable' ? EXIT.unavailable : EXIT.failed, cause.message, { cause });

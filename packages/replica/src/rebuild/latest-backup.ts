@@ -22,6 +22,7 @@ const PROGRESS_MS = 5_000;
 const UPLOAD_MS = 500;
 const QUIET_MAX_MS = 30_000;
 
+const UNREADABLE = 'the bucket cannot be read, and may hold a backup';
 const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
 
 export interface LatestBackupOptions {
@@ -45,12 +46,13 @@ export class LatestBackup {
     const { backup, signal } = this.#options;
     try {
       // Each attempt opens the bucket anew, so that corrected credentials take effect.
-      const archive = await openArchive(backup, { mustExist: true });
+      const waiting = (problem: string): void => this.#report(`${UNREADABLE}: ${problem}`);
+      const archive = await openArchive(backup, { mustExist: true, waiting });
       if (!(await hasTimeline(archive, signal))) return { kind: 'empty' };
       return isWhole ? await this.#rebuild(archive) : { kind: 'present' };
     } catch (error) {
       if (error instanceof BucketError || (error instanceof ArchiveError && error.kind === 'denied')) {
-        return await this.#wait(`the bucket cannot be read, and may hold a backup: ${error.message}`);
+        return await this.#wait(`${UNREADABLE}: ${error.message}`);
       }
       if (!(error instanceof ArchiveError)) throw error;
       const message = `the backup cannot be restored: ${error.message}. ${ADVICE}`;
@@ -82,12 +84,16 @@ export class LatestBackup {
     return { kind: 'rebuilt', state: rebuilt.state, clusterId: rebuilt.clusterId, report: { ...report, advice } };
   }
 
-  async #wait(reason: string): Promise<BackupAnswer> {
-    const { trace, signal, warn } = this.#options;
+  #report(reason: string): void {
+    const { trace, warn } = this.#options;
     trace.event('waiting-to-restore', { reason });
     if (reason !== this.#reason) warn?.(reason);
     this.#reason = reason;
-    await delay(this.#pauseMs, undefined, { signal });
+  }
+
+  async #wait(reason: string): Promise<BackupAnswer> {
+    this.#report(reason);
+    await delay(this.#pauseMs, undefined, { signal: this.#options.signal });
     this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
     return { kind: 'again' };
   }

@@ -1,0 +1,217 @@
+/**
+ * The one policy of retries and time limits for requests to a bucket. It repeats single requests, so a caller keeps what it has read, and a
+ * listing goes on after its last page. Every request is safe to repeat, because a name always has the same bytes.
+ *
+ * Only `unavailable` is repeated. Any other error is the bucket's considered response, and goes to the caller at once.
+ */
+import { BucketError } from '../common/errors.js';
+import type { Bucket, ListedFile } from './bucket.js';
+
+export interface RetryPolicy {
+  /** Longest pause in milliseconds after a failed request. The first pause is a sixteenth of it. */
+  readonly retryMsMax: number;
+  /** Milliseconds after which a small request counts as failed. After a sixteenth of them, it is sent a second time. */
+  readonly timeoutMs: number;
+  /** Milliseconds after which a read, or one page of a listing, is given up. Reads share the connection, so their sizes say little. */
+  readonly listingMs: number;
+  /** Milliseconds for which one request is repeated. */
+  readonly patienceMs: number;
+  /** Takes the place of `patienceMs` while nothing shows that the settings lead to a bucket. */
+  readonly doubtMs: number;
+}
+
+export const RETRY_POLICY: RetryPolicy = {
+  retryMsMax: 4_000,
+  timeoutMs: 30_000,
+  listingMs: 600_000,
+  patienceMs: 300_000,
+  doubtMs: 1_500,
+};
+
+/** The caller's side of the waiting. A member supplies its own time, so that it can be simulated. */
+export interface Waiter {
+  nowMs(): number;
+  /** Returns a function that cancels the timer. */
+  after(forMs: number, fire: () => void): () => void;
+  /** Reports that a request has failed or is overdue, and that the wait for it goes on. `request` only identifies it. */
+  waits(request: object, problem: string): void;
+  /** Reports the end of any request. */
+  ended?(request: object): void;
+}
+
+const FIRST_SHARE = 1 / 16;
+/** The slowest connection that a large file's time limit allows for: 64 kB/s. */
+const BYTES_PER_MS_MIN = 64;
+const NOTICE_MS = 10_000;
+
+/** Returns the pause after a request's first, second or later failure in a row. */
+export function pauseAfter(failures: number, { retryMsMax }: Pick<RetryPolicy, 'retryMsMax'>): number {
+  return retryMsMax * Math.min(1, FIRST_SHARE * 2 ** (failures - 1));
+}
+
+export function overdue(limitMs: number): string {
+  return `the bucket has not responded within ${Math.round(limitMs / 1000)} s`;
+}
+
+/** Waits in real time. `notify` gets at most one problem in NOTICE_MS, because many requests fail together. */
+export function systemWaiter(notify: (problem: string) => void): Waiter {
+  let noticedMs = Number.NEGATIVE_INFINITY;
+  return {
+    nowMs: () => performance.now(),
+    after: (forMs, fire) => {
+      const timer = setTimeout(fire, forMs);
+      return () => clearTimeout(timer);
+    },
+    waits: (_request, problem) => {
+      if (performance.now() - noticedMs < NOTICE_MS) return;
+      noticedMs = performance.now();
+      notify(problem);
+    },
+  };
+}
+
+type Send<Result> = (signal: AbortSignal) => Promise<Result>;
+
+/** The times of one attempt, in milliseconds from its start. */
+interface Times {
+  readonly limitMs: number;
+  /** The time at which a second request joins the first. The first stays, because the bucket may merely be slow. */
+  readonly secondMs?: number;
+  /** The time at which the waiter hears of the delay. */
+  readonly overdueMs?: number;
+}
+
+export class RetryingBucket implements Bucket {
+  readonly url: string;
+  readonly #bucket: Bucket;
+  readonly #policy: RetryPolicy;
+  readonly #waiter: Waiter;
+  #hasResponded = false;
+
+  constructor(bucket: Bucket, policy: RetryPolicy, waiter: Waiter) {
+    this.url = bucket.url;
+    this.#bucket = bucket;
+    this.#policy = policy;
+    this.#waiter = waiter;
+  }
+
+  put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
+    return this.#repeat((each) => this.#bucket.put(name, bytes, each), this.#timesOfSending(bytes.length), signal);
+  }
+
+  get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    return this.#repeat((each) => this.#bucket.get(name, bytesMax, each), this.#timesOfReading(bytesMax), signal);
+  }
+
+  has(name: string, signal?: AbortSignal): Promise<boolean> {
+    return this.#repeat((each) => this.#bucket.has(name, each), this.#timesOfSending(0), signal);
+  }
+
+  async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
+    let last = after;
+    let open: { readonly pages: AsyncIterator<readonly ListedFile[]>; readonly stop: AbortController } | undefined;
+    const next: Send<IteratorResult<readonly ListedFile[]>> = (attempt) => {
+      // A listing outlives the attempt at one page, unless that attempt fails.
+      const stop = open?.stop ?? new AbortController();
+      open ??= { stop, pages: this.#bucket.list(folder, last, stop.signal)[Symbol.asyncIterator]() };
+      attempt.addEventListener('abort', () => {
+        open = undefined;
+        stop.abort(attempt.reason);
+      });
+      return open.pages.next();
+    };
+    for (;;) {
+      const page = await this.#repeat(next, this.#timesOfReading(0), signal);
+      if (page.done === true) return;
+      last = page.value.at(-1)?.name ?? last;
+      yield page.value;
+    }
+  }
+
+  delete(name: string, signal?: AbortSignal): Promise<void> {
+    return this.#repeat((each) => this.#bucket.delete(name, each), this.#timesOfSending(0), signal);
+  }
+
+  #timesOfSending(bytes: number): Times {
+    const { timeoutMs } = this.#policy;
+    const transferMs = bytes / BYTES_PER_MS_MIN;
+    return { secondMs: timeoutMs * FIRST_SHARE + transferMs, limitMs: timeoutMs + transferMs };
+  }
+
+  #timesOfReading(bytesMax: number): Times {
+    return { overdueMs: this.#policy.timeoutMs + bytesMax / BYTES_PER_MS_MIN, limitMs: this.#policy.listingMs };
+  }
+
+  async #repeat<Result>(send: Send<Result>, times: Times, signal: AbortSignal | undefined): Promise<Result> {
+    const waiter = this.#waiter;
+    const request = {};
+    const begunMs = waiter.nowMs();
+    try {
+      for (let failures = 1; ; failures += 1) {
+        try {
+          const result = await this.#attempt(request, send, times, signal);
+          this.#hasResponded = true;
+          return result;
+        } catch (error) {
+          signal?.throwIfAborted();
+          if (!(error instanceof BucketError) || error.kind !== 'unavailable') throw error;
+          this.#hasResponded ||= error.isFromService;
+          const { patienceMs, doubtMs } = this.#policy;
+          if (waiter.nowMs() - begunMs >= (this.#hasResponded ? patienceMs : doubtMs)) throw error;
+          // A mistyped address gets its error, and no word of waiting before it.
+          if (this.#hasResponded || doubtMs >= patienceMs) waiter.waits(request, error.message);
+        }
+        await this.#until<void>(signal, (resolve) => [waiter.after(pauseAfter(failures, this.#policy), resolve)]);
+      }
+    } finally {
+      waiter.ended?.(request);
+    }
+  }
+
+  /** Rejects when the time is over, even if the request ignores its signal. */
+  async #attempt<Result>(request: object, send: Send<Result>, times: Times, signal?: AbortSignal): Promise<Result> {
+    const { limitMs, secondMs, overdueMs } = times;
+    const waiter = this.#waiter;
+    const stop = new AbortController();
+    let running = 0;
+    try {
+      const result = await this.#until<Result>(signal, (resolve, reject) => {
+        const start = (): void => {
+          running += 1;
+          send(stop.signal).then(resolve, (error: unknown) => {
+            if (--running === 0) reject(error);
+          });
+        };
+        start();
+        const timers = [waiter.after(limitMs, () => reject(new BucketError('unavailable', overdue(limitMs))))];
+        if (secondMs !== undefined) timers.push(waiter.after(secondMs, start));
+        if (overdueMs !== undefined)
+          timers.push(waiter.after(overdueMs, () => waiter.waits(request, overdue(overdueMs))));
+        return timers;
+      });
+      if (running > 1) stop.abort();
+      return result;
+    } catch (error) {
+      stop.abort(error);
+      throw error;
+    }
+  }
+
+  /** `begin` returns the functions that cancel its timers. */
+  async #until<Result>(
+    signal: AbortSignal | undefined,
+    begin: (resolve: (result: Result) => void, reject: (reason: unknown) => void) => (() => void)[],
+  ): Promise<Result> {
+    signal?.throwIfAborted();
+    const cleanUps: (() => void)[] = [];
+    try {
+      return await new Promise<Result>((resolve, reject) => {
+        const abort = (): void => reject(signal?.reason);
+        signal?.addEventListener('abort', abort);
+        cleanUps.push(() => signal?.removeEventListener('abort', abort), ...begin(resolve, reject));
+      });
+    } finally {
+      for (const cleanUp of cleanUps) cleanUp();
+    }
+  }
+}
