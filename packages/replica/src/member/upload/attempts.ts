@@ -1,16 +1,16 @@
-/** Runs the requests of one leadership: gives each a time limit, repeats it until it succeeds, and ends them all with the leadership. */
-import type { EventLoop } from '../../seams/index.js';
+/**
+ * Runs the requests of one leadership, collects their problems, and ends them all with the leadership.
+ *
+ * The archive's retry policy repeats each request that finds the bucket unavailable, and never gives up here. That leaves the errors that
+ * need an operator, such as a missing permission, after which a whole step begins again.
+ */
+import { type Archive, overdue, pauseAfter } from '@quorate/archive';
+import type { Clock, EventLoop } from '../../seams/index.js';
 import type { UploadLimits } from './limits.js';
 
-/** The slowest connection that a large file's time limit allows for: 64 kB/s. */
-const BYTES_PER_MS_MIN = 64;
-const FIRST_PAUSE_SHARE = 1 / 16;
+const FOR_EVER = { patienceMs: Number.POSITIVE_INFINITY, doubtMs: Number.POSITIVE_INFINITY };
 
 type Request<Result> = (signal: AbortSignal) => Promise<Result>;
-
-export function transferMs(bytes: number): number {
-  return bytes / BYTES_PER_MS_MIN;
-}
 
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
@@ -50,49 +50,73 @@ export class Attempts {
     for (const cancel of this.#cancels) cancel(this.#ended);
   }
 
-  /** Repeats a request until it succeeds. Each attempt may take `extraMs` longer than a small request. */
-  async repeated<Result>(request: Request<Result>, extraMs = 0): Promise<Result> {
-    const { retryMsMax } = this.#limits;
+  /** Returns an archive whose requests outlast a bucket that is unavailable. */
+  patient(archive: Archive, clock: Clock): Archive {
+    return archive.retrying(
+      { ...this.#limits, ...FOR_EVER },
+      {
+        nowMs: () => clock.nowMs(),
+        after: (forMs, fire) => this.#after(forMs, fire),
+        waits: (request, problem) => this.#note(request, problem),
+        ended: (request) => void this.#problems.delete(request),
+      },
+    );
+  }
+
+  /** Repeats a step until it succeeds. */
+  async repeated<Result>(step: Request<Result>): Promise<Result> {
     const key = {};
     try {
-      for (let pauseMs = retryMsMax * FIRST_PAUSE_SHARE; ; pauseMs = Math.min(retryMsMax, 2 * pauseMs)) {
+      for (let failures = 1; ; failures += 1) {
         try {
-          return await this.once(request, extraMs);
+          return await this.#run(step);
         } catch (error) {
           if (this.hasEnded) throw error;
-          this.#problems.set(key, reasonOf(error));
-          this.#failed();
+          this.#note(key, reasonOf(error));
         }
-        await this.sleep(pauseMs);
+        await this.sleep(pauseAfter(failures, this.#limits));
       }
     } finally {
       this.#problems.delete(key);
     }
   }
 
-  /** Rejects when the time is over, even if the request ignores its signal. */
-  once<Result>(request: Request<Result>, extraMs = 0): Promise<Result> {
-    const limitMs = this.#limits.timeoutMs + extraMs;
+  /** Runs a step that may take `extraMs` longer than a small request. Rejects when the time is over, even if the step ignores its signal. */
+  once<Result>(step: Request<Result>, extraMs = 0): Promise<Result> {
+    return this.#run(step, this.#limits.timeoutMs + extraMs);
+  }
+
+  #run<Result>(step: Request<Result>, limitMs?: number): Promise<Result> {
     const controller = new AbortController();
     return this.#until<Result>(
       (resolve, reject) => {
-        const timer = this.#loop.timer(() => {
-          reject(new Error(`the bucket has not responded within ${Math.round(limitMs / 1000)} s`));
-        });
-        timer.start(limitMs);
-        Promise.resolve(controller.signal).then(request).then(resolve, reject);
-        return () => timer.stop();
+        Promise.resolve(controller.signal).then(step).then(resolve, reject);
+        return limitMs === undefined ? nothing : this.#after(limitMs, () => reject(new Error(overdue(limitMs))));
       },
       (reason) => controller.abort(reason),
     );
   }
 
+  #note(request: object, problem: string): void {
+    this.#problems.set(request, problem);
+    this.#failed();
+  }
+
+  /** Starts a timer that does not outlive the leadership, and returns a function that stops it. */
+  #after(forMs: number, fire: () => void): () => void {
+    if (this.hasEnded) return nothing;
+    const timer = this.#loop.timer(fire);
+    const stop = (): void => {
+      timer.stop();
+      this.#cancels.delete(stop);
+    };
+    this.#cancels.add(stop);
+    timer.start(forMs);
+    return stop;
+  }
+
   sleep(forMs: number): Promise<void> {
-    return this.#until((resolve) => {
-      const timer = this.#loop.timer(resolve);
-      timer.start(forMs);
-      return () => timer.stop();
-    });
+    return this.#until((resolve) => this.#after(forMs, resolve));
   }
 
   /** Lets the member handle its inputs. */

@@ -1,11 +1,11 @@
 /** The sizes and times of uploads. Simulations lower them, so that rare cases occur more often. */
-import { PART_BYTES_MAX } from '@quorate/archive';
+import { PART_BYTES_MAX, RETRY_POLICY, type RetryPolicy } from '@quorate/archive';
 import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS } from '../arguments/backup-options.js';
 
 const MiB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 
-export interface UploadLimits {
+export interface UploadLimits extends Omit<RetryPolicy, 'patienceMs' | 'doubtMs'> {
   /** Milliseconds between two log files. */
   readonly intervalMs: number;
   /** Milliseconds for which every revision stays restorable. */
@@ -26,17 +26,12 @@ export interface UploadLimits {
   readonly surveyMs: number;
   /** Milliseconds between two listings of a prefix that belongs to another cluster. */
   readonly refusedMs: number;
-  /** Longest pause in milliseconds after a failed request. The first pause is a sixteenth of it. */
-  readonly retryMsMax: number;
-  /** Milliseconds after which a small request counts as failed. */
-  readonly timeoutMs: number;
-  /** Further milliseconds for a listing that may have hundreds of pages. */
-  readonly listingMs: number;
   /** Longest silence in milliseconds of a leader that uploads. Followers wait three times as long before they complain. */
   readonly progressMs: number;
 }
 
 export const UPLOAD_LIMITS: UploadLimits = {
+  ...RETRY_POLICY,
   intervalMs: BACKUP_INTERVAL_MS.default,
   keepMs: BACKUP_KEEP_MS.default,
   lookMs: 1_000,
@@ -47,8 +42,5 @@ export const UPLOAD_LIMITS: UploadLimits = {
   fullLogBytesMin: 64 * MiB,
   surveyMs: HOUR_MS,
   refusedMs: 60_000,
-  retryMsMax: 4_000,
-  timeoutMs: 30_000,
-  listingMs: 600_000,
   progressMs: 5_000,
 };

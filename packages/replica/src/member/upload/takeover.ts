@@ -2,7 +2,6 @@
 import { ArchiveError, listFulls, type TimelineRecord } from '@quorate/archive';
 import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
-import { transferMs } from './attempts.js';
 import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
@@ -43,8 +42,7 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
     proposeTimeline(context, branch);
     return { kind: 'proposed' };
   }
-  const lastIndex =
-    branch && (await attempts.repeated((signal) => lastIndexOf(archive, branch, signal), context.limits.listingMs));
+  const lastIndex = branch && (await attempts.repeated((signal) => lastIndexOf(archive, branch, signal)));
   const record = recordWith(lastIndex ?? 0);
   // A damaged record cannot be replaced, and must not stop uploads. Each full repeats the record.
   if (stored !== undefined) return { kind: 'owned', record };
@@ -53,7 +51,7 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
 
 /** A leader without a key would upload the whole store in plain text. The newest full of its timeline, or else of an ancestor, decides. */
 async function keylessProblem(
-  { archive, attempts, limits }: LeaderContext,
+  { archive, attempts }: LeaderContext,
   own: string | undefined,
   parent: string | undefined,
 ): Promise<string | undefined> {
@@ -61,7 +59,7 @@ async function keylessProblem(
   const line = new Set([own, parent]);
   for (const id of line) {
     if (id === undefined) continue;
-    const fulls = await attempts.repeated((signal) => listFulls(archive, id, signal), limits.listingMs);
+    const fulls = await attempts.repeated((signal) => listFulls(archive, id, signal));
     const newest = fulls.findLast(({ record, problem }) => record !== undefined || problem?.kind === 'wrong-key');
     const denied = newest === undefined ? fulls.find(({ problem }) => problem?.kind === 'denied')?.problem : undefined;
     if (denied !== undefined) return `the leader has no key, and the backup may be encrypted: ${denied.message}`;
@@ -96,7 +94,7 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   const near = replica.state.appliedIndex;
   const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
   const read = (signal: AbortSignal) => listed && orFault(archive.readLog(listed, signal));
-  const file = await attempts.repeated(async (signal) => await read(signal), transferMs(listed?.bytes ?? 0));
+  const file = await attempts.repeated(async (signal) => await read(signal));
   if (file instanceof ArchiveError) {
     if (file.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
     const isAhead = (listed?.last ?? 0) > replica.state.appliedIndex;
@@ -107,7 +105,7 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   if (file !== undefined && isAtHand(replica, file.last + 1)) {
     return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
   }
-  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal), context.limits.listingMs);
+  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
   const full = newestFull(fulls)?.record;
   if (full !== undefined) {
     const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;

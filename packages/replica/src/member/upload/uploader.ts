@@ -24,7 +24,7 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
-import { Attempts, reasonOf, transferMs } from './attempts.js';
+import { Attempts, reasonOf } from './attempts.js';
 import type { LeaderContext, MemberContext } from './context.js';
 import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
@@ -93,17 +93,20 @@ export class Uploader {
       counts.errors += 1;
       member.changed();
     });
+    const patient = attempts.patient(archive, member.clock);
     this.#context = {
       ...member,
+      archive: patient,
       attempts,
       put: async (file) => {
-        await attempts.repeated((signal) => archive.put(file, signal), transferMs(file.bytes.length));
+        await attempts.repeated((signal) => patient.put(file, signal));
         counts.uploads += 1;
         counts.uploadedBytes += file.bytes.length;
         this.#dates = { ...this.#dates, lastUploadMs: Math.floor(calendar.dateMs()) };
       },
     };
-    this.#notes = new EndNotes(this.#context);
+    // A note is not worth a second attempt, which would hold up a member that stops.
+    this.#notes = new EndNotes({ ...this.#context, archive });
     this.#termIndex = member.replica.state.appliedIndex;
     this.#startIndex = startIndex;
     this.#fullMs = member.clock.nowMs();
@@ -376,19 +379,18 @@ export class Uploader {
   }
 
   async #checkChoice(): Promise<void> {
-    const { archive, attempts, limits } = this.#context;
+    const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
-    this.#warn('choice', await attempts.repeated((signal) => openChoice(archive, signal), limits.listingMs));
+    this.#warn('choice', await attempts.repeated((signal) => openChoice(archive, signal)));
   }
 
   /** Checks that a restore of the latest moment reaches as far as this uploader believes. */
   async #checkBase(record: TimelineRecord): Promise<Timeline> {
-    const { archive, attempts, limits } = this.#context;
+    const { archive, attempts } = this.#context;
     const [log, known] = [this.#log, this.#newestFull];
     const expected = log?.end.index ?? 0;
-    const { timeline, full, reach } = await attempts.repeated(
-      (signal) => surveyOwn(archive, record.id, this.#fulls, signal),
-      limits.listingMs,
+    const { timeline, full, reach } = await attempts.repeated((signal) =>
+      surveyOwn(archive, record.id, this.#fulls, signal),
     );
     const { fulls, runs, notes } = timeline;
     this.#fulls = fulls;

@@ -184,3 +184,17 @@ test('writes that wait for their upload keep their seconds through a restart', a
     assert.deepEqual([state.store.revision, moment.revision, moment.timeMs <= timeMs], [expected, expected, true]);
   }
 });
+
+test('one put without a response holds back later writes for two seconds, and is no failure', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.run(2_000);
+  const { bucket } = backed;
+  const working = bucket.intercept;
+  bucket.intercept = () => {
+    bucket.intercept = working;
+    return new Promise(() => {});
+  };
+  await backed.write(1);
+  assert.ok((await backed.uploaded()) <= 3_500);
+  assert.equal(backed.status().errors, 0);
+});
