@@ -38,6 +38,8 @@ const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp
       archive.put = async (file, signal) => {
         if (!file.name.includes('/log/') || (logs += 1) % 2 === 0) await put(file, signal);
       };
+      // The uploader would otherwise notice the loss by itself.
+      archive.bucket.has = () => Promise.resolve(true);
     },
     /^backup: (index \d+ is uploaded, but a restore reaches|from )/,
   ],
@@ -53,10 +55,22 @@ const BUGS: Readonly<Record<string, readonly [(archive: Archive) => void, RegExp
   ],
 };
 
+/** Each leadership works with its own copy of the member's archive. */
+function inUploaders(plant: (archive: Archive) => void): (archive: Archive) => void {
+  return (archive) => {
+    const retrying = archive.retrying.bind(archive);
+    archive.retrying = (policy, waiter) => {
+      const copy = retrying(policy, waiter);
+      plant(copy);
+      return copy;
+    };
+  };
+}
+
 for (const [name, [plant, message]] of Object.entries(BUGS)) {
   test(`an uploader that ${name} is found`, async () => {
     for (const seed of SEEDS) {
-      const { failure } = await shortRun(seed, plant);
+      const { failure } = await shortRun(seed, inUploaders(plant));
       if (failure !== undefined && message.test(failure.message)) return;
     }
     assert.fail('no seed shows it');
