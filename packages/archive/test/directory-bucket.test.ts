@@ -1,5 +1,17 @@
 import assert from 'node:assert/strict';
-import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  chownSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -48,6 +60,35 @@ test('a directory that must exist, or that has vanished, is not empty and is not
     await assert.rejects(bucket.get('a', 1), expected);
     await assert.rejects(bucket.put('a', Uint8Array.of(1)), expected);
     assert.ok(!existsSync(root));
+  }
+});
+
+test('a bare mount point is neither written to nor taken for empty, until its disk is back or it is accepted', async (t) => {
+  const { root, bucket } = await directory(t);
+  await bucket.put('a', Uint8Array.of(1));
+  renameSync(root, `${root}-disk`);
+  mkdirSync(root);
+  const expected = { kind: 'no-bucket', message: /no longer the one with the backup: mount its disk/ };
+  for (const request of [() => bucket.put('b', Uint8Array.of(1)), () => bucket.has('a'), () => namesIn(bucket)])
+    await assert.rejects(request, expected);
+  assert.deepEqual(readdirSync(root), []);
+  renameSync(root, `${root}-bare`);
+  renameSync(`${root}-disk`, root);
+  assert.deepEqual(await namesIn(bucket), ['a']);
+  renameSync(root, `${root}-disk`);
+  renameSync(`${root}-bare`, root);
+  mkdirSync(path.join(root, '.incoming'));
+  assert.deepEqual(await namesIn(bucket), []);
+});
+
+test("root leaves its files to the folder's owner", { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
+  const { root, bucket } = await directory(t);
+  mkdirSync(root, { recursive: true });
+  chownSync(root, 65_534, 65_533);
+  await bucket.put('a/verified/1', Uint8Array.of(1));
+  for (const name of ['.incoming', 'a', 'a/verified', 'a/verified/1']) {
+    const { uid, gid } = statSync(path.join(root, name));
+    assert.deepEqual([uid, gid], [65_534, 65_533], name);
   }
 });
 

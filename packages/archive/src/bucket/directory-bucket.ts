@@ -1,6 +1,6 @@
 /** A bucket in a directory. A file appears whole or not at all, is durable when put() resolves, and is never replaced. */
 import { randomUUID } from 'node:crypto';
-import { link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
+import { lchown, link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { BucketError, type BucketErrorKind } from '../common/errors.js';
 import { type Bucket, type ListedFile, PAGE_FILES_MAX } from './bucket.js';
@@ -34,6 +34,13 @@ function ifExists<Result>(operation: Promise<Result>): Promise<Result | undefine
   return unless(['ENOENT'], operation);
 }
 
+/** Gives a new file or folder to the owner of `folder`. Otherwise a command that root runs would leave files that the members cannot use. */
+async function handOver(path: string, folder: string): Promise<void> {
+  if (process.geteuid?.() !== 0) return;
+  const { uid, gid } = await stat(folder);
+  if (uid !== 0) await unless(UNSUPPORTED, lchown(path, uid, gid));
+}
+
 /** Syncs a directory, or writes and syncs a new file. */
 async function sync(path: string, bytes?: Uint8Array): Promise<void> {
   const handle = await open(path, bytes === undefined ? 'r' : 'wx', 0o600);
@@ -49,7 +56,10 @@ async function sync(path: string, bytes?: Uint8Array): Promise<void> {
 async function makeDirectory(path: string): Promise<void> {
   if (dirname(path) === path || (await ifExists(stat(path))) !== undefined) return;
   await makeDirectory(dirname(path));
-  await unless(['EEXIST'], mkdir(path, 0o700));
+  await unless(
+    ['EEXIST'],
+    mkdir(path, 0o700).then(() => handOver(path, dirname(path))),
+  );
   await unless(UNSUPPORTED, sync(dirname(path)));
 }
 
@@ -71,6 +81,8 @@ export class DirectoryBucket implements Bucket {
   readonly #root: string;
   readonly #queue: DiskQueue;
   #mustExist: boolean;
+  /** The device and inode of the directory when it was last seen in use. */
+  #identity: string | undefined;
   #isSwept = false;
 
   /** Unless `mustExist` is set, a missing directory counts as empty, and the first put creates it. */
@@ -87,11 +99,12 @@ export class DirectoryBucket implements Bucket {
       const temporary = join(this.#root, INCOMING, randomUUID());
       await this.#checkRoot();
       await makeDirectory(dirname(temporary));
-      this.#mustExist = true;
+      if (this.#identity === undefined) await this.#checkRoot();
       await this.#sweep();
       try {
         await sync(temporary, bytes);
         await makeDirectory(dirname(path));
+        await handOver(temporary, dirname(path));
         if (!(await publish(temporary, path)) && !(await readFile(path)).equals(bytes))
           throw new BucketError('exists', `${name} exists in ${this.url} with other bytes`);
         await unless(UNSUPPORTED, sync(dirname(path)));
@@ -168,11 +181,27 @@ export class DirectoryBucket implements Bucket {
     return files;
   }
 
-  /** A directory that has vanished is not created again: its disk is probably not mounted, and new files would lack their full. */
+  /**
+   * A directory that has vanished is not created again, and an unused one in its place is not written to. Its disk is probably not mounted,
+   * and the new files would be hidden once it is.
+   */
   async #checkRoot(): Promise<void> {
-    if ((await ifExists(stat(this.#root))) !== undefined) this.#mustExist = true;
-    else if (this.#mustExist)
-      throw new BucketError('no-bucket', `the directory ${this.#root} does not exist: mount its disk, or create it`);
+    const root = this.#root;
+    const found = await ifExists(stat(root));
+    if (found === undefined) {
+      this.#identity = undefined;
+      if (!this.#mustExist) return;
+      throw new BucketError('no-bucket', `the directory ${root} does not exist: mount its disk, or create it`);
+    }
+    this.#mustExist = true;
+    const identity = `${found.dev}:${found.ino}`;
+    if (identity === this.#identity) return;
+    // A disk that is mounted again may have another device number.
+    if ((await ifExists(stat(join(root, INCOMING)))) !== undefined) this.#identity = identity;
+    else if (this.#identity !== undefined) {
+      const advice = `mount its disk, or create the folder ${INCOMING} in it to begin anew`;
+      throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
+    }
   }
 
   async #sweep(): Promise<void> {
