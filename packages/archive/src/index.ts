@@ -9,7 +9,17 @@ export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type Stored
 export type { SealedFile } from './format/envelope.js';
 export { BackupKey, parseKeys } from './format/keys.js';
 export { LOG_BYTES_MAX, LOG_ENTRIES_MAX, type LogContent, type LogEntry, type LogLink } from './format/log-file.js';
-export { type FullRef, fullName, isId, type LogRef, logName, parseFullName, parseLogName } from './format/names.js';
+export {
+  doneName,
+  type FullRef,
+  fullName,
+  isId,
+  type LogRef,
+  logName,
+  parseFullName,
+  parseLogName,
+  partName,
+} from './format/names.js';
 export { deleteEnd, type EndNote, noteEnd, noteUnchosen } from './format/notes.js';
 export {
   type Branch,

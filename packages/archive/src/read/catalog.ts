@@ -31,6 +31,8 @@ export interface Timeline {
   /** The moment up to which the log continues the newest usable full. Undefined also if the last file is unreadable. */
   readonly latest: Moment | undefined;
   readonly rehearsal: Rehearsal | undefined;
+  /** A warning if the bucket refuses to hand out the rehearsal, which no restore needs. */
+  readonly unreadRehearsal?: string | undefined;
   readonly notes: Notes;
   /** Faults in the files that the survey has read. It reads no part, and few log files. */
   readonly problems: readonly ArchiveError[];
@@ -100,7 +102,10 @@ async function survey(
   const own = await archive.readTimeline(id, signal).catch(note);
   if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
   // The rehearsal and the notes are read before the listings, so that they never know more than those.
-  const rehearsal = await archive.readRehearsal(id, signal).catch((error: unknown) => void asProblem(error));
+  let unreadRehearsal: string | undefined;
+  const rehearsal = await archive.readRehearsal(id, signal).catch((error: unknown): undefined => {
+    unreadRehearsal = `the record of \`quorate backup verify\` cannot be read: ${asProblem(error).message}`;
+  });
   const notes = await readNotes(archive, id, signal);
   const fulls = await listFulls(archive, id, signal, recent?.fulls);
   problems.push(...fulls.flatMap(({ problem }) => problem ?? []));
@@ -133,6 +138,7 @@ async function survey(
     earliest: usable[0] && momentOf(usable[0]),
     latest: latest && momentOf(latest),
     rehearsal,
+    unreadRehearsal,
     notes,
     problems,
   };

@@ -25,6 +25,7 @@ import {
   type TimelineRecord,
 } from '@quorate/archive';
 import { Attempts, reasonOf } from './attempts.js';
+import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
 import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
@@ -33,8 +34,8 @@ import type { Progress } from './progress.js';
 import { futureDates, neighboursOf, openChoice, orFault, otherKey, surveyOwn } from './survey.js';
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
-type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune' | 'note' | 'choice';
-type Subject = 'gap' | 'key' | 'choice' | 'neighbours' | 'prune' | 'clock';
+type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice';
+type Subject = 'gap' | 'rehearsal' | 'key' | 'choice' | 'neighbours' | 'prune' | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
@@ -69,6 +70,8 @@ export class Uploader {
   /** Bytes of log after the newest full, minus `#log.bytes`. */
   #logBytesBefore = 0;
   #surveyDueMs = Number.NEGATIVE_INFINITY;
+  /** Reading of the clock when a file was last looked for. */
+  #linkedMs = Number.NEGATIVE_INFINITY;
   #dates: Dates;
   #refusal: string | undefined;
   #fault: string | undefined;
@@ -130,6 +133,8 @@ export class Uploader {
     if (log !== undefined && log.end.index < this.#lastIndex && (this.#isHurried || log.isDue)) {
       this.#start('log', () => this.#uploadLog(log));
     }
+    if (this.#base === 'present' && this.#context.clock.nowMs() - this.#linkedMs >= this.#context.limits.renewalsMs)
+      this.#start('chain', () => this.#confirm(this.#lastLink));
     if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#start('survey', () => this.#survey(record));
     if (this.#isNoteDue)
       this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
@@ -155,7 +160,7 @@ export class Uploader {
     if (this.#refusal !== undefined || this.#context.attempts.hasEnded) return true;
     if (this.#record === undefined || this.#base === 'assumed') return false;
     if (this.#isNoteDue || this.#running.has('note')) return false;
-    if (this.#base === 'present') return (this.#log?.end.index ?? 0) >= this.#lastIndex;
+    if (this.#base === 'present') return !this.#running.has('log') && (this.#log?.end.index ?? 0) >= this.#lastIndex;
     return !this.#running.has('full') && !this.#mayTakeFull;
   }
 
@@ -281,7 +286,9 @@ export class Uploader {
   // ---- log and fulls ---------------------------------------------------------------------------------------------
 
   async #uploadLog(log: LogUpload): Promise<void> {
+    const previous = this.#lastLink;
     const isUploaded = await log.upload(this.#last ?? this.#context.backlog.mark());
+    if (isUploaded && this.#log === log) await this.#confirm(previous);
     if (this.#log !== log) return;
     if (isUploaded) {
       if (this.#base !== 'missing') this.#advance(Math.max(this.#uploadedIndex, log.end.index));
@@ -290,6 +297,26 @@ export class Uploader {
     this.#timeMsMin = log.end.timeMs;
     this.#log = undefined;
     this.#loseBase(gapAfter(log.end.index));
+  }
+
+  get #lastLink(): Link | undefined {
+    if (this.#record === undefined || this.#log === undefined) return undefined;
+    // The newest full is no part of a chain that has lost its base.
+    return lastLink(this.#record.id, this.#log.end, this.#base === 'missing' ? undefined : this.#newestFull);
+  }
+
+  /** Begins anew with a full if the file is gone, unless a later full has made it needless. */
+  async #confirm(link: Link | undefined): Promise<void> {
+    const log = this.#log;
+    this.#linkedMs = this.#context.clock.nowMs();
+    if (link === undefined || log === undefined || (await isStored(this.#context, link))) return;
+    if (this.#log !== log || (this.#newestFull?.index ?? 0) > link.index) return;
+    this.#timeMsMin = log.end.timeMs;
+    this.#log = undefined;
+    this.#uploadedIndex = 0;
+    // The survey puts the timeline's record back.
+    this.#surveyDueMs = Number.NEGATIVE_INFINITY;
+    this.#loseBase(`the bucket has lost ${link.name}`);
   }
 
   #advance(index: number): void {
@@ -345,13 +372,15 @@ export class Uploader {
     const full = await uploadFull(context, timeline, writer, moment);
     if (full === undefined)
       throw new Error('a full backup was given up, because it took too long or its state came into doubt');
+    await this.#confirm(firstPart(timeline.id, full));
     trace.event('backup-full', { timeline: timeline.id, index: full.index, revision: full.revision });
     this.#newestFull = full;
     this.#fullMs = clock.nowMs();
     this.#isKeyNew = false;
     this.#logBytesBefore = -bytes;
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs, earliestMs: this.#dates.earliestMs ?? full.timeMs };
-    if (this.#log !== log) return this.#advance(Math.max(this.#uploadedIndex, full.index));
+    // A full counts for nothing if the bucket has lost files meanwhile.
+    if (this.#log !== log) return this.#advance(this.#uploadedIndex && Math.max(this.#uploadedIndex, full.index));
     this.#base = 'present';
     this.#baselessMs = undefined;
     this.#warnings.delete('gap');
@@ -366,6 +395,7 @@ export class Uploader {
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
     this.#warn('key', otherKey(timeline));
+    this.#warn('rehearsal', timeline.unreadRehearsal);
     this.#dates = { ...this.#dates, verifiedMs: timeline.rehearsal?.timeMs };
     if (this.#record !== record) return;
     this.#context.changed();

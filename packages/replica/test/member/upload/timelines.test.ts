@@ -187,3 +187,42 @@ test('a rehearsal only warns of the fulls from before encryption was turned on',
   const { warnings } = await verify(new Archive({ bucket: backed.bucket, keys: [keyOf(1)] }));
   assert.match(warnings.join(), /done is not encrypted/);
 });
+
+test('an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
+  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  await backed.write(2, 1_500);
+  backed.bucket.files.clear();
+  await backed.write(1);
+  await backed.uploaded();
+  await backed.assertRestores();
+  await backed.run(12_000);
+  backed.bucket.files.clear();
+  await backed.until(() => backed.fulls === 1, 6_000);
+  await backed.assertRestores();
+  assert.deepEqual([backed.status().gaps, backed.names('timelines/').length], [2, 1]);
+});
+
+test('a full does not count if the bucket was emptied during its upload', async () => {
+  const backed = new BackedUpCluster();
+  const { bucket } = backed;
+  const working = bucket.intercept;
+  bucket.intercept = async (operation, name, perform) => {
+    if (operation === 'put' && name.endsWith('/done')) {
+      bucket.files.clear();
+      bucket.intercept = working;
+    }
+    return perform();
+  };
+  await backed.uploaded();
+  await backed.assertRestores();
+});
+
+test('a rehearsal that the members may not read is only a warning', async () => {
+  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+  backed.bucket.intercept = async (_operation, name, perform) => {
+    if (name.includes('/verified/')) throw new BucketError('denied', 'EACCES');
+    return perform();
+  };
+  await backed.until(() => backed.status().warning !== undefined, 5_000);
+  assert.match(`${backed.status().state} ${backed.status().warning}`, /^ok the record of .* cannot be read: EACCES$/);
+});
