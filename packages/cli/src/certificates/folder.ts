@@ -1,5 +1,5 @@
 /** Reads and writes the files in the directory of `quorate certificates`. */
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { lchown, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { certificatesIn, privateKeyIn } from '@quorate/api/common/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
@@ -83,5 +83,8 @@ export async function bytesIn(dir: string, name: string): Promise<Buffer | undef
 export async function replace(dir: string, name: string, content: string): Promise<void> {
   const file = path.join(dir, name);
   await writeFile(`${file}.new`, content, { mode: name.endsWith('.key') ? 0o600 : 0o644, flush: true });
+  // A renewal by root must leave the key readable for the member that owns it.
+  const old = process.geteuid?.() === 0 ? await stat(file).catch(() => undefined) : undefined;
+  if (old !== undefined) await lchown(`${file}.new`, old.uid, old.gid).catch(() => {});
   await rename(`${file}.new`, file);
 }

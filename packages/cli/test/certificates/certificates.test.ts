@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -352,4 +352,14 @@ test('settings that protect less than they seem to cause a warning', () => {
     checkTlsRelations(config, [], warnings);
     assert.match(warnings.join(), expected);
   }
+});
+
+test("a renewal by root keeps a key's owner", { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
+  const dir = folder(t);
+  const key = path.join(dir, 'node1.key');
+  await quorate(['certificates', 'node1', '--dir', dir]);
+  chownSync(key, 65_534, 65_534);
+  const old = readFileSync(key, 'utf8');
+  await quorate(['certificates', 'node1', '--dir', dir]);
+  assert.deepEqual([readFileSync(key, 'utf8') === old, statSync(key).uid], [false, 65_534]);
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, cpSync, existsSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -333,4 +333,15 @@ describe('a restored directory', () => {
     }
     assert.equal(existsSync(dir), false);
   });
+});
+
+it("root restores for the directory's owner", { skip: process.geteuid?.() !== 0 && 'needs root' }, async () => {
+  const source = await withFilled(async (member) => save(member));
+  const [home, existing] = [folder(), folder()];
+  for (const owned of [home, existing]) chownSync(owned, 65_534, 65_534);
+  for (const dir of [existing, path.join(home, 'new')]) {
+    await restore({ dir, source, name: 'a', members: [{ name: 'a', peerAddress: '' }], requireDigest: false });
+    const names = ['.', ...readdirSync(dir, { recursive: true, encoding: 'utf8' })];
+    assert.deepEqual(new Set(names.map((name) => statSync(path.join(dir, name)).uid)), new Set([65_534]));
+  }
 });

@@ -1,8 +1,8 @@
 /** Reads backups (saved-state.ts) and restores them into data directories for a new cluster. */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { rm, rmdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lchown, rm, rmdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { assert } from '@quorate/common/assert';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { isClaim } from '../../adapters/disk/directory-claim.js';
@@ -223,6 +223,7 @@ class Target {
     guardFromEtcd(this.#plan.dir);
     await written((callback) => this.#open?.folder.finish(callback));
     await this.#close();
+    await handOver(this.#plan.dir, this.#isNew);
   }
 
   /** Deletes everything written so far, so that a retry starts with an empty directory. */
@@ -267,6 +268,18 @@ class Target {
     await last(open).catch(() => {});
     open.lock.release();
   }
+}
+
+/** Gives the files that root has restored to the owner of the directory, or of a new directory's parent, so that the member can open them. */
+async function handOver(dir: string, isNew: boolean): Promise<void> {
+  if (process.geteuid?.() !== 0) return;
+  const { uid, gid } = statSync(isNew ? dirname(dir) : dir);
+  if (uid === 0) return;
+  const names = readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter(
+    (name) => !name.startsWith('lost+found'),
+  );
+  // Some file systems have no owners.
+  for (const name of [...names, '.']) await lchown(join(dir, name), uid, gid).catch(() => {});
 }
 
 /** Names the restored state. Backups that different members took at the same log position hold the same state, and get the same name. */
