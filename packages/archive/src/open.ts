@@ -1,11 +1,17 @@
 /** Opens the archive that a cluster's settings name. */
 import { anchorsIn } from '@quorate/api/common/tls-files';
 import type { Bucket } from './bucket/bucket.js';
-import { credentialSource } from './bucket/credentials.js';
+import { type CredentialSource, credentialSource, defaultCredentials } from './bucket/credentials.js';
 import { DirectoryBucket } from './bucket/directory-bucket.js';
 import { RETRY_POLICY, systemWaiter } from './bucket/retrying-bucket.js';
 import { readSettingFile } from './bucket/setting-file.js';
-import { type BackupTarget, checkBackupTarget, type Environment, invalidSetting } from './bucket/target.js';
+import {
+  type BackupTarget,
+  checkBackupTarget,
+  type Environment,
+  invalidSetting,
+  type S3Settings,
+} from './bucket/target.js';
 import { Archive } from './format/archive.js';
 import { type BackupKey, parseKeys } from './format/keys.js';
 
@@ -32,6 +38,16 @@ async function readAuthorities(name: string): Promise<string> {
   }
 }
 
+/** Files are read at once. A role's service is not asked yet, because its outage must not keep a member from starting. */
+async function openCredentials(s3: S3Settings, env: Environment): Promise<CredentialSource> {
+  const named = credentialSource(s3, env);
+  const role = named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env) : undefined;
+  if (role !== undefined) return role;
+  const credentials = named ?? defaultCredentials(env);
+  await credentials();
+  return credentials;
+}
+
 async function openBucket(
   target: BackupTarget,
   { mustExist = false, env = process.env }: OpenOptions,
@@ -39,8 +55,7 @@ async function openBucket(
   const location = checkBackupTarget(target, env);
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist);
   const { s3 = {} } = target;
-  const credentials = credentialSource(s3, env);
-  await credentials();
+  const credentials = await openCredentials(s3, env);
   const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);
   const { S3Bucket } = await import('./bucket/s3-bucket.js');
   return new S3Bucket(location, { credentials, ca });

@@ -83,11 +83,10 @@ test('a credentials file may be a profile, variables or JSON', () => {
 test("settings come before Amazon's variables and are never mixed with them, and nothing else is asked", async () => {
   const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' };
   const own = { accessKeyId: 'x', secretAccessKey: 'y' };
-  assert.deepEqual(await credentialSource({}, env)(), { accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'c' });
-  assert.deepEqual(await credentialSource(own, env)(), own);
+  assert.deepEqual(await credentialSource({}, env)?.(), { accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'c' });
+  assert.deepEqual(await credentialSource(own, env)?.(), own);
   assert.throws(() => credentialSource({ accessKeyId: 'x' }, env), /secret access key for S3 is missing/);
   assert.throws(() => credentialSource({ ...own, credentialsFile: 'file' }, {}), /not both/);
-  assert.throws(() => credentialSource({}, {}), /S3 needs credentials/);
 });
 
 test('a key file may be UTF-16, and a key in the place of its path is not repeated', async (t) => {

@@ -19,6 +19,8 @@ spec:
             app.kubernetes.io/component: verify
         spec:
           restartPolicy: Never
+          # A cloud's role for the bucket is bound to this account.
+          serviceAccountName: {{ include "quorate.fullname" . }}
           automountServiceAccountToken: false
           securityContext: {{- toYaml .Values.podSecurityContext | nindent 12 }}
           {{- with .Values.image.pullSecrets }}

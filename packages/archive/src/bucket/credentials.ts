@@ -1,4 +1,6 @@
-/** Finds the credentials for S3: in the settings, in a file, or in Amazon's variables. No metadata service is ever asked. */
+/** Finds the credentials for S3: in the settings, in a file, or in Amazon's variables. Roles are in role-credentials.ts. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { readSettingFile } from './setting-file.js';
 import { type Environment, invalidSetting, type S3Settings } from './target.js';
 
@@ -11,7 +13,7 @@ export interface Credentials {
 /** Returns the current credentials. */
 export type CredentialSource = () => Promise<Credentials>;
 
-function checked(source: string, id: unknown, secret: unknown, token: unknown): Credentials {
+export function checkedCredentials(source: string, id: unknown, secret: unknown, token: unknown): Credentials {
   const word = (what: string, value: unknown): string => {
     if (value === undefined || value === '') throw invalidSetting(`the ${what} for S3 is missing from ${source}`);
     // A header that cannot be sent would be quoted by the error of Node.js.
@@ -46,27 +48,40 @@ export function parseCredentials(text: string, source: string, profile: string):
   const pairs = text.trimStart().startsWith('{') ? jsonPairs(text, source) : linePairs(text, profile);
   const fields = new Map(pairs.map(([name, value]) => [name.toLowerCase().replaceAll(/^aws|_/g, ''), value]));
   const token = fields.get('sessiontoken') ?? fields.get('token');
-  return checked(source, fields.get('accesskeyid'), fields.get('secretaccesskey'), token);
+  return checkedCredentials(source, fields.get('accesskeyid'), fields.get('secretaccesskey'), token);
 }
 
-/** A file is read for every request, so that a change takes effect at once. */
-export function credentialSource(s3: S3Settings, env: Environment): CredentialSource {
+function fromFile(file: string, env: Environment): CredentialSource {
+  const profile = env['AWS_PROFILE'] || 'default';
+  return async () => parseCredentials(await readSettingFile('credentials file', file), file, profile);
+}
+
+/** Returns the file of Amazon's tools, which is the last resort. */
+export function defaultCredentials(env: Environment): CredentialSource {
+  const home = env['HOME'] || env['USERPROFILE'];
+  const file = home && join(home, '.aws', 'credentials');
+  if (file && existsSync(file)) return fromFile(file, env);
+  const places =
+    'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the variables of a role';
+  throw invalidSetting(`S3 needs credentials: ${places}`);
+}
+
+/** Returns undefined if nothing names a key or a file. A file is read for every request, so that a change takes effect at once. */
+export function credentialSource(s3: S3Settings, env: Environment): CredentialSource | undefined {
   const hasKey = (s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken) !== undefined;
   if (hasKey && s3.credentialsFile !== undefined)
     throw invalidSetting('give S3 either an access key or a credentials file, not both');
   const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
   const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);
-  if (file) {
-    const profile = env['AWS_PROFILE'] || 'default';
-    return async () => parseCredentials(await readSettingFile('credentials file', file), file, profile);
-  }
-  if (!hasKey && !hasVariables) {
-    const places =
-      'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY';
-    throw invalidSetting(`S3 needs credentials: ${places}`);
-  }
+  if (file) return fromFile(file, env);
+  if (!hasKey && !hasVariables) return undefined;
   const credentials = hasKey
-    ? checked('the backup settings', s3.accessKeyId, s3.secretAccessKey, s3.sessionToken)
-    : checked('the AWS_ variables', env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY'], env['AWS_SESSION_TOKEN']);
+    ? checkedCredentials('the backup settings', s3.accessKeyId, s3.secretAccessKey, s3.sessionToken)
+    : checkedCredentials(
+        'the AWS_ variables',
+        env['AWS_ACCESS_KEY_ID'],
+        env['AWS_SECRET_ACCESS_KEY'],
+        env['AWS_SESSION_TOKEN'],
+      );
   return () => Promise.resolve(credentials);
 }

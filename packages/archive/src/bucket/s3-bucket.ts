@@ -144,7 +144,8 @@ export class S3Bucket implements Bucket {
 
   async #sign(method: string, url: URL, body: Uint8Array | undefined, what: string): Promise<Record<string, string>> {
     const credentials = await this.#options.credentials().catch((error: unknown) => {
-      throw new BucketError('denied', this.#message(what, (error as Error).message));
+      const { kind = 'denied', isFromService = false } = error instanceof BucketError ? error : {};
+      throw new BucketError(kind, this.#message(what, (error as Error).message), isFromService);
     });
     if (this.#signingKeys.size > 1) this.#signingKeys.clear();
     const sha256 = await THREAD_POOL.sha256(body ?? NO_BYTES);

@@ -1,0 +1,115 @@
+/**
+ * Fetches and renews the temporary credentials of a role: for a web identity token, or from a container's agent. Only an address that a
+ * variable spells out is ever asked.
+ */
+import { BucketError } from '../common/errors.js';
+import { type CredentialSource, type Credentials, checkedCredentials, parseCredentials } from './credentials.js';
+import { type HttpRequest, send } from './http.js';
+import { element, failureOf } from './s3-responses.js';
+import { readSettingFile } from './setting-file.js';
+import { type Environment, invalidSetting } from './target.js';
+
+const TIMEOUT_MS = 5_000;
+const RESPONSE_BYTES_MAX = 64 * 1024;
+/** Milliseconds between two attempts to renew credentials that are still valid. */
+const RENEWAL_PAUSE_MS = 10_000;
+/** The assumed lifetime of credentials without an expiry. */
+const LIFETIME_MS = 900_000;
+
+interface Grant {
+  readonly credentials: Credentials;
+  readonly expiration: string | undefined;
+}
+
+type Fetch = () => Promise<Grant>;
+
+/** Returns undefined unless the variables name a role. Nothing is asked before the first use. */
+export function roleCredentials(env: Environment, dateMs: () => number = Date.now): CredentialSource | undefined {
+  const fetch = webIdentity(env) ?? container(env);
+  return fetch && renewing(fetch, dateMs);
+}
+
+function addressIn(env: Environment, variable: string): URL | undefined {
+  const text = env[variable];
+  if (!text) return undefined;
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  if (url === undefined || !/^https?:$/.test(url.protocol)) throw invalidSetting(`${variable} must be an HTTP URL`);
+  return url;
+}
+
+function webIdentity(env: Environment): Fetch | undefined {
+  const { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: role } = env;
+  if (!file) return undefined;
+  if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
+  const url = addressIn(env, 'AWS_ENDPOINT_URL_STS') ?? addressIn(env, 'AWS_ENDPOINT_URL');
+  if (url === undefined)
+    throw invalidSetting('a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com');
+  return async () => {
+    const form = new URLSearchParams({
+      Action: 'AssumeRoleWithWebIdentity',
+      Version: '2011-06-15',
+      RoleArn: role,
+      RoleSessionName: env['AWS_ROLE_SESSION_NAME'] || 'quorate',
+      // The platform replaces the token before it expires.
+      WebIdentityToken: (await readSettingFile('web identity token file', file)).trim(),
+    });
+    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+    const xml = await ask({ method: 'POST', url, headers, body: Buffer.from(form.toString()) });
+    const [id, secret, token] = ['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => element(xml, name));
+    const credentials = checkedCredentials(`the response of ${url.origin}`, id, secret, token);
+    return { credentials, expiration: element(xml, 'Expiration') };
+  };
+}
+
+function container(env: Environment): Fetch | undefined {
+  const url = addressIn(env, 'AWS_CONTAINER_CREDENTIALS_FULL_URI');
+  if (url === undefined) {
+    if (!env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']) return undefined;
+    throw invalidSetting(
+      "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI names no host: set AWS_CONTAINER_CREDENTIALS_FULL_URI to the agent's address and that path",
+    );
+  }
+  const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } = env;
+  return async () => {
+    const token = (file ? await readSettingFile('authorization token file', file) : given)?.trim();
+    const json = await ask({ method: 'GET', url, headers: token ? { authorization: token } : {}, body: undefined });
+    const credentials = parseCredentials(json, `the response of ${url.origin}`, 'default');
+    return { credentials, expiration: /"Expiration"\s*:\s*"([^"]*)"/.exec(json)?.[1] };
+  };
+}
+
+async function ask(request: Pick<HttpRequest, 'method' | 'url' | 'headers' | 'body'>): Promise<string> {
+  const failed = (problem: string): string => `${request.url.origin} gave no credentials: ${problem}`;
+  const limits = { bytesMax: RESPONSE_BYTES_MAX, timeoutMs: TIMEOUT_MS, ca: undefined, signal: undefined };
+  const response = await send({ ...request, ...limits }).catch((error: unknown) => {
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw new BucketError('unavailable', failed(code ?? message));
+  });
+  if (response.status === 200) return response.body?.toString() ?? '';
+  const { kind, code = '' } = failureOf(response);
+  const isPassing = kind === 'unavailable' || code === 'Throttling' || code === 'IDPCommunicationError';
+  throw new BucketError(isPassing ? 'unavailable' : 'denied', failed(`status ${response.status} ${code}`.trim()), true);
+}
+
+/** Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before the expiry. */
+function renewing(fetch: Fetch, dateMs: () => number): CredentialSource {
+  let held: { readonly credentials: Credentials; readonly expiresMs: number } | undefined;
+  let dueMs = 0;
+  let running: Promise<Credentials> | undefined;
+  const renew = async (): Promise<Credentials> => {
+    try {
+      const { credentials, expiration = '' } = await fetch();
+      held = { credentials, expiresMs: Date.parse(expiration) || dateMs() + LIFETIME_MS };
+      dueMs = (dateMs() + held.expiresMs) / 2;
+      return credentials;
+    } finally {
+      dueMs = Math.max(dueMs, dateMs() + RENEWAL_PAUSE_MS);
+      running = undefined;
+    }
+  };
+  return async () => {
+    if (held === undefined || dateMs() >= held.expiresMs) return await (running ??= renew());
+    if (dateMs() >= dueMs) (running ??= renew()).catch(() => undefined);
+    return held.credentials;
+  };
+}
