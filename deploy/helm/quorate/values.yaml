@@ -220,6 +220,8 @@ continuousBackup:
   extraEnvVars: []
   # Pods that are all empty restore the backup, and do not bootstrap an empty cluster. They wait while the bucket cannot be read.
   restoreIfEmpty: true
+  # With restoreIfEmpty, empty pods also wait while the bucket holds no backup. Turn it on once the first backup is there.
+  restoreRequired: false
   # With restoreIfEmpty, the startup probe waits at least this long.
   restoreSeconds: 3600
   # Rehearses a restore with `quorate backup verify`.

@@ -16,6 +16,9 @@ Continuous backup: the settings and files that the members and the verify job sh
 {{- if ne (hasPrefix "file:" $backup.url) (not (empty $backup.existingClaim)) -}}
 {{- fail "continuousBackup.existingClaim and a url of file:///archive need each other" -}}
 {{- end -}}
+{{- if and $backup.restoreRequired (not $backup.restoreIfEmpty) -}}
+{{- fail "continuousBackup.restoreRequired needs restoreIfEmpty" -}}
+{{- end -}}
 {{- toYaml $backup -}}
 {{- else if or $backup.keySecret $backup.existingClaim $backup.s3.credentialsSecret -}}
 {{- fail "continuousBackup has no effect without continuousBackup.url" -}}

@@ -110,7 +110,7 @@ spec:
             {{- include "quorate.continuousBackupEnv" . | trim | nindent 12 }}
             {{- if .restoreIfEmpty }}
             - name: QUORATE_RESTORE
-              value: if-empty
+              value: {{ if .restoreRequired }}required{{ else }}if-empty{{ end }}
             {{- end }}
             {{- end }}
             {{- with .Values.ui }}

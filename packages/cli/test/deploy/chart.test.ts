@@ -212,6 +212,8 @@ helmTest('continuous backup gives members and the verify job the same settings',
     memberOf(release).startupProbe?.failureThreshold,
   ];
   assert.deepEqual(start(), ['if-empty', 1800]);
+  await release.install(...on, '--set', 'continuousBackup.restoreRequired=true');
+  assert.deepEqual(start(), ['required', 1800]);
 
   await release.install(
     ...on,

@@ -4,13 +4,14 @@ import type { Tracer } from '../seams/index.js';
 import type { MemberSettings } from './arguments/options.js';
 import type { StartOptions } from './start/start.js';
 
-/** Returns undefined unless the member restores. */
+/** Returns undefined unless the member restores. `foundNothing` is called if the member goes on without a backup. */
 export function backupReader(
   settings: Partial<Pick<MemberSettings, 'backup' | 'restore' | 'signal' | 'trace'>>,
   trace: Tracer,
+  foundNothing?: () => void,
 ): StartOptions['readBackup'] {
-  const { backup, restore, signal } = settings;
-  if (restore !== 'if-empty' || backup === undefined) return undefined;
+  const { backup, restore = 'never', signal } = settings;
+  if (restore === 'never' || backup === undefined) return undefined;
   // An application without a listener would otherwise wait in open() without a word.
   const warn = (reason: string): void => {
     if (settings.trace === undefined)
@@ -18,7 +19,16 @@ export function backupReader(
   };
   let latest: LatestBackup | undefined;
   return async (isWhole) => {
-    latest ??= new (await import('../rebuild/latest-backup.js')).LatestBackup({ backup, trace, warn, signal });
-    return await latest.read(isWhole);
+    const isRequired = restore === 'required';
+    latest ??= new (await import('../rebuild/latest-backup.js')).LatestBackup({
+      backup,
+      isRequired,
+      trace,
+      warn,
+      signal,
+    });
+    const answer = await latest.read(isWhole);
+    if (answer.kind === 'empty') foundNothing?.();
+    return answer;
   };
 }

@@ -92,7 +92,8 @@ async function openIn(
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
   const startBackup = await backupStarter(settings);
   const times = new MemberTimes();
-  const readBackup = backupReader(settings, trace);
+  let isUnrestored = false;
+  const readBackup = backupReader(settings, trace, () => (isUnrestored = true));
   const booting = (): Booting<Booted> =>
     boot(
       {
@@ -133,6 +134,7 @@ async function openIn(
       transport,
       trace,
       startBackup,
+      isUnrestored,
     },
     folder,
     recovered,

@@ -63,6 +63,8 @@ export interface RunningOptions extends MemberSettings {
   readonly trace: Journal;
   /** Undefined without backup settings. */
   readonly startBackup: StartBackup | undefined;
+  /** See ContinuousBackupOptions. */
+  readonly isUnrestored?: boolean;
   readonly faulted: (error: unknown) => void;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Reads the backup for a member that starts with `restore: 'if-empty'` (core/boot/restoring.ts).
+ * Reads the backup for a member that starts with `restore: 'if-empty'` or `'required'` (core/boot/restoring.ts).
  *
  * A bucket that cannot be read makes the member wait, because the member cannot tell whether there is a backup. A backup that is damaged
  * or ambiguous fails the start, because somebody has to choose the moment.
@@ -23,10 +23,14 @@ const UPLOAD_MS = 500;
 const QUIET_MAX_MS = 30_000;
 
 const UNREADABLE = 'the bucket cannot be read, and may hold a backup';
+const NO_BACKUP =
+  "holds no backup, and one is required: check the URL and the mount, or use 'if-empty' for a cluster's first start";
 const ADVICE = 'Nothing was restored: see docs/operating/emergencies/everything-lost.md';
 
 export interface LatestBackupOptions {
   readonly backup: BackupOptions;
+  /** True to wait while the prefix holds no backup. */
+  readonly isRequired: boolean;
   readonly trace: Tracer;
   /** Also receives each new reason to wait. */
   readonly warn?: ((reason: string) => void) | undefined;
@@ -43,12 +47,13 @@ export class LatestBackup {
   }
 
   async read(isWhole: boolean): Promise<BackupAnswer> {
-    const { backup, signal } = this.#options;
+    const { backup, isRequired, signal } = this.#options;
     try {
       // Each attempt opens the bucket anew, so that corrected credentials take effect.
       const waiting = (problem: string): void => this.#report(`${UNREADABLE}: ${problem}`);
       const archive = await openArchive(backup, { mustExist: true, waiting });
-      if (!(await hasTimeline(archive, signal))) return { kind: 'empty' };
+      if (!(await hasTimeline(archive, signal)))
+        return isRequired ? await this.#wait(`${backup.url} ${NO_BACKUP}`) : { kind: 'empty' };
       return isWhole ? await this.#rebuild(archive) : { kind: 'present' };
     } catch (error) {
       if (error instanceof BucketError || (error instanceof ArchiveError && error.kind === 'denied')) {

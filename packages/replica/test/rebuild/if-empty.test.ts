@@ -114,10 +114,27 @@ it('restores into an empty directory, and never again over its data', async (t) 
   assert.deepEqual(site.restorers, ['a']);
 });
 
-it('starts empty where the prefix holds no backup', async (t) => {
+it('starts empty where the prefix holds no backup, and says so', async (t) => {
   const site = new Site(t);
   writeFileSync(path.join(site.bucket, 'README'), 'no part of a backup');
-  assert.equal((await site.open('a')).cluster.status().revision, 1);
+  const { revision, backup } = (await site.open('a')).cluster.status();
+  assert.equal(revision, 1);
+  assert.match(backup?.warning ?? '', /^nothing was restored/);
+  await site.saw(/a backup-warning/);
+});
+
+it('waits at a bare mount point if a backup is required', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  renameSync(site.bucket, `${site.bucket}.unmounted`);
+  mkdirSync(site.bucket);
+  const opening = site.open('a', { restore: 'required' });
+  await site.saw(/a waiting-to-restore .* holds no backup, and one is required/);
+  assert.deepEqual(readdirSync(site.bucket), []);
+  rmSync(site.bucket, { recursive: true });
+  renameSync(`${site.bucket}.unmounted`, site.bucket);
+  const store = await opening;
+  assert.deepEqual([await saved(store), store.cluster.status().backup?.warning], ['yes', undefined]);
 });
 
 it('waits for a bucket that cannot be read, and does not start empty', async (t) => {

@@ -9,7 +9,7 @@ export interface BackupConfig {
   readonly backupKeyFile: string | undefined;
   readonly backupKeepMs: number;
   readonly backupIntervalMs: number;
-  readonly restore: 'never' | 'if-empty';
+  readonly restore: 'never' | 'if-empty' | 'required';
   readonly backupS3Endpoint: string | undefined;
   readonly backupS3Region: string | undefined;
   readonly backupS3Addressing: 'path' | 'host' | undefined;
@@ -63,8 +63,8 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   ),
   restore: setting(
     'QUORATE_RESTORE',
-    choice('never', 'if-empty'),
-    'if-empty: members that would bootstrap a new cluster restore the latest backup instead, if there is one; may stay on',
+    choice('never', 'if-empty', 'required'),
+    'if-empty: members that would bootstrap a new cluster restore the latest backup instead, if there is one; required: they also wait while there is none; either may stay on',
     { default: 'never', option: 'restore' },
   ),
   backupS3Endpoint: setting(
@@ -124,8 +124,8 @@ export function checkBackupRelations(
 ): void {
   const { backupUrl, backupKeyFile, backupS3AccessKeyId: id, backupS3SecretAccessKey: secret } = config;
   if (backupUrl === undefined) {
-    if (config.restore === 'if-empty' && 'backupUrl' in config)
-      errors.push('QUORATE_RESTORE if-empty needs QUORATE_BACKUP_URL');
+    if ((config.restore ?? 'never') !== 'never' && 'backupUrl' in config)
+      errors.push(`QUORATE_RESTORE ${config.restore} needs QUORATE_BACKUP_URL`);
     if ((backupKeyFile ?? config.backupS3Endpoint ?? id ?? config.backupS3CredentialsFile) !== undefined) {
       warnings.push('no backup is taken, because QUORATE_BACKUP_URL is not set');
     }

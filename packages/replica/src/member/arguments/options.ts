@@ -158,9 +158,10 @@ export interface OpenOptions extends Partial<Tuning> {
   readonly backup?: BackupOptions;
   /**
    * With `if-empty`, members that would bootstrap a new cluster restore the latest state of `backup` instead, if there is one. open()
-   * waits while the bucket cannot be read. Give all members the same value. Default `never`.
+   * waits while the bucket cannot be read. `required` also waits while there is no backup, so use it after the first start. Give all
+   * members the same value. Default `never`.
    */
-  readonly restore?: 'never' | 'if-empty';
+  readonly restore?: 'never' | 'if-empty' | 'required';
   /** host:port of the HTTP interface, published to other members. */
   readonly clientAddress?: string;
   /** URLs published to clients, such as `http://10.0.0.1:2379`; default: the URL of `clientAddress`. */
@@ -254,8 +255,8 @@ export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning,
 export function memberSettings(given: OpenOptions): MemberSettings {
   const options = { ...DEFAULTS, ...openOptions(given) };
   const { heartbeatMs, electionMs, requestTimeoutMs, quotaBytes, userLeasesMax, historyBytesMax } = options;
-  if (options.restore === 'if-empty' && options.backup === undefined) {
-    throw invalidArgument("restore: 'if-empty' needs the option backup, which names the bucket");
+  if ((options.restore ?? 'never') !== 'never' && options.backup === undefined) {
+    throw invalidArgument(`restore: '${options.restore}' needs the option backup, which names the bucket`);
   }
   checks.integer(5 * heartbeatMs, 600_000)('electionMs', electionMs);
   // Round the tick interval down to whole milliseconds. Timers drop fractions of a millisecond, which would make timeouts counted in ticks
@@ -342,7 +343,7 @@ const OPEN: Shape<OpenOptions> = {
   tls: checks.optional(checks.record(TLS)),
   auth: checks.optional(authOptions),
   backup: checks.optional(backupOptions),
-  restore: checks.optional(checks.oneOf('never', 'if-empty')),
+  restore: checks.optional(checks.oneOf('never', 'if-empty', 'required')),
   clientAddress: checks.optional(publishedAddress),
   clientUrls: checks.optional(publishedUrls),
   cluster: checks.optional(staticCluster),

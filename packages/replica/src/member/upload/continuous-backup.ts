@@ -23,6 +23,11 @@ const BUSY_LOOKS = 4;
 /** Looks per `lookMs` while a leader waits for its first entry or its timeline, or while the member stops. */
 const EAGER_LOOKS = 50;
 const SILENT_PERIODS_MAX = 3;
+const UNRESTORED =
+  'nothing was restored, because the prefix held no backup, and the cluster began empty: unless this is its first start, see ' +
+  'docs/operating/emergencies/everything-lost.md';
+/** Milliseconds for which the status repeats that warning, which a first start gets too. */
+const UNRESTORED_MS = 3_600_000;
 
 const NOTHING: Progress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
 
@@ -31,6 +36,8 @@ export interface ContinuousBackupOptions extends DirectoryIds {
   /** Names the bucket and the prefix. Members with another destination cannot continue each other's files. */
   readonly destination: string;
   readonly clusterVersionMax: number;
+  /** True if this start looked for a backup to restore, and found none. */
+  readonly isUnrestored?: boolean | undefined;
   readonly limits?: Partial<UploadLimits>;
 }
 
@@ -40,6 +47,7 @@ export class ContinuousBackup {
   readonly #timer: Timer;
   readonly #announcer: Announcer;
   readonly #startIndex: number;
+  readonly #unrestoredUntilMs: number;
   #uploader: Uploader | undefined;
   /** The timeline of `#uploader` and of `#known`. */
   #timeline: string | undefined;
@@ -79,6 +87,8 @@ export class ContinuousBackup {
     this.#startIndex = replica.state.appliedIndex;
     this.#timeline = replica.state.directory.timeline?.id;
     this.#heardMs = seams.clock.nowMs();
+    this.#unrestoredUntilMs = options.isUnrestored ? this.#heardMs + UNRESTORED_MS : Number.NEGATIVE_INFINITY;
+    if (options.isUnrestored) seams.trace.event('backup-warning', { warning: UNRESTORED });
     this.#timer = seams.loop.timer(() => this.#look());
     replica.window.neededFrom = 0;
     replica.beforeDate(() => void this.#context.backlog.mark());
@@ -116,8 +126,11 @@ export class ContinuousBackup {
   }
 
   status(): BackupStatus {
-    const { backlog, counts } = this.#context;
-    const { state, problem, warning, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = this.#progress;
+    const { backlog, counts, clock } = this.#context;
+    const progress = this.#progress;
+    const { state, problem, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
+    const warnings = [progress.warning, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
+    const warning = warnings.filter(Boolean).join('; ') || undefined;
     const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.baselessForMs ?? 0);
     const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
     const { url } = this.#options;

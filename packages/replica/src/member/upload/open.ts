@@ -9,7 +9,7 @@ import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
 import { UPLOAD_LIMITS } from './limits.js';
 
-type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax'>;
+type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
 export type StartBackup = (self: Self, seams: Omit<UploadSeams, 'archive'>, driver: Driver) => ContinuousBackup;
 
@@ -20,9 +20,9 @@ export async function prepareBackup(options: BackupOptions, hasTrace: boolean): 
   });
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
   const destination = url.replace(/\/+$/, '');
-  return ({ clusterId, memberId, clusterVersionMax }, seams, driver) =>
+  return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) =>
     new ContinuousBackup(
-      { clusterId, memberId, clusterVersionMax, url, destination, limits: { intervalMs, keepMs } },
+      { clusterId, memberId, clusterVersionMax, isUnrestored, url, destination, limits: { intervalMs, keepMs } },
       { ...seams, archive, trace: hasTrace ? seams.trace : warningTrace(url) },
       driver,
     );
