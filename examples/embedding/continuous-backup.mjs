@@ -11,6 +11,6 @@ await first.kv.put('greeting', 'hello');
 await first.close(); // uploads the rest
 rmSync('./data', { recursive: true }); // the disk is lost
 
-const second = await open({ dir: './data', backup, restore: 'if-empty' });
+const second = await open({ dir: './data', backup, restore: 'required' });
 console.log(String((await second.kv.get('greeting')).value)); // => hello
 await second.close();

@@ -117,7 +117,8 @@ async function checkOutput(files: readonly string[], adapt: (program: string) =>
     assert.ok(expected.length > 0, `${file} states no output`);
     assert.equal(outputs[index], expected.join(''), `${file} printed ${JSON.stringify(outputs[index])}`);
   }
-  assert.equal(stderr, '');
+  // The first start of the example with a backup finds nothing to restore, and says so.
+  assert.equal(stderr.replace(/^.*QUORATE_BACKUP.*nothing was restored.*\n.*--trace-warnings.*\n/, ''), '');
 }
 
 function isListening(port: number): Promise<boolean> {

@@ -30,7 +30,9 @@ class Bench {
   async finish<Result>(request: Promise<Result>): Promise<Result> {
     const ended = Promise.allSettled([request]).then(() => true);
     while (!(await Promise.race([ended, setImmediate(false)]))) {
-      const [next = assert.fail('the request waits for nothing')] = [...this.timers].sort((a, b) => a.atMs - b.atMs);
+      const [next = assert.fail('the request waits for nothing')] = [...this.timers].toSorted(
+        (a, b) => a.atMs - b.atMs,
+      );
       this.timers.delete(next);
       this.nowMs = next.atMs;
       next.fire();

@@ -22,7 +22,9 @@ async function mock(t: TestContext) {
     void text(request).then((body) => {
       const { authorization = '' } = request.headers;
       if (request.method === 'PUT') {
-        state.keys.push(`${/Credential=(\w+)/.exec(authorization)?.[1]} ${request.headers['x-amz-security-token']}`);
+        state.keys.push(
+          `${/Credential=(\w+)/.exec(authorization)?.[1]} ${String(request.headers['x-amz-security-token'])}`,
+        );
         return response.end();
       }
       const form = new URLSearchParams(body);
