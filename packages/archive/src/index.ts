@@ -1,6 +1,7 @@
 /** The files of a continuous backup: their formats, the buckets that hold them, and how they are read and removed. */
 export type { Bucket, ListedFile } from './bucket/bucket.js';
 export { type BucketOperation, type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
+export { overdue, pauseAfter, RETRY_POLICY, type RetryPolicy, type Waiter } from './bucket/retrying-bucket.js';
 export { type BackupTarget, checkBackupTarget, type S3Settings } from './bucket/target.js';
 export { ArchiveError, type ArchiveErrorKind, BucketError, type BucketErrorKind } from './common/errors.js';
 export { describeMoment, type Moment } from './common/moment.js';
@@ -8,7 +9,17 @@ export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type Stored
 export type { SealedFile } from './format/envelope.js';
 export { BackupKey, parseKeys } from './format/keys.js';
 export { LOG_BYTES_MAX, LOG_ENTRIES_MAX, type LogContent, type LogEntry, type LogLink } from './format/log-file.js';
-export { type FullRef, fullName, isId, type LogRef, logName, parseFullName, parseLogName } from './format/names.js';
+export {
+  doneName,
+  type FullRef,
+  fullName,
+  isId,
+  type LogRef,
+  logName,
+  parseFullName,
+  parseLogName,
+  partName,
+} from './format/names.js';
 export { deleteEnd, type EndNote, noteEnd, noteUnchosen } from './format/notes.js';
 export {
   type Branch,
