@@ -84,6 +84,7 @@ const KEEP_ALIVE_MS = 75_000;
  * larger margin would therefore show up in the header.
  */
 const KEEP_ALIVE_MARGIN_MS = 900;
+const CHECK_TARGET = /^\/cluster\/check(?:\?|$)/;
 /** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;
 /** Number of extra connections that the health and metrics listeners may accept once the server has reached its connection limit. */
@@ -286,7 +287,9 @@ export class HttpServer implements ConnectionsOwner {
       exchange.refuse(answers.busy(this.requestsMax));
       return;
     }
-    (exchange.isWrite ? this.#writes : this.#reads).add(exchange);
+    // A comparison of the members lasts as long as they hash. It has limits of its own for a lost leader and for silent members.
+    const isCheck = exchange.method === 'POST' && CHECK_TARGET.test(exchange.path);
+    if (!isCheck) (exchange.isWrite ? this.#writes : this.#reads).add(exchange);
     exchange.start();
   }
 }

@@ -176,6 +176,20 @@ test('a write that takes too long is answered with 504 that says that the outcom
   assert.match(await read.until(/world!/), /HTTP\/1\.1 200 OK/);
 });
 
+test('a comparison of the members has no deadline, because it lasts as long as they hash', async (t) => {
+  const pass = stopClock(t);
+  const { address, member } = await run(t, { requestTimeoutMs: 20, writeTimeoutMs: 20 });
+  const finishes: (() => void)[] = [];
+  const check = (): Promise<unknown> => new Promise((resolve) => finishes.push(() => resolve({ result: 'equal' })));
+  Object.assign(member.cluster, { check });
+  const connection = await RawConnection.open(address);
+  connection.write('POST /cluster/check HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n');
+  await waitFor(() => finishes.length === 1);
+  pass(600_000);
+  finishes[0]?.();
+  assert.match(await connection.until(/\r\n\r\n./), /^HTTP\/1\.1 200 /);
+});
+
 test('a body that does not come is not waited for beyond the deadline', async (t) => {
   const pass = stopClock(t);
   const { address, ordinary } = await run(t, { requestTimeoutMs: 20 });
