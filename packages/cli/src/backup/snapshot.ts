@@ -113,6 +113,9 @@ export async function snapshotStatus(
   io.out(options.json ? `${JSON.stringify(fields)}\n` : summaryTable(summary, format));
 }
 
+const SAVED_DURING_ALARM =
+  'this backup was saved during the alarm CORRUPT, so it may have wrong data: check the values that matter. The new cluster starts without the alarm';
+
 export interface RestoreOptions extends RestoreFlags {
   readonly dataDir: string;
   readonly skipHashCheck: boolean;
@@ -126,6 +129,7 @@ export async function snapshotRestore(io: CliIo, file: string, options: RestoreO
     return { plan: planned, result: await restore({ source: pieces, dir, requireDigest: !skipHashCheck, ...planned }) };
   });
   const { clusterId, memberId, revision, keys } = result;
+  if (result.hadCorruptAlarm) io.err(`quorate: warning: ${SAVED_DURING_ALARM}\n`);
   const text = `restored ${file} into ${dir}: member ${plan.name} (${memberIdText(memberId)}) of ${plan.members.length} in the new cluster ${memberIdText(clusterId)}, revision ${revision}, ${keys} keys\n`;
   io.out(options.json ? `${JSON.stringify({ dataDir: dir, name: plan.name, ...result })}\n` : text);
 }

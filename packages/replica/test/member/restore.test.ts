@@ -63,6 +63,27 @@ function digest(pieces: readonly Uint8Array[]): Uint8Array {
 }
 
 describe('a saved state', () => {
+  for (const bumpRevision of [0, 1_000]) {
+    it(`is restored without the alarm CORRUPT, and says so, with a bump of ${bumpRevision}`, async () => {
+      const source = await withFilled(async (member) => {
+        const operation = { kind: 'alarm', action: 'activate', alarm: 'corrupt', member: 0 } as const;
+        await member.kv.execute({ operation, limits: undefined });
+        return save(member);
+      });
+      const dir = folder();
+      const members = [{ name: 'one', peerAddress: '' }];
+      const result = await restore({ source, dir, name: 'one', members, requireDigest: false, bumpRevision });
+      const member = await open({ dir, name: 'one' });
+      try {
+        assert.deepEqual([result.hadCorruptAlarm, member.cluster.status().alarms], [true, []]);
+        assert.equal((await member.kv.put('key', 'value')).revision, result.revision + 1);
+        assert.equal(member.cluster.status().keys, 300);
+      } finally {
+        await member.close();
+      }
+    });
+  }
+
   it('is the state of one moment, however slowly it is read', async () => {
     await withFilled(async (member) => {
       const snapshot = member.door.snapshot();

@@ -109,13 +109,15 @@ export class StateSummary extends EntrySink {
   }
 }
 
-/** Copies a snapshot stream, optionally raising its revision as Store.raiseRevision() would. */
+/** Copies a snapshot stream for a new cluster: without the alarm CORRUPT, and optionally with its revision raised as by Store.raiseRevision(). */
 export class StateCopy extends EntrySink {
   readonly #platform: Platform;
   readonly #raiseBy: number;
   /** Receives the stream in pieces. Each piece is valid only during the call. */
   readonly #write: (piece: Uint8Array) => void;
   #checksum = 0;
+  /** Whether the original has the alarm CORRUPT, which is about members that the new cluster lacks. */
+  hadAlarm = false;
 
   constructor(platform: Platform, raiseBy: number, write: (piece: Uint8Array) => void) {
     super();
@@ -127,17 +129,23 @@ export class StateCopy extends EntrySink {
 
   override header(...[header, rights, source, start, end]: Parameters<StateSink['header']>): void {
     this.revision = header.revision + this.#raiseBy;
-    if (this.#raiseBy === 0) {
-      this.compactRevision = header.compactRevision;
+    const { revision } = this;
+    this.compactRevision = this.#raiseBy === 0 ? header.compactRevision : revision;
+    const alarms = header.alarms.filter(({ alarm }) => alarm !== 'corrupt');
+    this.hadAlarm = alarms.length < header.alarms.length;
+    if (this.#isSame) {
       // Copy the header verbatim: an earlier release may have encoded it differently.
       this.pass(source, start, end);
       return;
     }
-    const { revision } = this;
-    this.compactRevision = revision;
-    const raised = { ...header, revision, compactRevision: revision, revisionDates: NO_DATE_ENTRIES };
+    const revisionDates = this.#raiseBy === 0 ? header.revisionDates : NO_DATE_ENTRIES;
+    const changed = { ...header, alarms, revision, compactRevision: this.compactRevision, revisionDates };
     const authors = rights?.authors.blocks() ?? [];
-    this.take(encodeStateHeader(this.#platform, raised, rights?.state ?? NO_AUTH, authors));
+    this.take(encodeStateHeader(this.#platform, changed, rights?.state ?? NO_AUTH, authors));
+  }
+
+  get #isSame(): boolean {
+    return this.#raiseBy === 0 && !this.hadAlarm;
   }
 
   override lease(lease: LeaseInfo, source: Uint8Array, start: number, end: number): void {
@@ -147,13 +155,11 @@ export class StateCopy extends EntrySink {
 
   override end(trailer: Uint8Array): void {
     this.flush();
-    const isSame = this.#raiseBy === 0;
-    this.#write(isSame ? trailer : encodeStateTrailer(this.#platform, this.entries, this.keys, this.#checksum));
+    this.#write(this.#isSame ? trailer : encodeStateTrailer(this.#platform, this.entries, this.keys, this.#checksum));
   }
 
   protected override take(piece: Uint8Array): void {
-    // The copy needs a new checksum only if it raises the store's revision. Any other copy is identical to the original.
-    if (this.#raiseBy > 0) this.#checksum = this.#platform.crc32(piece, this.#checksum);
+    if (!this.#isSame) this.#checksum = this.#platform.crc32(piece, this.#checksum);
     this.#write(piece);
   }
 }

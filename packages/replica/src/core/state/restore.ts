@@ -1,7 +1,7 @@
 /**
  * Turns a backup into the initial state of a new cluster.
  *
- * Keys, history, leases, alarms and cluster time are preserved. The member list is replaced, and the revision may be bumped. The new log
+ * Keys, history, leases and cluster time are preserved. The member list is replaced, and the revision may be bumped. The new log
  * begins after a snapshot at RESTORED_INDEX and RESTORED_TERM. Each new member restores the same backup into its own data directory, so all
  * members start with identical committed state and no votes in later terms.
  *

@@ -57,6 +57,8 @@ export interface RestoreResult {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
+  /** Present if the backup was saved during the alarm CORRUPT, so its data may be wrong. The restored member has no such alarm. */
+  readonly hadCorruptAlarm?: true;
 }
 
 const DIGEST_MISSING =
@@ -108,7 +110,8 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
     throw cause;
   }
   const { revision, compactRevision, keys } = copy;
-  return { clusterId: plan.clusterId, memberId: plan.memberId, revision, compactRevision, keys };
+  const { clusterId, memberId } = plan;
+  return { clusterId, memberId, revision, compactRevision, keys, ...(copy.hadAlarm && { hadCorruptAlarm: true }) };
 }
 
 /** Throws what restore() would for its options or its directory. A caller that needs long to produce the source checks first. */
