@@ -344,6 +344,11 @@ function addCluster(program: Command, io: CliIo): void {
     '\nExits with 0 if all members are equal, 1 if they differ, and 4 if one could not be checked.',
   );
   examples(check, 'quorate check', 'quorate check --json');
+  const disarm = clientCommand(program, 'disarm', 'End the alarm CORRUPT, so that the members serve again.').action(
+    async (options: ClientOptions) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)),
+  );
+  disarm.addHelpText('after', '\nThis repairs nothing. Follow docs/operating/emergencies/member-differs.md.');
+  examples(disarm, 'quorate disarm');
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
     .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
     .action(async (target: string | undefined, options: ClientOptions) =>

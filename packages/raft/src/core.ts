@@ -58,6 +58,8 @@ export class Core {
    * 5.2).
    */
   electionTimeout = 0;
+  /** Ticks that the owner adds to the election timeout of a member that should lead only if no other voter can. */
+  campaignDelayTicks = 0;
   /**
    * Time, as returned by now(), until which this member refuses to vote, so that the leader's read lease stays safe. Votes for a leadership
    * transfer are still allowed.

@@ -84,6 +84,7 @@ export class Raft {
     }
     core.electionElapsed += 1;
     if (core.electionElapsed < core.electionTimeout || core.options.priority === 0 || !core.isVoter) return;
+    if (core.electionElapsed < core.electionTimeout + core.campaignDelayTicks) return;
     if (!hasPromised(core)) campaign(core, 'pre-vote');
   }
 

@@ -76,6 +76,14 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   await assert.rejects(a.kv.put('key', 'more'), { code: 'corrupt' });
 
   // The alarm keeps the remaining differing member running.
+  const served = await runEtcd(t, { door: () => directDoor(c.door), cluster: c.cluster });
+  const watch = (): Promise<string> =>
+    fetch(`http://${served.address}/v3/watch`, {
+      method: 'POST',
+      body: JSON.stringify({ create_request: { key: btoa('key'), start_revision: 1 } }),
+    }).then((response) => response.text());
+  const openWatch = watch();
+  await waitUntil(() => c.metrics().watchers === 1, 'the watch is open');
   await flip(b, 1);
   const named = await quorate(['check', '-e', address]);
   assert.match(named.err, /^quorate: c has other data than the majority: it refuses requests/);
@@ -87,6 +95,10 @@ test('from equal members to an alarm, and to one member that differs', async (t)
 
   await waitUntil(() => c.cluster.status().check?.differing.length === 1, 'c knows the result');
   await assert.rejects(c.kv.get('key', { consistency: 'serializable' }), /differs from the majority/);
+  assert.match(await openWatch, /"created":true[^]*server stopped/);
+  assert.match(await watch(), /^[^\n]*server stopped[^\n]*\n?$/);
+  const range = { key: 'key', rangeEnd: undefined, startRevision: 1, previous: false, noPut: false, noDelete: false };
+  assert.throws(() => c.door.watch(range, { events: () => true, compacted: () => {} }), /differs from the majority/);
   // A restart would not help, and would take a vote away.
   assert.equal((await new Health().livez({ member: c, stopping: false }, undefined, ''))?.status, 200);
   const samples = (await new Metrics(() => a, { process: false }).render()).match(
@@ -101,11 +113,13 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   ]);
 
   // Only an operator who deals with the alarm may save a state that is known to be wrong.
-  c.door.snapshot().release();
-  const operation = { kind: 'alarm', action: 'deactivate', alarm: 'corrupt', member: 0 } as const;
-  await new Promise((resolve) => a.door.execute({ operation, limits: undefined }, resolve));
-  await waitUntil(() => c.cluster.status().alarms.length === 0, 'c knows that the alarm has ended');
-  const served = await runEtcd(t, { door: () => directDoor(c.door) });
+  const saving = c.door.snapshot();
+  // The member that differs passes on what the operator needs.
+  assert.match((await quorate(['check', '-e', served.address])).err, /c has other data/);
+  assert.match((await quorate(['disarm', '-e', served.address])).out, /^ended the alarm CORRUPT/);
+  assert.equal((await quorate(['disarm', '--json', '-e', served.address])).out, '{"ended":false}\n');
+  assert.throws(() => saving.next(), /differs from the majority/);
+  saving.release();
   const file = path.join(tmpdir(), `quorate-check-${process.pid}.db`);
   assert.match(
     (await quorate(['snapshot', 'save', '--stale', '-e', served.address, file])).err,

@@ -24,6 +24,7 @@ import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
 import type { Checks } from './checks/checks.js';
+import type { Quarantine } from './checks/quarantine.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
 import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/options.js';
@@ -57,7 +58,7 @@ import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { Leaderless } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
-import { makeChecks, makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
+import { makeChecks, makeQuarantine, makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
 
 export class Replica implements NetworkInput {
   readonly #options: ReplicaOptions;
@@ -94,6 +95,7 @@ export class Replica implements NetworkInput {
   readonly time: ClusterTime;
   readonly turns: TurnMeter;
   readonly checks: Checks;
+  readonly quarantine: Quarantine;
   readonly directories: DirectoryMarks;
   readonly #work: WorkMeter;
   readonly #applier: Applier;
@@ -159,13 +161,17 @@ export class Replica implements NetworkInput {
       workBytesMax: limits.committedBytesPerTurnMax,
       applyConfig: (entry) => this.#applyConfig(entry),
       published: () => this.#updatePeers(),
-      appliedOther: (entry) => this.checks.applied(entry),
+      appliedOther: (entry) => {
+        this.checks.applied(entry);
+        this.quarantine.review();
+      },
     });
     const parts = this.#parts();
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
     ({ priorities: this.#priorities, departure: this.#departure } = makeSuccession(parts));
     ({ storeDuties: this.#storeDuties, duties: this.#duties, router: this.#router } = makeRequestPath(parts));
     this.checks = makeChecks(parts, this.#storeDuties, (done) => this.read(done));
+    this.quarantine = makeQuarantine(parts, this.#snapshots);
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
     this.#updatePeers();
     // A sole voter campaigns immediately, because no other member can be the leader.
@@ -271,7 +277,7 @@ export class Replica implements NetworkInput {
   }
 
   #submitNow(data: Uint8Array, waiter: CommandWaiter): void {
-    const refusal = this.checks.refusal ?? this.#storeDuties.refusalOf(data);
+    const refusal = this.quarantine.refusalOf(data) ?? this.#storeDuties.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
     else waiter.done(refusal);
   }
@@ -282,7 +288,7 @@ export class Replica implements NetworkInput {
 
   /** Calls `done` once a read of the local state would be linearizable. */
   read(done: ReadDone): void {
-    const refusal = this.#refusal() ?? this.checks.refusal;
+    const refusal = this.#refusal();
     if (refusal !== undefined) {
       done(refusal);
       return;
@@ -365,7 +371,7 @@ export class Replica implements NetworkInput {
     this.#peers.tick(this.#nowTick);
     this.#departure.tick(this.#nowTick);
     this.#raft.tick();
-    const isDue = this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
+    const isDue = !this.quarantine.isOn && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
     if (isDue && this.#raft.campaign()) this.#firstElection.end();
     this.#watchLeader();
     this.#requests.expire(this.#nowTick);
@@ -377,6 +383,7 @@ export class Replica implements NetworkInput {
     this.#storeDuties.tick(this.#nowTick);
     this.#early.tick(this.#nowTick);
     this.checks.tick(this.#nowTick);
+    this.quarantine.tick();
     this.turns.keysSwept = this.#storeDuties.maintenance.tick();
     this.#window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
@@ -413,7 +420,7 @@ export class Replica implements NetworkInput {
     if (this.#halted) return true;
     const reason =
       this.#storeDuties.reasonToStop ??
-      this.checks.reasonToStop ??
+      this.quarantine.reasonToStop ??
       reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met, disputedBy);
     // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
     // needs the response.
@@ -474,7 +481,7 @@ export class Replica implements NetworkInput {
     this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
     for (const state of ready.readStates) this.#reads.confirm(state);
     const { pending } = this.#reads;
-    this.#reads.release(this.#state.appliedIndex);
+    this.#reads.release(this.#state.appliedIndex, this.quarantine.refusal);
     this.turns.readsServed += pending - this.#reads.pending;
   }
 
@@ -488,6 +495,7 @@ export class Replica implements NetworkInput {
     this.#requests.release(index);
     this.time.follow(this.#state.store.timeMs, false);
     this.watches.replaced();
+    this.quarantine.review();
     this.#updatePeers();
     return arrived;
   }
@@ -495,6 +503,7 @@ export class Replica implements NetworkInput {
   #applyConfig(entry: Entry): void {
     const { learners } = this.#state.config;
     this.#state.applyConfig(entry, this.#raft.applyConfigChange(entry));
+    this.quarantine.review();
     const { voters } = this.#state.config;
     this.counters.learnersPromoted += learners.filter((id) => voters.includes(id)).length;
     this.#updatePeers();
@@ -551,6 +560,7 @@ export class Replica implements NetworkInput {
       case 'raft':
         refuseNonsense(message.message);
         if (this.#storeDuties.overdue.holds(message.message) || this.#snapshots.excludes(message.message)) break;
+        if (this.quarantine.ignores(message.message)) break;
         this.directories.received(message.message);
         if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
         if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();

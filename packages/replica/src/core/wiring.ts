@@ -6,6 +6,7 @@ import type { DiskError } from '../seams/index.js';
 import type { SnapshotFile } from '../wal/snapshot-file.js';
 import type { Wal } from '../wal/wal.js';
 import { Checks } from './checks/checks.js';
+import { Quarantine } from './checks/quarantine.js';
 import type { Failure, Result } from './common/failure.js';
 import { LEARNERS_MAX } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
@@ -77,13 +78,14 @@ export function makeSuccession(parts: Parts): { readonly priorities: Priorities;
     trace: seams.trace,
     state,
     isStopping: () => departure.hasBegun || differs(options.memberId),
+    differs,
     send: (to, message) => outbox.sendPeer(to, message),
   });
   const departure = new Departure({
     ...options,
     raft,
     isUnreachable: (member) => peers.isUnreachable(member),
-    successors: () => priorities.successors().filter((member) => !differs(member)),
+    successors: () => priorities.successors(),
   });
   return { priorities, departure };
 }
@@ -99,6 +101,19 @@ export function makeChecks(parts: Parts, storeDuties: StoreDuties, read: (done: 
     send: (to, message) => outbox.sendPeer(to, message),
     versionRefusal: (data) => ({ refusal: storeDuties.refusalOf(data), isEarly: storeDuties.isEarly(data) }),
     requestTurn: () => owner.requestTurn(),
+  });
+}
+
+export function makeQuarantine(parts: Parts, snapshots: Snapshots): Quarantine {
+  const { options, seams, owner, raft, watches, state } = parts;
+  return new Quarantine(options, {
+    raft,
+    platform: seams.platform,
+    watches,
+    state,
+    successors: () => parts.priorities().successors(),
+    failTransfers: () => snapshots.failTransfers(),
+    faulted: (error) => owner.faulted(error),
   });
 }
 

@@ -12,7 +12,7 @@ import {
   type StoreHash,
 } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
-import { type Result, stopping, success } from '../core/common/failure.js';
+import { type Failure, type Result, stopping, success } from '../core/common/failure.js';
 import type { Replica } from '../core/replica.js';
 import { type Behind, behindOf } from '../core/requests/client-gate.js';
 import type { ReadDone } from '../core/requests/reads.js';
@@ -136,7 +136,7 @@ export class ReplicaDoor implements ServedDoor {
       return;
     }
     this.#replica.reads.serializableTotal += 1;
-    done(this.#replica.hasHalted ? stopping : (this.#replica.checks.refusal ?? success(undefined)));
+    done(this.#replica.hasHalted ? stopping : (this.#replica.quarantine.refusal ?? success(undefined)));
   }
 
   get behind(): Behind | undefined {
@@ -171,6 +171,7 @@ export class ReplicaDoor implements ServedDoor {
   }
 
   watch(options: WatchOptions, sink: WatchSink): Watcher {
+    refuseWith(this.#replica.quarantine.refusal);
     return this.#replica.watches.watch(options, sink);
   }
 
@@ -222,16 +223,24 @@ export class ReplicaDoor implements ServedDoor {
     return () => this.#stopListeners.delete(listener);
   }
 
+  onQuarantine(listener: () => void): () => void {
+    return this.#replica.quarantine.onBegin(listener);
+  }
+
   snapshot(encode?: StateEncoder): StateSnapshot {
-    return backupOf(this.#options, this.#stateToSave(), encode);
+    this.#checkBackup();
+    const backup = backupOf(this.#options, this.#replica.state, encode);
+    const next = (): Uint8Array | undefined => {
+      this.#checkBackup();
+      return backup.next();
+    };
+    return { ...backup, next };
   }
 
   /** Throws if a majority has found the state to differ, except during CORRUPT: the operator then saves every member's state. */
-  #stateToSave(): StateMachine {
-    const { state, checks } = this.#replica;
-    const { refusal } = checks;
-    if (refusal === undefined || state.store.alarms().some(({ alarm }) => alarm === 'corrupt')) return state;
-    throw new QuorateError(refusal.code, refusal.outcome, refusal.message);
+  #checkBackup(): void {
+    const { state, quarantine } = this.#replica;
+    if (quarantine.isOn && !state.isAlarmed) refuseWith(quarantine.refusal);
   }
 
   leaderChanged(leaderId: number): void {
@@ -264,6 +273,10 @@ export function faultsTo(onFault: (error: unknown) => void = rethrow): (error: u
   return (error) => {
     setImmediate(() => onFault(error));
   };
+}
+
+function refuseWith(refusal: Failure | undefined): void {
+  if (refusal !== undefined) throw new QuorateError(refusal.code, refusal.outcome, refusal.message);
 }
 
 function rethrow(error: unknown): never {

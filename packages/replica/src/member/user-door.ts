@@ -21,7 +21,7 @@ import {
   withAuthor,
 } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
-import type { Result } from '../core/common/failure.js';
+import { failureToCatchUp, type Result } from '../core/common/failure.js';
 import { permissionDenied } from '../core/requests/admin.js';
 import type { Behind } from '../core/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
@@ -63,6 +63,8 @@ export interface ServedDoor extends MemberDoor {
   readonly awaitsRepair?: boolean | undefined;
   /** Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this method. @internal */
   configure?(changes: LiveOptions): void;
+  /** Like onStop(), for the moment at which a check finds the member to differ. The member's watchers get no events from then on. @internal */
+  onQuarantine?(listener: () => void): () => void;
   store(): ServedStore;
   /** `encode` selects another format than Quorate's. */
   snapshot(encode?: StateEncoder): ReturnType<MemberDoor['snapshot']>;
@@ -128,7 +130,8 @@ export class UserDoor implements ServedDoor {
   /** Catches up, and then checks that the caller may change the membership. The result names the caller for the leader's own check. */
   vouch(done: (result: Result<NamedAuthor>) => void): void {
     this.#door.read('linearizable', (result) => {
-      if (!result.ok) done(result);
+      const failure = failureToCatchUp(result);
+      if (failure !== undefined) done(failure);
       else if (this.refusalOf({ kind: 'root' }) !== undefined) done(permissionDenied);
       else done({ ok: true, value: { user: this.#caller?.user ?? '', revision: this.#door.rights().auth.revision } });
     });
@@ -188,7 +191,7 @@ export class UserDoor implements ServedDoor {
     }
     this.#door.read('linearizable', (result) => {
       const code = this.refusalOf(demand);
-      if (!result.ok) waiter.done(result);
+      if (!result.ok && (demand.kind !== 'alarm' || failureToCatchUp(result) !== undefined)) waiter.done(result);
       else if (code === undefined) this.#propose(command, waiter, 1);
       else waiter.done({ ok: true, value: refused(code) });
     });

@@ -272,7 +272,6 @@ function unknownMessage(message: never): RangeError {
   return new RangeError(`no such message: ${JSON.stringify(message)}`);
 }
 
-/** Returns the numeric code that encodes `name` in a frame: its index in `names`. */
 function writeHash(writer: ByteWriter, { status, hash, origin }: HashMessage): void {
   writer.u8(origin === undefined ? codeOf(HASH_STATUSES, status) : HASH_WITH_ORIGIN);
   writer.varint(hash);
@@ -281,6 +280,7 @@ function writeHash(writer: ByteWriter, { status, hash, origin }: HashMessage): v
   for (const value of [copiedIndex, agreedIndex, sources.length, ...sources]) writer.varint(value);
 }
 
+/** Returns the numeric code that encodes `name` in a frame: its index in `names`. */
 function codeOf<Name extends string>(names: readonly Name[], name: Name): number {
   const code = names.indexOf(name);
   if (code < 0) throw new RangeError(`a status ${name}; known are ${names.join(', ')}`);

@@ -63,6 +63,8 @@ export class WatchHub {
   #watchers = 0;
   /** Watchers paused by backpressure from their sinks. */
   readonly #paused = new Set<HubWatcher>();
+  /** The paused watchers that wait for the end of hold(). Undefined while events flow. */
+  #held: Set<HubWatcher> | undefined;
   #eventsDelivered = 0;
   /**
    * Event batches that were published but not yet delivered. Batches wait here after a call of gather(), or when a sink applies a command
@@ -228,6 +230,13 @@ export class WatchHub {
     const deferred = isDeferred ? { ranges, history: this.#source().holdHistory(from) } : undefined;
     this.#publications.push({ events, revision, isPartial, deferred });
     if (!this.#isGathering) this.deliver();
+  }
+
+  /** While held, each watcher pauses before its next event. Afterwards the watchers continue from the history. */
+  hold(isHeld: boolean): void {
+    const held = this.#held;
+    this.#held = isHeld ? (held ?? new Set()) : undefined;
+    if (!isHeld) for (const watcher of held ?? []) this.#resume(watcher);
   }
 
   /** Buffers published events until deliver(), so that the events of several commands are delivered together. */
@@ -423,6 +432,11 @@ export class WatchHub {
   }
 
   #give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void {
+    if (this.#held !== undefined && events.length > 0) {
+      this.#held.add(watcher);
+      this.#pause(watcher);
+      return;
+    }
     watcher.next = through + 1;
     if (events.length === 0) return;
     this.#eventsDelivered += events.length;
@@ -496,6 +510,7 @@ export class WatchHub {
     if (watcher.isClosed) return;
     watcher.isClosed = true;
     this.#paused.delete(watcher);
+    this.#held?.delete(watcher);
     this.#early.delete(watcher);
     watcher.set?.remove(watcher);
     this.#catchUp.forget(watcher);

@@ -8,14 +8,13 @@
  *
  * A check also precedes each snapshot transfer (copy-gate.ts), and every hash comes with its state's origin (members/origin.ts).
  *
- * A member that the result lists as differing refuses its clients, gives up leading and sends no snapshot. The member that the result names
- * as stopped also halts, now and after every start, until a repair has given it a new id.
+ * A member that the result lists as differing is shut off (quarantine.ts).
  */
-import { type Entry, isVoter, type MemberId, NO_MEMBER } from '@quorate/raft';
+import { type Entry, type MemberId, NO_MEMBER } from '@quorate/raft';
 import { SIXTH_VERSION } from '@quorate/store';
 import type { Tracer } from '../../seams/index.js';
 import type { CheckMessage, HashMessage, Origin, PeerMessage } from '../../wire/index.js';
-import { differs, type Failure, failure, noLeader, type Result, success } from '../common/failure.js';
+import { type Failure, failureToCatchUp, noLeader, type Result, success } from '../common/failure.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 import {
@@ -27,17 +26,11 @@ import {
 } from '../members/check-record.js';
 import { UNKNOWN_SOURCE } from '../members/origin.js';
 import type { ReadDone } from '../requests/reads.js';
-import type { StateMachine } from '../state/state-machine.js';
 import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
 import { StateHash } from './state-hash.js';
 
 /** Milliseconds for each slice of hashing. A slice takes one to two, and has a turn of its own, so requests pass in between. */
 const SLICE_PERIOD_MS = 5;
-/** Election timeouts for which a stopped leader tries to hand over before it halts. */
-const HAND_OVER_ELECTIONS = 2;
-
-// Clients answer the code `no-leader` by trying another member.
-const IN_DOUBT = failure('no-leader', 'rejected', "this member's data differs from the majority's: ask another member");
 
 export interface ChecksOwner extends CoordinatorOwner {
   readonly trace: Tracer;
@@ -75,8 +68,6 @@ export class Checks {
   #waiters: Waiter[] = [];
   #nextRequestTick = 0;
   #isStartCheckDue: boolean;
-  /** Ticks for which this member has led although it differs. */
-  #leadingTicks = 0;
   #nowTick = 0;
 
   constructor(options: ReplicaOptions, owner: ChecksOwner) {
@@ -94,23 +85,9 @@ export class Checks {
     return { ...rest, members: members.map((member) => ({ ...member })), differing: [...differing] };
   }
 
-  /** True if a majority has found this member's state to differ. That state must reach no client, member or backup. */
+  /** True if a majority has found this member's state to differ. */
   get isInDoubt(): boolean {
     return this.#owner.state().directory.differs(this.#options.memberId);
-  }
-
-  /** The reason why this member refuses its own clients, if it does. */
-  get refusal(): Failure | undefined {
-    return this.isInDoubt ? IN_DOUBT : undefined;
-  }
-
-  get reasonToStop(): Failure | undefined {
-    const { memberId, electionTicks } = this.#options;
-    const { check } = this.#owner.state().directory;
-    if (check?.stopped !== memberId) return undefined;
-    if (this.#owner.raft.role === 'leader' && this.#leadingTicks < HAND_OVER_ELECTIONS * electionTicks)
-      return undefined;
-    return differs(`check at index ${check.index}`);
   }
 
   get isBusy(): boolean {
@@ -133,8 +110,9 @@ export class Checks {
   /** Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member hashes. */
   request(done: Waiter['done']): void {
     this.#owner.read((read) => {
-      if (!read.ok) {
-        done(read);
+      const failure = failureToCatchUp(read);
+      if (failure !== undefined) {
+        done(failure);
         return;
       }
       this.#waiters.push({ afterIndex: this.#owner.state().appliedIndex, done, hopefulTick: this.#nowTick });
@@ -172,8 +150,6 @@ export class Checks {
     if (this.#isStartCheckDue) this.#requestStartCheck();
     if (this.#waiters.length > 0) this.#serveWaiters();
     this.#coordinator.tick(nowTick);
-    if (this.#owner.raft.role === 'leader' && this.isInDoubt) this.#handOver();
-    else this.#leadingTicks = 0;
   }
 
   /** Hashes one slice, if one is due. */
@@ -214,7 +190,7 @@ export class Checks {
     const { check } = state.directory;
     const isEqual = check?.index === index && check.result === 'equal' && check.members[0]?.hash === hash;
     // An alarm that outlasts an equal check must also outlast the next one.
-    if (isEqual && state.origin.copiedIndex < index && !isAlarmed(state))
+    if (isEqual && state.origin.copiedIndex < index && !state.isAlarmed)
       state.origin = { ...state.origin, agreedIndex: index };
   }
 
@@ -242,7 +218,7 @@ export class Checks {
       stopped: names(({ id }) => id === stopped),
       unchecked: names(({ hash }) => hash === undefined),
       witnesses,
-      isAlarmed: isAlarmed(this.#owner.state()),
+      isAlarmed: this.#owner.state().isAlarmed,
       hashes: members.map(({ name, hash }) => `${name}=${hash?.toString(16).padStart(8, '0') ?? 'none'}`).join(' '),
     });
   }
@@ -282,23 +258,6 @@ export class Checks {
     const { memberId: id, name } = this.#options;
     return loneCheck({ id, name }, state.appliedIndex, state.store.revision, this.#owner.calendar.dateMs());
   }
-
-  /** Hands leadership to the voter with the longest log among those that do not differ. */
-  #handOver(): void {
-    const { raft } = this.#owner;
-    const { config, directory } = this.#owner.state();
-    this.#leadingTicks += 1;
-    const isSound = (id: MemberId): boolean => isVoter(config, id) && !directory.differs(id);
-    const [best] = raft
-      .status()
-      .progress.filter(({ member, isActive }) => isActive && isSound(member))
-      .toSorted((one, other) => other.match - one.match);
-    if (best !== undefined && raft.transferee === NO_MEMBER) raft.transferLeadership(best.member);
-  }
-}
-
-function isAlarmed({ store }: StateMachine): boolean {
-  return store.alarms().some(({ alarm }) => alarm === 'corrupt');
 }
 
 /** The result for a member that has nobody to compare with. */

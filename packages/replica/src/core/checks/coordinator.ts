@@ -163,7 +163,7 @@ export class Coordinator {
 
   /** A member may hash for any length of time. A member that is silent, because it is down or lags, has a limit. */
   #awaits({ responses, beganTick }: Round, id: MemberId): boolean {
-    if (this.#gate.isHeld(id)) return false;
+    if (this.#gate.isExcused(id)) return false;
     const { status = 'hashing', tick = beganTick } = responses.get(id) ?? {};
     const { electionTicks, requestTimeoutTicks } = this.#options;
     const patience = ABSENT_ELECTIONS * electionTicks + (this.#isConnected(id) ? requestTimeoutTicks : 0);

@@ -41,9 +41,9 @@ export class CopyGate {
     return this.#needy.has(id);
   }
 
-  /** True if the member waits for a check, so that the check must not wait for the member. */
-  isHeld(id: MemberId): boolean {
-    return this.#needy.get(id)?.isHeld === true;
+  /** True if a check must not wait for the member: it has no current state to hash, and a snapshot waits for the result. */
+  isExcused(id: MemberId): boolean {
+    return this.#needy.has(id) && [...this.#needy.values()].some(({ isHeld }) => isHeld);
   }
 
   /** Whether the leader may send its state to `to` now. Raft asks again at each heartbeat. */
@@ -70,11 +70,14 @@ export class CopyGate {
     }
   }
 
-  /** Whether a check after `afterIndex` has ended without a doubt about the leader. */
+  /**
+   * Whether a check after `afterIndex` has ended without a doubt about the leader. During the alarm the leader's own copies cannot lift the
+   * doubt, because the receiver may hold the state that contradicted them.
+   */
   #hasPassed(afterIndex: number): boolean {
-    const { check } = this.#owner.state().directory;
-    if (check === undefined || check.index <= afterIndex) return false;
-    return !check.members.some(({ id, result }) => id === this.#options.memberId && result === 'different');
+    const { directory, isAlarmed } = this.#owner.state();
+    const { index = 0, witnesses = 0 } = directory.check ?? {};
+    return index > afterIndex && !directory.isContradicted(this.#options.memberId) && (witnesses > 1 || !isAlarmed);
   }
 
   #canCompareWithout(to: MemberId): boolean {

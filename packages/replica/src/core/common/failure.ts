@@ -90,3 +90,15 @@ export function tooManyResults(resultsMax: number): Failure {
 export function commandTooLarge(bytes: number, bytesMax: number): Failure {
   return failure('request-too-large', 'invalid', `a command has at most ${bytesMax} bytes, not ${bytes}`);
 }
+
+/** The refusal of a member that differs from the majority. Clients answer the code `no-leader` by trying another member. */
+export const inDoubt: Failure = failure(
+  'no-leader',
+  'rejected',
+  "this member's data differs from the majority's: ask another member",
+);
+
+/** Returns the failure of a linearizable read that was made only to catch up. A member that differs catches up before it refuses. */
+export function failureToCatchUp(read: Result<undefined>): Failure | undefined {
+  return read.ok || read === inDoubt ? undefined : read;
+}

@@ -283,7 +283,10 @@ export class LeaderDuties {
   }
 
   #transfer(request: AdminRequest, target: MemberId): void {
-    if (target === this.#options.memberId) {
+    if (this.#owner.state().directory.differs(target)) {
+      const reason = `leadership cannot move: the data of member ${memberIdText(target)} differs from the majority's`;
+      this.#owner.requests.end(request, failure('bad-transferee', 'rejected', reason));
+    } else if (target === this.#options.memberId) {
       this.#succeed(request, target);
     } else if (target !== NO_MEMBER && !isVoter(this.#owner.state().config, target)) {
       const refusal = failure(
@@ -309,6 +312,8 @@ export class LeaderDuties {
   #beginTransfer(target: MemberId): boolean {
     const { raft, priorities, peers } = this.#owner;
     const chosen = target === NO_MEMBER ? priorities.successors().find((id) => !peers.isUnreachable(id)) : target;
+    // Raft's own choice knows nothing of verdicts.
+    if (chosen === undefined && this.#owner.state().directory.check?.differing.length) return false;
     return raft.transferLeadership(chosen ?? NO_MEMBER);
   }
 

@@ -249,6 +249,11 @@ export class Directory {
     return this.#timeline;
   }
 
+  /** Whether the latest check has found other hashes beside this member's, and no majority for its own. */
+  isContradicted(id: MemberId): boolean {
+    return this.check?.members.some((member) => member.id === id && member.result === 'different') === true;
+  }
+
   /** The stamp of the snapshot that this directory was decoded from, if any (origin.ts). */
   get stamp(): unknown {
     return this.#stamp;

@@ -43,6 +43,8 @@ export interface PrioritiesOwner {
   readonly trace: Tracer;
   state(): { readonly appliedIndex: number; readonly store: Pick<Store, 'clusterVersion'> };
   isStopping(): boolean;
+  /** Whether a check has found the member to differ from the majority. */
+  differs(member: MemberId): boolean;
   send(to: MemberId, message: PriorityMessage): void;
 }
 
@@ -125,13 +127,14 @@ export class Priorities {
     this.#restUntilTick = this.#nowTick + REST_MS / this.#options.tickMs;
   }
 
-  /** The other active voters, the best next leader first: those that have caught up, then by priority, then by the length of the log. */
+  /** The other active voters that do not differ, best first: those that have caught up, then by priority, then by the length of the log. */
   successors(): readonly MemberId[] {
     const { progress, commit, config } = this.#owner.raft.status();
     const rankOf = ({ member, match }: { member: MemberId; match: number }): number =>
       match > 0 && match + CAUGHT_UP_ENTRIES >= commit ? this.#priorityOf(member) : -1;
     return progress
       .filter(({ member, isActive }) => isActive && member !== this.#options.memberId && config.voters.includes(member))
+      .filter(({ member }) => !this.#owner.differs(member))
       .toSorted((one, other) => rankOf(other) - rankOf(one) || other.match - one.match)
       .map(({ member }) => member);
   }

@@ -102,8 +102,8 @@ export class Reads {
     this.#confirmed.push({ index: state.index, reads: batch.reads });
   }
 
-  /** Serves every confirmed batch that the state machine has reached. */
-  release(appliedIndex: number): void {
+  /** Serves every confirmed batch that the state machine has reached, or ends it with `refusal`. */
+  release(appliedIndex: number, refusal?: Failure): void {
     if (this.#confirmed.length === 0) return;
     const due: ConfirmedBatch[] = [];
     const kept: ConfirmedBatch[] = [];
@@ -113,7 +113,7 @@ export class Reads {
     this.#confirmed = kept;
     for (const batch of due) {
       this.#count -= batch.reads.length;
-      for (const read of batch.reads) this.#answer(read, success(undefined));
+      for (const read of batch.reads) this.#answer(read, refusal ?? success(undefined));
     }
   }
 

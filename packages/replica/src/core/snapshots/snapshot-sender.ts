@@ -152,6 +152,11 @@ export class SnapshotSender {
     for (const to of this.#transfers.keys()) if (!members.has(to)) this.#drop(to);
   }
 
+  /** Ends all transfers as failed, so that Raft asks for them again. */
+  failAll(): void {
+    for (const to of this.#transfers.keys()) this.#end(to, 'failed');
+  }
+
   /** Cancels all transfers, for example when leadership is lost. */
   stop(): void {
     for (const to of this.#transfers.keys()) this.#drop(to);

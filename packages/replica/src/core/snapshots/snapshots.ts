@@ -245,6 +245,10 @@ export class Snapshots {
     this.#sender.dropAllBut(members);
   }
 
+  failTransfers(): void {
+    this.#sender.failAll();
+  }
+
   leadershipLost(): void {
     this.#sender.stop();
   }

@@ -85,6 +85,11 @@ export class StateMachine {
     return this.#config;
   }
 
+  /** Whether the alarm CORRUPT is active. */
+  get isAlarmed(): boolean {
+    return this.store.alarms().some(({ alarm }) => alarm === 'corrupt');
+  }
+
   /**
    * Applies a normal (not configuration) entry. `resultsMax` and `mayPostpone` are those of Store.apply().
    *

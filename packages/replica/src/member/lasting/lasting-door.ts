@@ -200,6 +200,11 @@ export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'a
     return () => this.#stopListeners?.delete(listener);
   }
 
+  /** A stream that begins during a repair waits for the new member, whose verdicts it misses. The hub still holds its events back. */
+  onQuarantine(listener: () => void): () => void {
+    return (this.#waiting === undefined ? this.#door.onQuarantine?.(listener) : undefined) ?? ((): void => {});
+  }
+
   #pause(): void {
     if (this.#waiting !== undefined || this.#stopListeners === undefined) return;
     this.#waiting = new Set();

@@ -91,15 +91,8 @@ test('of two differing members in five, the second refuses its clients and halts
   assert.deepEqual(check(cluster).differing, [first.id, second.id]);
   assert.equal(check(cluster).stopped, first.id);
   assert.deepEqual(cluster.halts, [`${first.id} corrupt`]);
-  const refusals = [attempt(cluster, second), second.execute(putOf('key', Buffer.from('v'))).result];
-  assert.deepEqual(
-    refusals.map((one) => one?.ok === false && one.code),
-    ['no-leader', 'no-leader'],
-  );
-  // Even if it is made the leader, it does not stay.
-  cluster.theLeader.replica?.administer({ kind: 'transfer', target: second.id }, () => {});
-  cluster.until(() => second.replica?.raft.role === 'leader');
-  cluster.until(() => cluster.leader !== undefined && cluster.leader !== second);
+  const { result } = second.execute(putOf('key', Buffer.from('v')));
+  assert.equal(result?.ok === false && result.code, 'no-leader');
   cluster.theLeader.replica?.administer({ kind: 'remove', id: first.id }, () => {});
   cluster.until(() => cluster.halts.length === 2);
   assert.equal(cluster.halts[1], `${second.id} corrupt`);

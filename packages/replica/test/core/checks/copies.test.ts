@@ -2,22 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SIXTH_VERSION } from '@quorate/store';
-import { ELECTION_MS, type Settings, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
-import { check, clusterOf, flip, latest, pair, restart } from './support.js';
+import { ELECTION_MS, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+import { check, type clusterOf, flip, latest, lead, outrun, pair, restart, shortLogged } from './support.js';
 
 type Cluster = ReturnType<typeof clusterOf>;
-
-function shortLogged(size: number, settings: Settings = {}): Cluster {
-  return clusterOf(size, { limits: { logMemoryStepBytes: 64 }, ...settings });
-}
-
-/** Stops a member, and writes until the leader's memory lacks that member's next entry. */
-function outrun(cluster: VirtualCluster, member: VirtualMember): void {
-  const leader = cluster.theLeader;
-  const lastIndex = leader.replica?.raft.lastIndex ?? 0;
-  member.kill();
-  while ((leader.replica?.raft.status().firstIndex ?? 0) <= lastIndex + 1) leader.put('filler', 'x'.repeat(100));
-}
 
 function copies({ replica }: VirtualMember, from: VirtualMember): number {
   return replica?.snapshots.exchangedWith(from.id).received ?? 0;
@@ -40,13 +28,6 @@ function startAll(cluster: VirtualCluster): void {
     cluster.members.filter(({ replica }) => replica === undefined),
   );
   cluster.catchUp();
-}
-
-function lead(cluster: VirtualCluster, member: VirtualMember): void {
-  cluster.until(() => {
-    cluster.leader?.replica?.raft.transferLeadership(member.id);
-    return cluster.leader === member;
-  });
 }
 
 function takeSnapshot(cluster: VirtualCluster, { replica }: VirtualMember): void {
@@ -196,6 +177,38 @@ test('copies of one source still repair damage that comes after an equal check',
   assert.equal(check(cluster).stopped, source.id);
 });
 
+test("during the alarm, a leader's own copy does not let it overwrite the member that contradicted it", () => {
+  const cluster = shortLogged(3);
+  const bad = cluster.theLeader;
+  const [copy, sound] = pair(cluster);
+  outrun(cluster, copy);
+  flip(bad);
+  assertUndecided(cluster);
+  sound.kill();
+  copy.start();
+  cluster.until(() => copies(copy, bad) === 1);
+  outrun(cluster, sound);
+  sound.start();
+  cluster.run(40 * ELECTION_MS);
+  assert.deepEqual([copies(sound, bad), storedAt(sound), isAlarmed(cluster)], [0, 'value', true]);
+});
+
+test('a lagging member waits for one check, which does not wait for the receiver of another snapshot', () => {
+  const cluster = shortLogged(5);
+  const leader = cluster.theLeader;
+  const [slow, second] = pair(cluster);
+  second.kill();
+  outrun(cluster, slow);
+  slow.onStart = () => {
+    if (slow.replica) slow.replica.snapshots.receive = () => {};
+  };
+  slow.start();
+  cluster.until(() => leader.replica?.snapshots.floorIndex !== Number.POSITIVE_INFINITY);
+  second.start();
+  const waitedMs = cluster.until(() => copies(second, leader) === 1);
+  assert.ok(waitedMs < 2 * ELECTION_MS, `${waitedMs} ms`);
+});
+
 test('the alarm stays if the members are equal only because a copy has replaced the other state', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
@@ -208,7 +221,10 @@ test('the alarm stays if the members are equal only because a copy has replaced 
   first.start();
   cluster.until(() => copies(first, bad) === 1);
   outrun(cluster, second);
+  first.kill();
   second.start();
+  cluster.until(() => copies(second, bad) === 1);
+  first.start();
   cluster.until(() => latest(cluster)?.result === 'equal');
   assert.deepEqual([check(cluster).result, isAlarmed(cluster)], ['equal', true]);
 });

@@ -55,3 +55,22 @@ export function restart(cluster: VirtualCluster, members: readonly VirtualMember
 export const latest = (cluster: VirtualCluster): CheckStatus | undefined => cluster.theLeader.replica?.checks.status;
 export const pair = (cluster: VirtualCluster): [VirtualMember, VirtualMember] =>
   cluster.followers.slice(0, 2) as [VirtualMember, VirtualMember];
+
+export function shortLogged(size: number, settings: Settings = {}): ReturnType<typeof clusterOf> {
+  return clusterOf(size, { limits: { logMemoryStepBytes: 64 }, ...settings });
+}
+
+/** Stops a member, and writes until the leader's memory lacks that member's next entry. */
+export function outrun(cluster: VirtualCluster, member: VirtualMember): void {
+  const leader = cluster.theLeader;
+  const lastIndex = leader.replica?.raft.lastIndex ?? 0;
+  member.kill();
+  while ((leader.replica?.raft.status().firstIndex ?? 0) <= lastIndex + 1) leader.put('filler', 'x'.repeat(100));
+}
+
+export function lead(cluster: VirtualCluster, member: VirtualMember): void {
+  cluster.until(() => {
+    cluster.leader?.replica?.raft.transferLeadership(member.id);
+    return cluster.leader === member;
+  });
+}

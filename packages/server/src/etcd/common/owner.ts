@@ -35,8 +35,8 @@ export interface EtcdOwner {
   readonly settings: EtcdSettings;
   readonly watchTimes: WatchTimes;
   /**
-   * Calls `listener` once when the server or its member starts shutting down, so that streams can end. If shutdown has already started,
-   * calls `listener` immediately. Returns a function that removes the listener.
+   * Calls `listener` once when the server or its member starts shutting down, or a check finds the member to differ, so that streams can
+   * end. If that has already happened, calls `listener` immediately. Returns a function that removes the listener.
    */
   onStop(listener: () => void): () => void;
 }

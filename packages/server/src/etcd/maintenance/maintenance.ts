@@ -16,6 +16,7 @@ import {
   type StatusResponse,
 } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
+import { failureToCatchUp } from '@quorate/replica/core/common/failure';
 import { etcdDatabaseOf } from '@quorate/replica/etcd/to-etcd';
 import type { Alarm, AlarmKind, StoreHash } from '@quorate/store';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
@@ -126,8 +127,9 @@ export class MaintenanceService {
   #alarms(kind: AlarmKind | undefined, reply: Reply<AlarmResponse>): void {
     const { door, headers } = this.#owner;
     door.read('linearizable', (result) => {
-      if (!result.ok) {
-        reply.fail(memberFailure(result));
+      const failure = failureToCatchUp(result);
+      if (failure !== undefined) {
+        reply.fail(memberFailure(failure));
         return;
       }
       const alarms = door.store().alarms();

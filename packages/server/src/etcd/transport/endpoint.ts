@@ -119,7 +119,7 @@ export class EtcdEndpoint {
       headers: new Headers(door),
       settings,
       watchTimes: this.counts.watchTimes,
-      onStop: (listener) => this.#onStop(listener),
+      onStop: (listener) => this.#onStop(door, listener),
     };
     door.onStop(() => this.beginStop());
     this.#rights = () => door.rights();
@@ -166,9 +166,23 @@ export class EtcdEndpoint {
     await this.#server?.close(graceMs);
   }
 
-  #onStop(listener: () => void): () => void {
-    if (this.#isStopping) listener();
-    else this.#stopListeners.add(listener);
-    return () => this.#stopListeners.delete(listener);
+  #onStop(door: ServedDoor, listener: () => void): () => void {
+    if (this.#isStopping) {
+      listener();
+      return () => {};
+    }
+    let forgetQuarantine: (() => void) | undefined;
+    const forget = (): void => {
+      this.#stopListeners.delete(once);
+      forgetQuarantine?.();
+    };
+    const once = (): void => {
+      forget();
+      listener();
+    };
+    this.#stopListeners.add(once);
+    // Streams end as at a stop, because etcd's clients then move their watches to another member. `NoLeader` would end those for good.
+    forgetQuarantine = door.onQuarantine?.(once);
+    return forget;
   }
 }

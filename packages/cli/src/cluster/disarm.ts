@@ -1,0 +1,17 @@
+/** `quorate disarm`: ends the alarm CORRUPT. The alarm NOSPACE needs no command, because it ends once the store has room. */
+import { SERVICES } from '@quorate/proto';
+import { print } from '../common/io.js';
+import { callOnce } from '../connection/client.js';
+import type { Context } from '../connection/client-command.js';
+
+const { Alarm } = SERVICES['etcdserverpb.Maintenance'];
+
+export async function disarm(context: Context): Promise<void> {
+  const { alarms } = await callOnce(context, Alarm, { action: 'GET', alarm: 'CORRUPT' });
+  for (const { memberID, alarm } of alarms) await callOnce(context, Alarm, { action: 'DEACTIVATE', memberID, alarm });
+  const ended = alarms.length > 0;
+  const text = ended
+    ? 'ended the alarm CORRUPT. That repairs nothing: `quorate check` raises it again if the members still differ without a majority\n'
+    : 'the alarm CORRUPT is not on\n';
+  print(context.io, context, { ended }, text);
+}
