@@ -17,8 +17,8 @@ import type { LeaderContext } from './context.js';
 const SLICE_PAUSE_MS = 3;
 
 /** Whether the member's state may be wrong. The log is still right then, but a full would hand the fault on to every restore. */
-export function isInDoubt({ state, checks }: Replica): boolean {
-  return checks.isInDoubt || state.store.alarms().some(({ alarm }) => alarm === 'corrupt');
+export function isInDoubt({ quarantine }: Replica): boolean {
+  return quarantine.isStateSuspect;
 }
 
 /**
