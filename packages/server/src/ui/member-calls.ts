@@ -5,6 +5,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { directDoor, type Member, type ServedDoor } from '@quorate/replica';
+import { inDoubt } from '@quorate/replica/core/common/failure';
 import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
 import { settler } from '@quorate/replica/member/interface/member-errors';
 import type { Session } from '@quorate/ui/protocol/session';
@@ -156,14 +157,20 @@ export class MemberCalls {
       if (call.needs === 'root') door.demand({ kind: 'root' });
     };
     const stop = member.door.onStop(() => exchange.interrupt(503, 'stopped', 'this member has stopped'));
+    let forgetQuarantine: (() => void) | undefined;
     try {
-      if (call.purpose !== 'status') await catchUp(door);
+      if (call.purpose !== 'status') {
+        await catchUp(door);
+        const interrupt = (): void => exchange.interrupt(503, 'no-leader', inDoubt.message);
+        forgetQuarantine = (directDoor(member.door) as ServedDoor).onQuarantine?.(interrupt);
+      }
       judge();
       await execute(call, body, context, exchange, judge);
     } catch (error) {
       fail(error);
     } finally {
       stop();
+      forgetQuarantine?.();
     }
   }
 }
