@@ -30,7 +30,7 @@ const SECOND_TIER = [
   'simulator/test/seeds.',
   'tools/test/',
   // These files take more than ten seconds of CPU time each.
-  ...['auth-run.', 'bootstrap.', 'faults.', 'identity-run.', 'machine.', 'memory-run.', 'recipes.'].map(
+  ...['auth-run.', 'bootstrap.', 'faults.', 'identity-run.', 'machine.', 'memory-run.', 'recipes.', 'repair-run.'].map(
     (part) => `simulator/test/${part}`,
   ),
   ...['little-memory.', 'static-cluster.'].map((part) => `replica/test/member/${part}`),

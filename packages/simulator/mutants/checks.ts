@@ -1,0 +1,26 @@
+/** Mutants that let a damaged member win a comparison, or spread its state. */
+import { inReplica, type Mutant, replicaTest } from './mutant.js';
+
+const found = {
+  bug: 'own',
+  kind: 'safety',
+  test: 'packages/simulator/dist/test/repair-run.test.js',
+  outOfReach: 'no state is damaged in these runs; runs with a damaged member are in that test',
+} as const;
+
+export const checks: readonly Mutant[] = [
+  {
+    ...found,
+    name: 'a-copy-is-a-witness',
+    planted: "checks: a member that got the leader's snapshot counts as a second witness for the leader's state",
+    edits: [inReplica('core/checks/witnesses', '[id, ...origin.sources]', '[id]')],
+  },
+  {
+    ...found,
+    name: 'snapshots-leave-unchecked',
+    planted: 'checks: the leader sends its snapshot without being compared first',
+    edits: [inReplica('core/checks/copy-gate', 'return !isHeld;', 'return true;')],
+    test: replicaTest('core/checks/copies'),
+    outOfReach: 'no state is damaged in these runs',
+  },
+];
