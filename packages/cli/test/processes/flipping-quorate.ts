@@ -1,4 +1,4 @@
-/** The program `quorate` on a machine with bad memory: SIGUSR2 flips a bit in the value of the key `flipped`. */
+/** The program `quorate` on a machine with bad memory: SIGUSR2 flips a bit in the value of the key `flipped`, another one at each member. */
 import { flipBitInMemory } from '@quorate/testkit/common/damage';
 import { runCli } from '../../src/program.js';
 import { runProgram } from '../../src/serve/run-program.js';
@@ -11,7 +11,7 @@ await runProgram((argv, io, load) =>
       openMember: async (options) => {
         const member = await modules.openMember(options);
         process.removeAllListeners('SIGUSR2').on('SIGUSR2', () => {
-          flipBitInMemory(member, 'flipped');
+          flipBitInMemory(member, 'flipped', Number(member.cluster.status().name.at(-1)) - 1);
           io.err('a bit has flipped\n');
         });
         return member;

@@ -117,6 +117,8 @@ describe('a flipped bit', () => {
     const member = cluster.member('node1');
     const pid = member.pid ?? assert.fail('node1 has stopped');
     const formerId = (await voters()).get('node1');
+    // node2 has just been repaired. If it has copied node3, the two are one witness until a check is equal, and could not outvote node1.
+    await cluster.waitFor(async () => (await check()).code === 0, 'a check is equal');
     process.kill(pid, 'SIGUSR2');
     await member.waitLog(/a bit has flipped/);
     await cluster.waitFor(
