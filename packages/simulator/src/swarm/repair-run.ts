@@ -166,19 +166,22 @@ class RepairRun {
   *#operate(): Steps {
     const world = this.#world;
     const random = this.#random;
+    const lag = (member: Member): Steps => this.#lag(member);
+    const fillUnseen = (member: Member): Steps => this.#fillUnseen(member);
+    const replaceDisk = (member: Member): Steps => this.#replaceDisk(member);
     const acts = [
-      this.#lag,
-      this.#lag,
-      this.#fillUnseen,
-      this.#fillUnseen,
-      this.#replaceDisk,
-      this.#check,
-      this.#disarm,
+      lag,
+      lag,
+      fillUnseen,
+      fillUnseen,
+      replaceDisk,
+      (): Steps => this.#check(),
+      (): Steps => this.#disarm(),
     ];
     const flipAt = random.integer(3);
     for (let act = 0; ; act++) {
       if (act === flipAt) yield* this.#flip();
-      yield* random.pick(acts).call(this, random.pick(world.members.filter((member) => member !== world.leader)));
+      yield* random.pick(acts)(random.pick(world.members.filter((member) => member !== world.leader)));
       yield* this.#wait(random.between(0, 3));
     }
   }

@@ -249,9 +249,17 @@ export class Directory {
     return this.#timeline;
   }
 
-  /** Whether the latest check has found other hashes beside this member's, and no majority for its own. */
+  /**
+   * Whether the latest check has found no majority for this member's hash, and another hash at a member that is still there. A member that
+   * was forced to continue alone is never checked again, so the doubt must leave with the others.
+   */
   isContradicted(id: MemberId): boolean {
-    return this.check?.members.some((member) => member.id === id && member.result === 'different') === true;
+    const members = this.check?.members ?? [];
+    const own = members.find((member) => member.id === id);
+    if (own?.result !== 'different') return false;
+    return members.some(
+      ({ id: other, hash }) => hash !== undefined && hash !== own.hash && this.get(other) !== undefined,
+    );
   }
 
   /** The stamp of the snapshot that this directory was decoded from, if any (origin.ts). */

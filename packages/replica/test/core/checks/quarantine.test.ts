@@ -55,7 +55,7 @@ test('a read that waits while the verdict is applied is refused', () => {
   const cluster = clusterOf(3);
   const [bad] = pair(cluster);
   const { reads } = bad.replica ?? assert.fail('the member is up');
-  const { issue } = reads;
+  const issue = reads.issue.bind(reads);
   reads.issue = () => {};
   const outcome = outcomeOf(cluster, (done) => {
     bad.replica?.read(done);
@@ -129,6 +129,19 @@ test('a snapshot that is under way fails at the verdict', () => {
   checks.request(() => {});
   cluster.until(() => checks.isInDoubt);
   assert.deepEqual(snapshots.exchangedWith(lagging.id), { sent: 0, sendFailures: 1, received: 0 });
+});
+
+test('the doubt ends for a member that is forced to continue alone, which no check could clear', () => {
+  const cluster = clusterOf(2);
+  const [chosen] = pair(cluster);
+  flip(cluster.theLeader);
+  check(cluster);
+  cluster.catchUp();
+  cluster.theLeader.kill();
+  chosen.isForced = true;
+  restart(cluster, [chosen]);
+  chosen.ask({ ...ALARM, member: 0, action: 'deactivate' });
+  assert.equal(chosen.replica?.quarantine.isStateSuspect, false);
 });
 
 test('a state that no majority has confirmed stays unfit for a full backup when the operator ends the alarm', () => {
