@@ -249,6 +249,19 @@ export class Directory {
     return this.#timeline;
   }
 
+  /**
+   * Whether the latest check has found no majority for this member's hash, and another hash at a member that is still there. A member that
+   * was forced to continue alone is never checked again, so the doubt must leave with the others.
+   */
+  isContradicted(id: MemberId): boolean {
+    const members = this.check?.members ?? [];
+    const own = members.find((member) => member.id === id);
+    if (own?.result !== 'different') return false;
+    return members.some(
+      ({ id: other, hash }) => hash !== undefined && hash !== own.hash && this.get(other) !== undefined,
+    );
+  }
+
   /** The stamp of the snapshot that this directory was decoded from, if any (origin.ts). */
   get stamp(): unknown {
     return this.#stamp;
