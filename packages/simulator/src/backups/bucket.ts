@@ -12,11 +12,13 @@ export interface BucketUser {
   enter(run: () => void): void;
 }
 
+type Surroundings = Pick<World, 'random' | 'schedule' | 'log' | 'isStorm'>;
+
 export class FaultyBucket {
   readonly files: Map<string, Uint8Array> = new Map();
   /** Number of requests by outcome. A request whose response is lost counts as unknown. */
   readonly counts: { ok: number; rejected: number; unknown: number } = { ok: 0, rejected: 0, unknown: 0 };
-  readonly #world: World;
+  readonly #world: Surroundings;
   readonly #random: Stream;
   readonly #periodMs: number;
   readonly #failChance: number;
@@ -26,7 +28,7 @@ export class FaultyBucket {
   #downUntilMs = 0;
 
   /** `periodMs` is the time between two uploads, by which all delays are measured. */
-  constructor(world: World, periodMs: number, overwritten: (name: string) => void) {
+  constructor(world: Surroundings, periodMs: number, overwritten: (name: string) => void) {
     const random = world.random.stream('bucket');
     this.#world = world;
     this.#random = random;

@@ -1,0 +1,109 @@
+/**
+ * Runs clusters that back up to one faulty bucket, while an operator makes mistakes (operator.ts) and asks for past states. judge.ts has
+ * the rules. Retention lasts seconds here, so that a run passes through several windows.
+ */
+import { setImmediate } from 'node:timers/promises';
+import type { UploadLimits } from '@quorate/replica/member/upload/limits';
+import { require } from '../../checks/violation.js';
+import { failureOf, type RunResult } from '../../swarm/run.js';
+import { EventLog } from '../../world/event-log.js';
+import { SeededRandom, type Stream } from '../../world/random.js';
+import { Schedule } from '../../world/schedule.js';
+import { FaultyBucket } from '../bucket.js';
+import type { Site } from './cluster.js';
+import type { Judge } from './judge.js';
+import { ACTS, Operator } from './operator.js';
+
+const START_DATE_MS = Date.UTC(2030, 0, 1);
+const ROUND_MS = 500;
+const STORM_ROUNDS = 70;
+/** Rounds after the storm: enough for the late requests, a restart, two surveys and a full. */
+const CALM_ROUNDS = 30;
+const KEYS = ['a', 'b', 'c', 'd'] as const;
+
+export interface OperatorRunResult extends Pick<RunResult, 'failure' | 'lines' | 'hash'> {
+  readonly counts: Judge['counts'] & { readonly pruned: number };
+}
+
+export async function runOperator(seed: number, linesMax: number = 0): Promise<OperatorRunResult> {
+  const run = new OperatorRun(seed, linesMax);
+  const operator = new Operator(run);
+  const failure = await run.run(operator).then(() => undefined, failureOf);
+  const counts = { ...operator.judge.counts, pruned: operator.pruned };
+  return { failure, lines: run.log.lines(), hash: run.log.hash, counts };
+}
+
+function drawLimits(random: Stream): UploadLimits {
+  return {
+    intervalMs: ROUND_MS,
+    lookMs: ROUND_MS,
+    keepMs: random.pick([6_000, 12_000]),
+    renewalsMs: 2_000,
+    fileBytes: 65_536,
+    partBytes: random.pick([1_024, 65_536]),
+    fullMs: random.pick([3_000, 6_000, 60_000]),
+    fullLogBytesMin: 2 ** 30,
+    surveyMs: 4_000,
+    refusedMs: 2_000,
+    retryMsMax: 1_000,
+    timeoutMs: 1_500,
+    listingMs: 3_000,
+    progressMs: 1_000,
+  };
+}
+
+class OperatorRun implements Site {
+  readonly schedule = new Schedule();
+  readonly random: SeededRandom;
+  readonly log: EventLog;
+  readonly bucket: FaultyBucket;
+  readonly limits: UploadLimits;
+  isStorm = true;
+  isAwake = false;
+
+  constructor(seed: number, linesMax: number) {
+    this.random = new SeededRandom(seed);
+    this.log = new EventLog({ linesMax, nowMs: () => this.schedule.nowMs });
+    this.limits = drawLimits(this.random.stream('limits'));
+    // Two leaders may both write a timeline's record. The second reads it again.
+    this.bucket = new FaultyBucket(this, ROUND_MS / 3, (name) =>
+      require(name.startsWith('timelines/'), 'backup', () => `${name} is written again with other bytes`),
+    );
+  }
+
+  get dateMs(): number {
+    return START_DATE_MS + Math.floor(this.schedule.nowMs);
+  }
+
+  async run(operator: Operator): Promise<void> {
+    const { judge } = operator;
+    const random = this.random.stream('rounds');
+    // A run has only some kinds of act, so that one does not always undo the effect of another.
+    const acts = ['crash', ...ACTS.filter((act) => random.chance(act === 'empty' ? 0.2 : 0.5))] as const;
+    const writeChance = random.pick([0.2, 0.7]);
+    for (let round = 0; round < STORM_ROUNDS + CALM_ROUNDS; round += 1) {
+      this.isStorm = round < STORM_ROUNDS;
+      for (const cluster of operator.running) {
+        if (this.isStorm && random.chance(writeChance))
+          this.schedule.after(random.between(0, ROUND_MS), () => cluster.put(random.pick(KEYS)));
+      }
+      await this.#pass(ROUND_MS);
+      if (this.isStorm && round > 4 && random.chance(0.15)) await operator.act(random.pick(acts));
+      if (!operator.isMounted) continue;
+      for (const cluster of operator.running) await judge.listen(cluster);
+      if (round > 4 && this.isStorm && random.chance(0.25)) await operator.lookBack();
+      if (round % 10 === 9) await operator.act('prune');
+    }
+    for (const cluster of operator.running) await judge.listen(cluster, true);
+    await judge.restore({ kind: 'latest' });
+  }
+
+  async #pass(forMs: number): Promise<void> {
+    const untilMs = this.schedule.nowMs + forMs;
+    do {
+      if (!this.isAwake) continue;
+      this.isAwake = false;
+      await setImmediate();
+    } while (this.schedule.next(untilMs));
+  }
+}
