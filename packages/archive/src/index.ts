@@ -9,7 +9,7 @@ export type { SealedFile } from './format/envelope.js';
 export { BackupKey, parseKeys } from './format/keys.js';
 export { LOG_BYTES_MAX, LOG_ENTRIES_MAX, type LogContent, type LogEntry, type LogLink } from './format/log-file.js';
 export { type FullRef, fullName, isId, type LogRef, logName, parseFullName, parseLogName } from './format/names.js';
-export { deleteEnd, type EndNote, noteEnd, noteUnchosen } from './format/notes.js';
+export { deleteEnd, type EndNote, longestKeepMs, noteClock, noteEnd, noteUnchosen } from './format/notes.js';
 export {
   type Branch,
   type FullRecord,

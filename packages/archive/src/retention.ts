@@ -1,13 +1,14 @@
 /** Removes what no restore needs any more: old files of a cluster's own timeline, and whole timelines that have been replaced. */
-import { BucketError } from './common/errors.js';
+import { ArchiveError, BucketError } from './common/errors.js';
 import { type Moment, momentOf } from './common/moment.js';
 import { mapInParallel } from './common/prefetch.js';
 import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
-import type { Catalog, Timeline } from './read/catalog.js';
+import { longestKeepMs } from './format/notes.js';
+import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
 import { type Full, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
-import { ancestorsOf, chooseTimeline } from './read/lineage.js';
-import { restorable } from './read/restorable.js';
+import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
+import { type Question, restorable, type Verdict } from './read/restorable.js';
 
 const FULLS_MIN = 2;
 /** Deletions at a time. The number is small, because the uploads share the connection. */
@@ -65,10 +66,10 @@ export function planRetention(fulls: readonly Full[], window: RetentionWindow): 
   };
 }
 
-/** Rejects unless the oldest full that the plan keeps is whole, because that full takes over from the deleted files. It reads the full. */
+/** Rejects unless the files that the plan keeps restore the latest moment and their oldest full. It reads that full. */
 export async function proveRetention(
   archive: Archive,
-  timeline: Timeline,
+  id: string,
   plan: RetentionPlan,
   signal?: AbortSignal,
 ): Promise<void> {
@@ -76,15 +77,21 @@ export async function proveRetention(
   // A key file that was replaced by mistake must not cost the files that the key in safe keeping restores.
   const unread = plan.fulls.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
   if (unread !== undefined) throw unread;
-  const fulls = timeline.fulls.filter((full) => !plan.fulls.includes(full));
-  const remaining = {
-    url: archive.bucket.url,
-    timelines: [{ ...timeline, fulls }],
-    highestRevision: timeline.highestRevision,
-  };
-  const question = { evidence: 'read', full: fulls.find(isUsable)?.name, isFullAlone: true, signal } as const;
-  const { problem } = await restorable(archive, remaining, question);
-  if (problem !== undefined) throw problem;
+  // The whole log is listed, because after a fork the full that stays may belong to the other side.
+  const timeline = await readAlone(archive, id, signal);
+  const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
+  const { highestRevision } = timeline;
+  const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
+  const full = fulls.find((one) => isUsable(one) && one.index === plan.earliest?.index)?.name;
+  if (full === undefined) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
+  await requireRestorable(archive, remaining, { evidence: 'listed', signal });
+  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, signal });
+}
+
+async function requireRestorable(archive: Archive, remaining: Catalog, question: Question): Promise<Verdict> {
+  const verdict = await restorable(archive, remaining, question);
+  if (verdict.problem !== undefined) throw verdict.problem;
+  return verdict;
 }
 
 class Deletions {
@@ -164,8 +171,9 @@ function replacedBefore(catalog: Catalog, startMs: number): string[] {
       .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
       .flatMap((timeline) => ancestorsOf(catalog, timeline)),
   );
-  // A child that began inside the window finds its earlier moments in its parent.
-  const isInUse = ({ id }: Timeline): boolean =>
+  // A timeline's own cluster may still be alive, and a child that began inside the window finds its earlier moments in its parent.
+  const isInUse = ({ id, latest, fulls }: Timeline): boolean =>
+    [latest, ...fulls.map(({ record }) => record)].some((moment) => moment !== undefined && moment.timeMs > startMs) ||
     catalog.timelines.some(({ record }) => record?.parent?.timeline === id && record.timeMs > startMs);
   for (const timeline of replaced) if (isInUse(timeline)) replaced.delete(timeline);
   // Without the timeline between them, an ancestor would look unrelated to its descendants.
@@ -178,22 +186,21 @@ function replacedBefore(catalog: Catalog, startMs: number): string[] {
 
 /**
  * Returns the timelines that no moment of the window needs, ancestors first. Rejects unless they are certainly replaced, and the remaining
- * files restore both the start of the window and the latest moment.
+ * files restore both the start of the window and the latest moment. A longer `keepMs` that a leader has noted in the bucket prevails.
  */
 export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, keepMs }: Window): Promise<string[]> {
-  const startMs = nowMs - keepMs;
+  const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
   const ids = replacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
   // The deletion would settle an open choice between timelines, so this question is about all of them.
-  chooseTimeline(catalog);
+  for (const { parent, problem } of leftEntries(catalog, chooseTimeline(catalog)))
+    if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
   const remaining = withoutTimelines(catalog, ids);
-  const latest = await restorable(archive, remaining, { evidence: 'read' });
-  if (latest.problem !== undefined) throw latest.problem;
+  const latest = await requireRestorable(archive, remaining, { evidence: 'read' });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const full = fulls.findLast(({ record }) => record.timeMs <= startMs)?.name;
   if (full === undefined || full === latest.reading?.full.name) return ids;
-  const { problem } = await restorable(archive, remaining, { evidence: 'read', full, isFullAlone: true });
-  if (problem !== undefined) throw problem;
+  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true });
   return ids;
 }
 

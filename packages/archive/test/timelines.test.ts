@@ -6,6 +6,7 @@ import {
   BucketError,
   deleteTimeline,
   kinOf,
+  noteEnd,
   noteUnchosen,
   planPrune,
   readCatalog,
@@ -18,6 +19,7 @@ import { at, id, inMemory, LATEST, momentAt, restore, timelineOf, Writer } from 
 function childOf(parent: string, digit: string, second: number, index: number, lastIndex = 20): TimelineRecord {
   return timelineOf(digit, {
     parent: { timeline: id(parent), index, lastIndex },
+    clusterId: 1_000 + Number(digit),
     timeMs: second * 1000,
     revision: 2 * second,
   });
@@ -175,4 +177,38 @@ test('refused files of a replaced timeline stop neither a restore nor the deleti
   assert.deepEqual((await restore(archive)).span, [100, 120]);
   await assert.rejects(restore(archive, at(5)), { kind: 'denied' });
   assert.equal(await deleteTimeline(archive, id('1')), 6);
+});
+
+test('a moment before a child is not looked up in a parent that may have run beside it', async () => {
+  const grown = await withChild();
+  await new Writer(grown.archive).log(21, 22);
+  const copied = await withChild();
+  await noteUnchosen(copied.archive, id('1'), id('2'));
+  for (const { archive } of [grown, copied]) {
+    await assert.rejects(restore(archive, at(15), { timeline: id('2') }), { kind: 'ambiguous', choices: [id('1')] });
+    assert.deepEqual((await restore(archive, at(15), { timeline: id('1') })).span, [0, 15]);
+  }
+});
+
+test('pruning keeps a parent whose cluster has taken a full within the window', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive).full(600);
+  await fill(archive, childOf('1', '2', 100, 10, 600));
+  assert.deepEqual(await prunedLongAfter(archive), []);
+});
+
+test('pruning keeps the longest window that a leader has noted', async () => {
+  const { archive } = await withChild();
+  await noteEnd(archive, id('2'), { index: 110, keepMs: 950_000, writer: id('a') });
+  await noteEnd(archive, id('2'), { index: 120, keepMs: 1_000, writer: id('b') });
+  assert.deepEqual(await prunedLongAfter(archive), []);
+});
+
+test('a child that has left entries of its own cluster behind without a note is restored with a warning, and stops pruning', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, { ...childOf('1', '2', 100, 10), clusterId: timelineOf('1').clusterId });
+  assert.match((await restore(archive)).reading.warnings.join(), /lacks entries 11 to 20 of 1+: .* old copy/);
+  await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /lacks entries 11 to 20/ });
 });

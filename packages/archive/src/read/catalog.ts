@@ -138,6 +138,11 @@ async function survey(
   };
 }
 
+/** Surveys one timeline with all of its log, as if the prefix held no other. */
+export async function readAlone(archive: Archive, id: string, signal?: AbortSignal): Promise<Timeline> {
+  return { ...(await survey(archive, id, signal)), children: [] };
+}
+
 export async function readCatalog(archive: Archive, signal?: AbortSignal, recent?: Recent): Promise<Catalog> {
   const ids =
     recent?.timeline === undefined

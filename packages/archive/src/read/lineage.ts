@@ -78,6 +78,32 @@ function checkWithoutData(catalog: Catalog, current: Timeline): void {
   }
 }
 
+/** Throws unless the child has replaced its parent. Otherwise two clusters may have run at once, with the same times and revisions. */
+export function requireSuccession(parent: Timeline, child: Timeline, choices: readonly Timeline[]): void {
+  if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
+    throw ambiguous(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
+  if (parent.notes.unchosen.includes(child.id)) {
+    const problem = `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`;
+    throw ambiguous(problem, choices);
+  }
+}
+
+/**
+ * Returns a sentence for each timeline of the line that has left entries of its own cluster behind. Release 0.6.0 writes no note when a
+ * copy of the disks does that, and such a child looks like a forced new cluster, which an operator has chosen.
+ */
+export function* leftEntries(catalog: Catalog, timeline: Timeline): Generator<{ parent: string; problem: string }> {
+  const line = [timeline, ...ancestorsOf(catalog, timeline)];
+  for (const [at, { id, record }] of line.entries()) {
+    const branch = record?.parent;
+    if (branch === undefined || branch.index >= branch.lastIndex) continue;
+    if (line[at + 1]?.record?.clusterId !== record?.clusterId) continue;
+    const entries = `entries ${branch.index + 1} to ${branch.lastIndex} of ${branch.timeline}`;
+    const problem = `timeline ${id} lacks ${entries}: its cluster was forced, or started from an old copy of its disks`;
+    yield { parent: branch.timeline, problem };
+  }
+}
+
 /** Returns the one timeline without children. Throws if there are none or several, or if an ancestor has entries that nobody chose to drop. */
 export function chooseTimeline(catalog: Catalog): Timeline {
   const newest = catalog.timelines.at(-1);
@@ -93,13 +119,7 @@ export function chooseTimeline(catalog: Catalog): Timeline {
   if (leaves.length > 1) throw ambiguous(`${catalog.url} holds ${leaves.length} timelines without children`, leaves);
   let child = current;
   for (const parent of ancestorsOf(catalog, current)) {
-    if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
-      throw ambiguous(`timeline ${parent.id} has grown since ${child.id} branched from it`, [parent, current]);
-    if (parent.notes.unchosen.includes(child.id))
-      throw ambiguous(
-        `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`,
-        [parent, current],
-      );
+    requireSuccession(parent, child, [parent, current]);
     child = parent;
   }
   checkWithoutData(catalog, current);

@@ -6,7 +6,7 @@ import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
 import { type Full, isFinished, isUsable, type UsableFull } from './fulls.js';
-import { ancestorsOf, chooseTimeline, hasData, noFullError } from './lineage.js';
+import { ancestorsOf, chooseTimeline, hasData, leftEntries, noFullError, requireSuccession } from './lineage.js';
 
 export type Target =
   | { readonly kind: 'latest' }
@@ -72,7 +72,10 @@ function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Ti
   const line = [named, ...ancestorsOf(catalog, named)];
   const hasBegun = ({ record, earliest }: Timeline): boolean =>
     record === undefined || !isAfter(record, target) || (earliest !== undefined && !isAfter(earliest, target));
-  return line.find(hasBegun) ?? line.findLast(({ earliest }) => earliest !== undefined) ?? named;
+  const found = line.find(hasBegun) ?? line.findLast(({ earliest }) => earliest !== undefined) ?? named;
+  for (const [at, parent] of line.slice(1, line.indexOf(found) + 1).entries())
+    requireSuccession(parent, line[at] as Timeline, [found]);
+  return found;
 }
 
 /** Adds to the error of a full how to restore without that full. */
@@ -161,6 +164,7 @@ function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: T
       yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
   }
   if (target.kind !== 'latest') return;
+  for (const { problem } of leftEntries(catalog, timeline)) yield problem;
   for (const full of timeline.fulls) {
     if (full.index > timeline.lastIndex)
       yield `${doneName(full)} is missing: the cluster had reached entry ${full.index}, but the backup ends at ${timeline.lastIndex}`;

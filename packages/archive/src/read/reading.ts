@@ -5,7 +5,7 @@
  * after them. A note of the end, a later full, a rehearsal or a child timeline reveals even that.
  */
 import { ArchiveError, asProblem, fileError } from '../common/errors.js';
-import { describeMoment, type Moment, momentOf } from '../common/moment.js';
+import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
 import { prefetch } from '../common/prefetch.js';
 import type { Archive, StoredFullRecord } from '../format/archive.js';
 import { ENVELOPE_BYTES } from '../format/envelope.js';
@@ -76,7 +76,7 @@ export class Reading {
       for await (const batch of this.#batches()) {
         if (target.kind === 'time' && isAfter(batch.moment, target)) {
           this.straddling = batch;
-          return;
+          break;
         }
         this.reached = batch.moment;
         yield batch;
@@ -89,6 +89,8 @@ export class Reading {
       if (target.kind === 'time' && target.timeMs === this.reached.timeMs) return;
       throw problem.after(this.reached);
     }
+    if (target.kind === 'time' && this.straddling !== undefined)
+      return this.#requireSoundDates(target.timeMs, this.straddling.moment);
     if (target.kind === 'revision') {
       const problem = `the backup has no revision ${target.revision}: timeline ${this.timeline.id} ends at ${describeMoment(this.reached)}`;
       throw new ArchiveError('out-of-range', problem);
@@ -97,16 +99,35 @@ export class Reading {
     this.isPastEnd = target.kind === 'time' && target.timeMs > this.reached.timeMs && !isDated;
   }
 
+  /** The last index that the planned files lead to. */
+  get lastIndex(): number {
+    return this.#plan.files.reduce((covered, { through }) => Math.max(covered, through), this.full.index);
+  }
+
   /** Returns the reason why the planned files end before the timeline does, if they do. It reads one file at most. */
   async shortfall(): Promise<ArchiveError | undefined> {
-    const { files, fork, afterGap, proofs } = this.#plan;
-    const first = files.reduce((covered, { through }) => Math.max(covered, through), this.full.index) + 1;
+    const { fork, afterGap, proofs } = this.#plan;
+    const first = this.lastIndex + 1;
     if (afterGap !== undefined) return await this.#gapError(first, afterGap);
     if (fork !== undefined) return fork;
     const proof = proofs.find(({ index }) => index >= first);
     if (proof === undefined) return undefined;
     const problem = `lacks the files with entries ${first} to ${proof.index}, which existed according to ${proof.source}`;
     return fileError('missing', logFolder(this.timeline.id), problem);
+  }
+
+  /** Throws if `next`, the first mark after `timeMs`, may owe its date to a clock that was ahead. Its writes may then be older. */
+  #requireSoundDates(timeMs: number, next: Moment): void {
+    // A clock that showed a date before the timeline's start was itself wrong.
+    const note = this.timeline.notes.clocks.find(
+      ({ fromMs, untilMs }) => fromMs >= this.full.timeline.timeMs && next.timeMs > fromMs && timeMs < untilMs,
+    );
+    if (note === undefined) return;
+    const span = `after ${describeMoment(this.reached)} and until ${describeTime(note.untilMs)}`;
+    throw new ArchiveError(
+      'out-of-range',
+      `a member's clock was wrong, so the dates ${span} are too: choose a revision`,
+    );
   }
 
   /** Yields all planned entries, and then throws if the timeline is known to have had more. */

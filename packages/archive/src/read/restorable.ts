@@ -22,6 +22,8 @@ export interface Verdict {
   readonly problem: ArchiveError | undefined;
   /** Undefined if the restore could not even begin. */
   readonly reading: Reading | undefined;
+  /** The last index up to which the files are known to lead, or 0. */
+  readonly reach: number;
 }
 
 /** Rejects only if the bucket fails. */
@@ -36,11 +38,12 @@ export async function restorable(archive: Archive, catalog: Catalog, question: Q
       for await (const _part of reading.state());
       for await (const _batch of reading.log());
     }
-    if (target.kind !== 'latest') return { reading, problem: undefined };
+    if (target.kind !== 'latest') return { reading, problem: undefined, reach: reading.full.index };
     const { latest, problems } = reading.timeline;
     const unreadable = latest === undefined ? problems.at(-1) : undefined;
-    return { reading, problem: unreadable ?? (await reading.shortfall())?.after(latest) };
+    if (unreadable !== undefined) return { reading, problem: unreadable, reach: 0 };
+    return { reading, problem: (await reading.shortfall())?.after(latest), reach: reading.lastIndex };
   } catch (error) {
-    return { reading, problem: asProblem(error) };
+    return { reading, problem: asProblem(error), reach: 0 };
   }
 }

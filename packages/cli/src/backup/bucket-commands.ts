@@ -118,7 +118,10 @@ export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void>
   const rows = table([
     ['from', momentText(verified.from)],
     ['to', momentText(verified.to)],
-    ['fulls', `${verified.fulls} with the right hash`],
+    [
+      'fulls',
+      verified.fulls === 1 ? '1, so no replay could be compared with another' : `${verified.fulls} with the right hash`,
+    ],
     ['keys', String(verified.keys)],
   ]);
   print(io, flags, verified, `verified timeline ${verified.timeline}\n${rows}`);
@@ -129,10 +132,10 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
   const config = bucketSettings(io, flags);
   await withBucket(io, config, async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
-    const noted = catalog.timelines.flatMap(({ notes }) => notes.ends.at(-1)?.keepMs ?? []);
-    const keepMs = Math.max(config.backupKeepMs ?? Number.POSITIVE_INFINITY, ...noted);
+    const isNoted = catalog.timelines.some(({ notes }) => notes.ends.length > 0);
+    const keepMs = config.backupKeepMs ?? Number.POSITIVE_INFINITY;
     const ids = flags.timeline === undefined ? await replaced(io, archive, catalog, keepMs) : [flags.timeline];
-    if (flags.timeline === undefined && ids.length > 0 && noted.length === 0 && !knowsKeep(io, flags)) {
+    if (flags.timeline === undefined && ids.length > 0 && !isNoted && !knowsKeep(io, flags)) {
       throw new CliFailure(
         EXIT.usage,
         "the bucket does not say how long its members keep a backup: set QUORATE_BACKUP_KEEP, or give a member's --env-file",
@@ -166,7 +169,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
     const advice = cause.kind === 'ambiguous' ? '. Here, --timeline names the one to delete' : '';
-    const message = `nothing was deleted, because a restore fails: ${cause.message}${advice}`;
+    const message = `nothing was deleted, because a restore fails or is in doubt: ${cause.message}${advice}`;
     throw new CliFailure(EXIT.failed, message, { cause });
   }
 }

@@ -10,6 +10,7 @@ import {
   ArchiveError,
   type Catalog,
   chooseTimeline,
+  describeMoment,
   type LogEntry,
   type Moment,
   Reading,
@@ -22,8 +23,10 @@ import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
 import { commandIn } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { ReplayGarbage } from '../core/boot/recovery.js';
+import { type CheckRecord, decodeCheckResult } from '../core/members/check-record.js';
 import { containsCommand } from '../core/state/command-version.js';
 import { StateMachine } from '../core/state/state-machine.js';
+import type { BackupStatus } from '../member/interface/backup.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
 import { VERSIONS } from '../wire/versions.js';
@@ -43,6 +46,10 @@ export interface RebuildOptions extends ReadOptions {
   readonly pause?: (() => Promise<void>) | undefined;
   /** Log indexes at which the replay calls `visit`. */
   readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: StateMachine): Promise<void> } | undefined;
+  /** Receives the result of each check that the replayed entries record. */
+  readonly checked?: ((check: CheckRecord) => void) | undefined;
+  /** The status of the running cluster that writes `timeline`, if the result must be a past state of that very cluster. */
+  readonly uploaded?: Pick<BackupStatus, 'uploadedIndex' | 'pendingMs'> | undefined;
 }
 
 export interface Rebuilt {
@@ -75,16 +82,34 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   };
   const state = await loadFull(reading, pause);
   const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
-  const replay = new Replay(state, lastRevision, pause, options.stops);
+  const replay = new Replay(state, lastRevision, pause, options);
   const marked = await replay.run(reading);
   const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
   state.store.endExpecting();
   const { isPastEnd, warnings } = reading;
+  if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd)
+    requireUploaded(options.uploaded, target, moment);
   const current = currentTimeline(catalog);
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
   const { highestRevision } = catalog;
   const newestTimeMs = Math.max(0, ...catalog.timelines.map(({ latest, record }) => (latest ?? record)?.timeMs ?? 0));
   return { state, moment, timeline, replaced, clusterId, highestRevision, newestTimeMs, isPastEnd, warnings };
+}
+
+/** A copy of a cluster's disks shares its timeline until one of the two notices, and has other writes under the same revisions. */
+function requireUploaded(
+  { uploadedIndex, pendingMs }: NonNullable<RebuildOptions['uploaded']>,
+  target: Target,
+  moment: Moment,
+): void {
+  // A write that waits for its upload may precede the time.
+  const neededIndex = moment.index + (target.kind === 'time' && pendingMs > 0 ? 1 : 0);
+  if (neededIndex <= uploadedIndex) return;
+  const problem = `the cluster has not confirmed that the backup at ${describeMoment(moment)} is its own`;
+  throw new ArchiveError(
+    'out-of-range',
+    `${problem}: wait until \`quorate status\` shows that its writes are uploaded`,
+  );
 }
 
 /** Returns the one timeline without children, or the reason why there is none. */
@@ -146,13 +171,15 @@ class Replay {
   readonly #lastRevision: number;
   readonly #pause: () => Promise<void>;
   readonly #stops: RebuildOptions['stops'];
+  readonly #checked: RebuildOptions['checked'];
   readonly #garbage: ReplayGarbage;
 
-  constructor(state: StateMachine, lastRevision: number, pause: () => Promise<void>, stops: RebuildOptions['stops']) {
+  constructor(state: StateMachine, lastRevision: number, pause: () => Promise<void>, options: RebuildOptions) {
     this.#state = state;
     this.#lastRevision = lastRevision;
     this.#pause = pause;
-    this.#stops = stops;
+    this.#stops = options.stops;
+    this.#checked = options.checked;
     this.#garbage = new ReplayGarbage(state.store);
   }
 
@@ -199,6 +226,8 @@ class Replay {
       if (entry.type === 'config') {
         state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
       } else state.apply(mayPass ? this.#expiredSingly(entry) : entry, undefined, 0);
+      const check = this.#checked && entry.type === 'normal' ? decodeCheckResult(entry.data) : undefined;
+      if (check !== undefined) this.#checked?.(check);
       if (this.#stops?.indexes.has(entry.index) === true) await this.#stops.visit(state);
       if (entry.index % SLICE_ENTRIES === 0) await this.#tidy();
     }

@@ -2,7 +2,8 @@
  * Rehearses a restore without writing a data directory.
  *
  * Members with equal states have equal bytes, and each full records the hash of those bytes. A replay from one full must therefore arrive
- * at the hash of the next. That proves the log in between, and the program that replays it.
+ * at the hash of the next. That proves the log in between, and the program that replays it. If the hashes differ, either full may be the
+ * wrong one (blame.ts).
  */
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -13,10 +14,12 @@ import {
   type Moment,
   Reading,
   readCatalog,
-  type StoredFullRecord,
+  restorable,
   type Timeline,
 } from '@quorate/archive';
+import type { CheckRecord } from '../core/members/check-record.js';
 import type { StateMachine } from '../core/state/state-machine.js';
+import { blame, type NamedFull } from './blame.js';
 import { type RebuildOptions, readFull, rebuild } from './rebuild.js';
 
 const CHUNK_BYTES = 1024 * 1024;
@@ -30,7 +33,7 @@ export interface Verified {
   readonly timeline: string;
   readonly from: Moment;
   readonly to: Moment;
-  /** Number of fulls whose hashes the replay has matched, with the first one. */
+  /** Number of fulls that agree with each other. A single full has been compared with nothing. */
   readonly fulls: number;
   readonly keys: number;
   /** False if the bucket has refused the record of this rehearsal. */
@@ -38,14 +41,13 @@ export interface Verified {
   readonly warnings: readonly string[];
 }
 
-type NamedFull = StoredFullRecord & { readonly name: string };
-
 /** Rejects with an ArchiveError that names the first bad file. */
 export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<Verified> {
   const { signal } = options;
   const catalog = await readCatalog(archive, signal);
-  // This plan fails as a restore of the latest moment would.
-  const { timeline } = await Reading.open(archive, catalog, { kind: 'latest' }, options);
+  const listed = await restorable(archive, catalog, { ...options, evidence: 'listed' });
+  if (listed.reading === undefined || listed.problem !== undefined) throw listed.problem;
+  const { timeline } = listed.reading;
   // The fulls from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
   const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
@@ -55,19 +57,31 @@ export async function verify(archive: Archive, options: VerifyOptions = {}): Pro
   const warnings: string[] = [];
   const fulls = await afterOutages(archive, timeline, usable.slice(options.isWhole === true ? 0 : -2), warnings);
   const [first, ...later] = fulls as [NamedFull, ...NamedFull[]];
+  const checks: CheckRecord[] = [];
+  let unmatched: NamedFull | undefined;
   const visit = async (state: StateMachine): Promise<void> => {
     const hash = await hashOf(state);
-    const other = fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
-    if (other === undefined) return;
-    const reason = `${other.name} does not have the state that a replay from ${first.name} gives`;
-    throw new ArchiveError('damaged', reason, { file: other.name, lastGood: fulls[fulls.indexOf(other) - 1] });
+    unmatched ??= fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
+  };
+  const open = (full: string): Promise<Reading> => Reading.open(archive, catalog, { kind: 'latest' }, { full, signal });
+  const memberOf = async ({ name }: NamedFull): Promise<number> =>
+    (await readFull(await open(name), () => {}, setImmediate)).ids.memberId;
+  const requireAgreement = async (): Promise<void> => {
+    const fault = await blame({ fulls, unmatched, checks, memberOf });
+    if (fault !== undefined) throw fault;
   };
   const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
-  const rebuilt = await rebuild(archive, { kind: 'latest' }, { ...options, catalog, full: first.name, stops });
+  const replay = { ...options, catalog, full: first.name, stops, checked: (one: CheckRecord) => void checks.push(one) };
+  // The replay goes on after a difference, because the check that explains it may come later. A wrong state may also derail the replay.
+  const rebuilt = await rebuild(archive, { kind: 'latest' }, replay).catch(async (error: unknown) => {
+    if (error instanceof ArchiveError) await requireAgreement();
+    throw error;
+  });
+  await requireAgreement();
   // A real restore starts at the newest full, so the files of the later fulls must be sound too.
   for (const [at, { name, stateHash }] of later.entries()) {
     const hash = createHash('sha256');
-    const reading = await Reading.open(archive, catalog, { kind: 'latest' }, { full: name, signal });
+    const reading = await open(name);
     const pause = async (): Promise<void> => options.progress?.(reading.bytesRead, reading.bytes, timeline.id);
     await readFull(reading, (block) => hash.update(block), pause);
     if (hash.digest('hex') === stateHash) continue;

@@ -4,6 +4,7 @@ import { Archive, type LogEntry, type LogLink, MemoryBucket, type TimelineRecord
 import { type Command, encodeCommand } from '@quorate/store';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { bootstrapBatch } from '../../src/core/boot/bootstrap.js';
+import { encodeCheckResult } from '../../src/core/members/check-record.js';
 import { encodeRaise } from '../../src/core/state/command-version.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
 import { SnapshotFramer } from '../../src/wal/format/snapshot-stream.js';
@@ -56,8 +57,25 @@ export class History {
   }
 
   /** Applies the operations, and uploads them as one file. Returns the file's name. */
-  async log(...operations: readonly Command['operation'][]): Promise<string> {
-    const entries = this.apply(...operations);
+  log(...operations: readonly Command['operation'][]): Promise<string> {
+    return this.#upload(this.apply(...operations));
+  }
+
+  /** Uploads the result of a check in which one of three members differs. */
+  check(differing: number): Promise<string> {
+    const { appliedIndex: index, store } = this.state;
+    const members = [1, 2, 3].map(
+      (id) => ({ id, name: `n${id}`, result: id === differing ? 'different' : 'equal' }) as const,
+    );
+    const { revision, clusterVersion } = store;
+    const about = { index, revision, clusterVersion, dateMs: this.timeMs };
+    const data = encodeCheckResult({ ...about, result: 'different', members, differing: [differing] });
+    const entry = { index: index + 1, term: 1, type: 'normal', data } as const;
+    this.state.apply(entry);
+    return this.#upload([entry]);
+  }
+
+  async #upload(entries: readonly LogEntry[]): Promise<string> {
     this.timeMs += 1_000;
     const marks = [{ index: this.state.appliedIndex, revision: this.state.store.revision, timeMs: this.timeMs }];
     const content = { clusterVersion: VERSIONS.highest, previous: this.#previous, entries, marks };
@@ -83,11 +101,11 @@ export class History {
   }
 
   /** Returns the name of the full's only part. */
-  async full(): Promise<string> {
+  async full(memberId = 1): Promise<string> {
     const { archive, state, timeline, timeMs } = this;
     const { appliedIndex: index, store } = state;
     const bytes = bytesOf(state);
-    const framer = new SnapshotFramer(nodePlatform, { clusterId: CLUSTER_ID, memberId: 1 }, state.position);
+    const framer = new SnapshotFramer(nodePlatform, { clusterId: CLUSTER_ID, memberId }, state.position);
     const framed = Buffer.concat([framer.header, ...framer.blocks(bytes), framer.end()]);
     const part = await archive.sealPart({ timeline: timeline.id, writer: WRITER, index }, 0, framed);
     await archive.put(part);

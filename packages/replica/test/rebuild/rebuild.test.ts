@@ -184,9 +184,32 @@ describe('verify', () => {
     const history = await History.begin();
     await history.log(put('a', '1'));
     history.state.store.apply({ operation: grant(9n), limits: undefined });
-    const part = await history.full();
-    await assert.rejects(verify(history.archive), { kind: 'damaged', file: part.replace(/\/\d+$/, '') });
+    await history.full();
+    const message = /one of the two is wrong/;
+    await assert.rejects(verify(history.archive), { kind: 'damaged', message, file: undefined, lastGood: undefined });
     assert.equal(await history.archive.readRehearsal(history.timeline.id), undefined);
+  });
+
+  it('blames the full of the leader that a check has found to differ, and not that of its successor', async () => {
+    const history = await History.begin();
+    const { store } = history.state;
+    await history.log(put('a', '1'));
+    store.apply({ operation: grant(9n), limits: undefined });
+    const file = (await history.full(2)).replace(/\/\d+$/, '');
+    await history.check(2);
+    const verdict = { kind: 'damaged', file, message: /member n2, which a check then found/, lastGood: undefined };
+    await assert.rejects(verify(history.archive), verdict);
+    store.apply({ operation: { kind: 'lease-revoke', lease: 9n }, limits: undefined });
+    await history.full(3);
+    await assert.rejects(verify(history.archive), verdict);
+  });
+
+  it('does not pass a lone full of a leader that differs, until a later full confirms it', async () => {
+    const history = await History.begin();
+    await history.check(1);
+    await assert.rejects(verify(history.archive), { message: /member n1, .* no other full confirms it/ });
+    await history.full(2);
+    assert.equal((await verify(history.archive)).fulls, 2);
   });
 
   it('finds damage in the newest full, which the replay itself does not read', async () => {
@@ -218,4 +241,14 @@ describe('verify', () => {
     const { keys, warnings } = await verify(history.archive);
     assert.deepEqual([keys, warnings], [2, ['entries 3 to 3 are not in the bucket, so the replay starts after them']]);
   });
+});
+
+it('gives a running cluster only the moments that it has uploaded itself', async () => {
+  const history = await History.begin();
+  for (const value of '123') await history.log(put('a', value));
+  const own = (target: Target, pendingMs: number): Promise<Rebuilt> =>
+    rebuild(history.archive, target, { timeline: history.timeline.id, uploaded: { uploadedIndex: 3, pendingMs } });
+  const time = { kind: 'time', timeMs: START_MS + 1_500 } as const;
+  assert.deepEqual([contentOf(await own(at(2), 1)), contentOf(await own(time, 0))], ['a=1', 'a=1']);
+  for (const target of [at(3), time]) await assert.rejects(own(target, 1), { message: /has not confirmed/ });
 });

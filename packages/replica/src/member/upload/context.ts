@@ -5,6 +5,7 @@ import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '../.
 import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
 import type { Attempts } from './attempts.js';
 import type { Backlog } from './backlog.js';
+import type { Keeps } from './keeps.js';
 import type { UploadLimits } from './limits.js';
 
 export interface UploadSeams {
@@ -31,6 +32,7 @@ export interface MemberContext extends UploadSeams {
   readonly ids: DirectoryIds;
   readonly limits: UploadLimits;
   readonly backlog: Backlog;
+  readonly keeps: Keeps;
   readonly counts: UploadCounts;
   /** Proposes an entry. The proposal is dropped unless the member leads. */
   propose(data: Uint8Array): void;

@@ -15,6 +15,7 @@ import type { BackupStatus } from '../interface/backup.js';
 import { Announcer } from './announcer.js';
 import { Backlog } from './backlog.js';
 import type { MemberContext, UploadSeams } from './context.js';
+import { Keeps } from './keeps.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
 import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
 import { Uploader } from './uploader.js';
@@ -52,6 +53,8 @@ export class ContinuousBackup {
   /** Reading of the clock at that message, or when the leader became known. */
   #heardMs: number;
   #sent = { text: '', atMs: Number.NEGATIVE_INFINITY };
+  /** Reading of the clock when this member last told the present leader its `keepMs`. */
+  #repliedMs = Number.NEGATIVE_INFINITY;
   #lookedIndex = 0;
   #isStopping = false;
   #finished: (() => void) | undefined;
@@ -67,6 +70,7 @@ export class ContinuousBackup {
       limits,
       ids: { clusterId: options.clusterId, memberId: options.memberId },
       backlog: new Backlog(replica, seams, limits),
+      keeps: new Keeps(replica, limits.keepMs),
       counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
       propose: (data) => {
         if (replica.raft.term !== this.#term || replica.hasHalted) return;
@@ -89,6 +93,7 @@ export class ContinuousBackup {
   leaderChanged(leader: MemberId): void {
     const { replica, clock, backlog } = this.#context;
     this.#heard = undefined;
+    this.#repliedMs = Number.NEGATIVE_INFINITY;
     this.#heardMs = clock.nowMs();
     if (leader === this.#options.memberId) {
       if (replica.raft.term !== this.#term) this.#dropUploader();
@@ -102,11 +107,17 @@ export class ContinuousBackup {
     this.#lookSoon();
   }
 
-  /** Takes the leader's message. Content that this release cannot read is ignored, because the connection also carries Raft. */
+  /** Takes another member's message. Content that this release cannot read is ignored, because the connection also carries Raft. */
   receive(from: MemberId, frame: Uint8Array): void {
-    const { replica, clock, backlog } = this.#context;
-    const message = from === replica.raft.leader ? decodeProgress(frame.subarray(1)) : undefined;
+    const { replica, clock, backlog, keeps, limits } = this.#context;
+    const message = decodeProgress(frame.subarray(1));
     if (message === undefined || this.#isOver) return;
+    keeps.hear(from, message.keepMs);
+    if (from !== replica.raft.leader) return;
+    if (clock.nowMs() - this.#repliedMs >= limits.progressMs) {
+      this.#repliedMs = clock.nowMs();
+      this.#sendTo(from, NOTHING);
+    }
     this.#heard = message;
     this.#heardMs = clock.nowMs();
     this.#followTimeline();
@@ -274,13 +285,22 @@ export class ContinuousBackup {
   }
 
   #send(progress: Progress): void {
-    const { replica, network, clock, limits, archive } = this.#context;
+    const { replica, clock, limits } = this.#context;
     if (replica.raft.role !== 'leader') return;
-    const message: ProgressMessage = { ...progress, destination: this.#options.destination, keyId: archive.keyId };
-    const text = JSON.stringify(message);
+    const text = JSON.stringify(progress);
     const nowMs = clock.nowMs();
     if (text === this.#sent.text && nowMs - this.#sent.atMs < limits.progressMs) return;
     this.#sent = { text, atMs: nowMs };
-    for (const { id } of replica.peers) network.send(id, 'control', encodeReportFrame('backup-progress', message));
+    for (const { id } of replica.peers) this.#sendTo(id, progress);
+  }
+
+  #sendTo(id: MemberId, progress: Progress): void {
+    const { network, limits, archive } = this.#context;
+    const own = { destination: this.#options.destination, keyId: archive.keyId, keepMs: Math.ceil(limits.keepMs) };
+    network.send(
+      id,
+      'control',
+      encodeReportFrame('backup-progress', { ...progress, ...own } satisfies ProgressMessage),
+    );
   }
 }

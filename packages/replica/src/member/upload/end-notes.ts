@@ -23,8 +23,8 @@ export class EndNotes {
 
   /** Never rejects: the log's own uploads report a failing bucket, and a bucket may lock its files. */
   async write(timeline: string, writer: string, index: number, isLast: boolean): Promise<void> {
-    const { archive, attempts, clock, limits } = this.#context;
-    const note = { index, keepMs: limits.keepMs, writer };
+    const { archive, attempts, clock, keeps } = this.#context;
+    const note = { index, keepMs: keeps.longestMs(this.known), writer };
     this.#tried = { index, atMs: clock.nowMs(), isLast };
     try {
       await attempts.once((signal) => noteEnd(archive, timeline, note, signal));

@@ -16,6 +16,8 @@ export interface ProgressMessage extends Progress {
   readonly destination: string;
   /** Id of the key that encrypts, if any. */
   readonly keyId?: string | undefined;
+  /** The sender's own setting. A follower sends a message only for this field. Release 0.6.0 sends none. */
+  readonly keepMs?: number | undefined;
 }
 
 const STATES: readonly unknown[] = ['starting', 'ok', 'waiting', 'failing', 'refused'];
@@ -24,6 +26,7 @@ const isState: Check = (value) => STATES.includes(value);
 const MESSAGE: Shape<ProgressMessage> = {
   destination: isText,
   keyId: [isText],
+  keepMs: [isInteger],
   state: isState,
   problem: [isText],
   warning: [isText],

@@ -67,9 +67,9 @@ export async function surveyOwn(
   signal: AbortSignal,
 ): Promise<OwnSurvey> {
   const catalog = await readCatalog(archive, signal, { timeline: id, fulls });
-  const { reading } = await restorable(archive, catalog, { evidence: 'listed', timeline: id, signal });
+  const { reading, reach } = await restorable(archive, catalog, { evidence: 'listed', timeline: id, signal });
   const timeline = catalog.timelines[0] as Timeline;
-  return { timeline, full: reading?.full, reach: (reading && timeline.latest?.index) ?? 0 };
+  return { timeline, full: reading?.full, reach };
 }
 
 /** Returns the reason why a restore that names no timeline would stop to ask, if it would. */
@@ -106,9 +106,13 @@ export async function neighboursOf(archive: Archive, own: TimelineRecord, signal
   };
 }
 
+export function isInFuture(lastMs: number, nowMs: number): boolean {
+  return lastMs - nowMs > SKEW_MS_MAX;
+}
+
 /** Returns a warning if the backup's last date lies in the future. Marks never go back, so all later writes get that date too. */
 export function futureDates(lastMs: number, nowMs: number): string | undefined {
-  if (lastMs - nowMs <= SKEW_MS_MAX) return undefined;
+  if (!isInFuture(lastMs, nowMs)) return undefined;
   const date = new Date(lastMs).toISOString();
   return `a clock was ahead, or the leader's is behind: until ${date}, writes get that date and are not pruned, so restore by revision and not by time`;
 }

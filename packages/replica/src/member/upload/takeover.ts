@@ -2,6 +2,7 @@
 import { ArchiveError, listFulls, type TimelineRecord } from '@quorate/archive';
 import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
+import { REVISION_GAP } from '../../rebuild/new-cluster.js';
 import { transferMs } from './attempts.js';
 import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
@@ -18,7 +19,7 @@ export type Claim =
 
 /** Makes sure that the bucket has the record of the cluster's timeline, unless the prefix belongs to another cluster. */
 export async function claimTimeline(context: LeaderContext): Promise<Claim> {
-  const { replica, archive, attempts, calendar, ids } = context;
+  const { replica, archive, attempts, ids } = context;
   const { directory, appliedIndex } = replica.state;
   const { timeline } = directory;
   const branch = timeline === undefined ? directory.branchAt(appliedIndex) : timeline.parent;
@@ -27,7 +28,7 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
   const stored = timeline && (await attempts.repeated((signal) => orFault(archive.readTimeline(timeline.id, signal))));
   if (stored !== undefined && !(stored instanceof ArchiveError)) return { kind: 'owned', record: stored };
   const { revision } = replica.state.store;
-  const timeMs = Math.floor(calendar.dateMs());
+  const timeMs = await beginningOf(context, branch);
   const recordWith = (lastIndex: number): TimelineRecord => ({
     id: timeline?.id ?? archive.newId(),
     clusterId: ids.clusterId,
@@ -49,6 +50,20 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
   // A damaged record cannot be replaced, and must not stop uploads. Each full repeats the record.
   if (stored !== undefined) return { kind: 'owned', record };
   return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };
+}
+
+/**
+ * Returns the date from which times belong to the cluster's timeline, and not to its parent. A restored cluster may have taken writes long
+ * before the bucket was in reach. Its dates begin with the first of them, because raising the revision has dropped the older ones.
+ */
+async function beginningOf(context: LeaderContext, branch: Branch | undefined): Promise<number> {
+  const { replica, archive, attempts, calendar, ids } = context;
+  const parent = branch && (await attempts.repeated((signal) => orFault(archive.readTimeline(branch.id, signal))));
+  const nowMs = Math.floor(calendar.dateMs());
+  if (parent === undefined || parent instanceof ArchiveError || parent.clusterId === ids.clusterId) return nowMs;
+  const { compactRevision, dates } = replica.state.store;
+  const isRaised = compactRevision >= parent.revision + REVISION_GAP;
+  return isRaised ? Math.min(nowMs, Math.max(parent.timeMs + 1, dates.earliestMs ?? nowMs)) : nowMs;
 }
 
 /** A leader without a key would upload the whole store in plain text. The newest full of its timeline, or else of an ancestor, decides. */

@@ -7,6 +7,7 @@
  *
  * Entries can be restored only if a full precedes them without a hole. That full is the *base*. A new leader assumes that the log it continues
  * has a base, so that writes need not wait for a long listing. Its first survey checks the assumption, and asks for a full if it was wrong.
+ * Only then is the state `ok`.
  *
  * Nothing here needs the member to be the only leader. Every uploaded entry is committed, and every file has the leadership's own `writer` in
  * its name, so the files of a deposed leader merely overlap those of its successor.
@@ -18,6 +19,7 @@ import {
   type FullRecord,
   isFinished,
   type Moment,
+  noteClock,
   noteUnchosen,
   planRetention,
   proveRetention,
@@ -30,10 +32,10 @@ import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { LogUpload } from './log-upload.js';
 import type { Progress } from './progress.js';
-import { futureDates, neighboursOf, openChoice, orFault, otherKey, surveyOwn } from './survey.js';
+import { futureDates, isInFuture, neighboursOf, openChoice, orFault, otherKey, surveyOwn } from './survey.js';
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
-type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune' | 'note' | 'choice';
+type Task = 'takeover' | 'log' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock';
 type Subject = 'gap' | 'key' | 'choice' | 'neighbours' | 'prune' | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
@@ -82,6 +84,8 @@ export class Uploader {
   #isChoiceDue = false;
   /** The index of the full that retention has last read and found whole. */
   #provenIndex: number | undefined;
+  /** The date in the future that has been noted in the bucket. */
+  #futureMs = 0;
   #isHurried = false;
   /** The last entry of this leadership, once it is over. */
   #last: Moment | undefined;
@@ -131,6 +135,17 @@ export class Uploader {
     if (this.#isNoteDue)
       this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
     if (this.#isChoiceDue && this.#base === 'present') this.#start('choice', () => this.#checkChoice());
+    const endMs = log?.end.timeMs ?? 0;
+    if (endMs > this.#futureMs && isInFuture(endMs, this.#context.calendar.dateMs()))
+      this.#start('clock', () => this.#noteClock(record, endMs));
+  }
+
+  /** Once the wrong date has come, only this note shows that the writes before it are older than their marks. */
+  async #noteClock({ id }: TimelineRecord, untilMs: number): Promise<void> {
+    const { archive, attempts, calendar } = this.#context;
+    const note = { fromMs: Math.max(0, Math.floor(calendar.dateMs())), untilMs };
+    await attempts.repeated((signal) => noteClock(archive, id, note, signal));
+    this.#futureMs = untilMs;
   }
 
   get #isNoteDue(): boolean {
@@ -175,7 +190,7 @@ export class Uploader {
     const { appliedIndex, directory } = replica.state;
     const isBaseless = this.#base === 'missing';
     const failure = attempts.problem ?? this.#fault ?? (isBaseless && isInDoubt(replica) ? IN_DOUBT : undefined);
-    const state = failure === undefined ? (isBaseless ? 'starting' : 'ok') : 'failing';
+    const state = failure === undefined ? (this.#base === 'present' ? 'ok' : 'starting') : 'failing';
     const isSettled = !isBaseless && backlog.pendingMs === 0;
     return {
       state: this.#refusal === undefined ? state : 'refused',
@@ -372,7 +387,7 @@ export class Uploader {
     // A timeline that came later does not stop this one, or any misconfigured cluster could end another's backups.
     this.#warn('neighbours', others instanceof ArchiveError ? others.message : (others.unrelated ?? others.child));
     this.#isChoiceDue = record.parent !== undefined;
-    if (!this.#isHurried) this.#start('prune', () => this.#prune(timeline));
+    if (!this.#isHurried) this.#start('prune', () => this.#prune(record, timeline));
   }
 
   async #checkChoice(): Promise<void> {
@@ -415,23 +430,25 @@ export class Uploader {
     return timeline;
   }
 
-  async #prune(timeline: Timeline): Promise<void> {
+  async #prune(record: TimelineRecord, timeline: Timeline): Promise<void> {
     const { id, fulls } = timeline;
-    const { archive, attempts, calendar, limits } = this.#context;
-    const { keepMs, fullMs, surveyMs } = limits;
+    const { archive, attempts, calendar, keeps, limits } = this.#context;
+    const { fullMs, surveyMs } = limits;
+    const keepMs = keeps.longestMs(timeline.notes.ends);
     const window = { nowMs: calendar.dateMs(), keepMs, stepMsMax: fullMs + surveyMs, writer: this.#writers[0] };
     const plan = planRetention(fulls, window);
     this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
       if (plan.earliest?.index !== this.#provenIndex) {
-        await attempts.once((signal) => proveRetention(archive, timeline, plan, signal), limits.surveyMs);
+        await attempts.once((signal) => proveRetention(archive, id, plan, signal), limits.surveyMs);
         if (plan.fulls.some(isFinished)) this.#provenIndex = plan.earliest?.index;
       }
       const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);
       if (refused !== undefined) throw refused;
       this.#warn('prune', undefined);
     } catch (error) {
+      if (error instanceof ArchiveError && error.kind === 'fork') return await this.#branch(record);
       // The next survey tries again. A bucket that is locked against deletions is no fault.
       this.#warn('prune', `old files were not deleted: ${reasonOf(error)}`);
     }

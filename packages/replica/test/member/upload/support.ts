@@ -38,6 +38,7 @@ interface Own {
   destination: string | undefined;
   keys: readonly BackupKey[];
   bucket: MemoryBucket;
+  limits?: Partial<UploadLimits>;
 }
 
 export class BackedUpCluster {
@@ -147,13 +148,19 @@ export class BackedUpCluster {
   }
 
   #attach(member: VirtualMember): void {
-    const { destination, keys, bucket } = this.#own.get(member) as Own;
+    const { destination, keys, bucket, limits } = this.#own.get(member) as Own;
     const { driver, seams, id, settings } = member;
     assert.ok(driver && seams);
     const { clusterVersionMax = VERSIONS.highest } = settings;
     const archive = new Archive({ bucket, keys, isInline: true });
     const trace = { event: (name: string, data: object) => void this.events.push({ member: id, name, data }) };
-    const options = { clusterId: 99, memberId: id, clusterVersionMax, url: 'memory:', limits: this.#limits };
+    const options = {
+      clusterId: 99,
+      memberId: id,
+      clusterVersionMax,
+      url: 'memory:',
+      limits: { ...this.#limits, ...limits },
+    };
     member.companion =
       destination === undefined
         ? undefined

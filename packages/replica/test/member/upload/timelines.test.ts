@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Archive, BackupKey, BucketError, readTimelines } from '@quorate/archive';
 import { Directory } from '../../../src/core/members/directory.js';
+import { REVISION_GAP } from '../../../src/rebuild/new-cluster.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
@@ -186,4 +187,96 @@ test('a rehearsal only warns of the fulls from before encryption was turned on',
   await backed.write(2, 1_500);
   const { warnings } = await verify(new Archive({ bucket: backed.bucket, keys: [keyOf(1)] }));
   assert.match(warnings.join(), /done is not encrypted/);
+});
+
+test('the longest retention of any member counts, also while that member is down, until all have a shorter one', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { ...BRIEF, keepMs: 60_000, progressMs: 1_000 } });
+  const [oldest = ''] = backed.names('/done');
+  const { leader, cluster } = backed;
+  await backed.write(1, 1_500);
+  const { followers } = cluster;
+  leader.kill();
+  for (const member of followers) {
+    backed.configure(member, { limits: BRIEF });
+    member.kill();
+    member.start();
+  }
+  await backed.write(8, 1_000);
+  leader.start();
+  await backed.write(4, 1_000);
+  assert.ok(backed.bucket.files.has(oldest));
+  backed.configure(leader, { limits: BRIEF });
+  await backed.until(() => !backed.bucket.files.has(oldest));
+});
+
+test('a time that a clock has skipped is refused, also once the wrong date has come', async () => {
+  const backed = await BackedUpCluster.started();
+  const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
+  await backed.write(1, 2_000);
+  const before = { kind: 'time', timeMs: dateMs() } as const;
+  await backed.write(1, 2_000);
+  backed.leader.dateErrorMs = 3_600_000;
+  await backed.write(1, 2_000);
+  backed.leader.dateErrorMs = 0;
+  await backed.write(1, 2_000);
+  const skipped = { kind: 'time', timeMs: dateMs() } as const;
+  backed.leader.dateErrorMs = 7_200_000;
+  await backed.write(1, 2_000);
+  const after = { kind: 'time', timeMs: dateMs() } as const;
+  await backed.write(1, 2_000);
+  await assert.rejects(restored(backed.archive, skipped), { message: /clock was wrong.*choose a revision/ });
+  const { revision } = backed.leader.store;
+  assert.equal((await restored(backed.archive, before)).store.revision, revision - 5);
+  assert.equal((await restored(backed.archive, after)).store.revision, revision - 1);
+});
+
+test('the timeline of a restored cluster begins with its first write, however late the bucket hears of it', async () => {
+  const backed = await BackedUpCluster.started();
+  const { leader } = backed;
+  const [parent] = await readTimelines(backed.archive);
+  assert.ok(parent);
+  // A forced member with a raised revision, whose parent has another cluster id, stands in for a restored one.
+  leader.kill();
+  backed.bucket.files.delete(`timelines/${parent.id}.json`);
+  await backed.archive.ensureTimeline({ ...parent, clusterId: 1 });
+  backed.bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'down'));
+  leader.isForced = true;
+  leader.start();
+  backed.leader.store.raiseRevision(REVISION_GAP);
+  await backed.write(1, 2_000);
+  const timeMs = leader.seams?.calendar.dateMs() ?? 0;
+  await backed.write(1, 2_000);
+  backed.bucket.intercept = async (_operation, _name, perform) => perform();
+  await backed.uploaded();
+  await assert.rejects(restored(backed.archive, { kind: 'time', timeMs }), { message: /does not reach back/ });
+});
+
+test('a new leader does not report `ok` before it has seen the full that its log continues', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_500);
+  for (const name of backed.names('/full/')) backed.bucket.files.delete(name);
+  backed.bucket.intercept = (_operation, name, perform) =>
+    name.endsWith('/notes/') ? new Promise(() => {}) : Promise.resolve(perform());
+  const { leader, logs } = backed;
+  leader.kill();
+  leader.start();
+  await backed.write(2, 1_500);
+  assert.deepEqual([backed.logs.length > logs.length, backed.status().state], [true, 'starting']);
+});
+
+test('retention deletes nothing from a timeline with an old fork, and the cluster leaves that timeline', async () => {
+  const backed = await BackedUpCluster.started({ limits: { ...BRIEF, keepMs: 8_000 } });
+  await backed.write(3, 1_500);
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const index = backed.logs[0]?.last ?? 0;
+  leader.kill();
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  const files = [...backed.names('/log/'), ...backed.names('/full/')];
+  leader.start();
+  await backed.write(10, 1_500);
+  assert.notEqual(backed.status().timeline, timeline);
+  assert.ok(files.every((name) => backed.bucket.files.has(name)));
 });
