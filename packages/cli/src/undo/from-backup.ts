@@ -56,7 +56,7 @@ export async function readBackup(
       );
     }
     const options = { catalog, timeline, progress: (done: number, total: number) => progress.set(done, total) };
-    const rebuilt = await rebuild(archive, target, options);
+    const rebuilt = await rebuild(archive, target, { ...options, uploaded: live.backup });
     if (target.kind === 'time') requireSoundDates(catalog, rebuilt);
     return rebuilt;
   });
