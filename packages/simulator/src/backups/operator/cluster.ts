@@ -33,7 +33,7 @@ const STOP_MS = 2_000;
 const OPTIONS = {
   clientAddress: '',
   initialPeers: [],
-  tickMs: 200,
+  tickMs: 250,
   heartbeatTicks: 1,
   electionTicks: 5,
   requestTimeoutTicks: 20,

@@ -2,7 +2,7 @@
  * Checks what a bucket restores, while an operator makes mistakes.
  *
  * - `stays restorable`: a revision that a leader has reported as uploaded can be restored for as long as retention lasts, unless the
- *   operator has taken its files away. The restore may need a choice of timeline, writer or key.
+ *   operator has taken its files away. The restore may need a choice of timeline, writer, full or key.
  * - `right state`: a restore or an undo gives the model's state at the requested moment, or refuses. A restore of the latest moment lacks
  *   no reported write, except one that an operator has given up by restoring another cluster.
  */
@@ -16,7 +16,7 @@ import {
   readCatalog,
   type Target,
 } from '@quorate/archive';
-import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
+import { type RebuildOptions, type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
 import { require } from '../../checks/violation.js';
 import type { Cluster, Site } from './cluster.js';
 import { contentOf, type Version } from './model.js';
@@ -50,6 +50,8 @@ export class Judge {
   readonly #firstReportMs = new Map<Cluster, number>();
   /** True once files have vanished under the members. A leader learns of that only by its next survey. */
   #isDisturbed = false;
+  /** True once the operator has destroyed the only evidence that nobody chose a timeline. */
+  #isNoteLost = false;
 
   constructor(site: Site, clusters: readonly Cluster[]) {
     this.#site = site;
@@ -61,10 +63,12 @@ export class Judge {
     return { archive, catalog: await readCatalog(archive) };
   }
 
-  /** Call this when the operator hides or deletes files. `isLost` tells the timelines whose files will not come back. */
-  disturbed(isLost: (timeline: string) => boolean): void {
+  /** Call this before the operator takes all files away: for a while, with the reported ones for good, or only those of a mount point. */
+  losing(loss: 'nothing' | 'everything' | 'unreported'): void {
     this.#isDisturbed = true;
-    this.#reports = this.#reports.filter(({ timeline }) => !isLost(timeline));
+    if (loss === 'everything') this.#reports = [];
+    if (loss !== 'nothing')
+      this.#isNoteLost ||= [...this.#site.bucket.files.keys()].some((name) => name.includes('left-'));
   }
 
   /** Notes the revision that the leader's status reports as uploaded. `isSettled` says that it has had time for a survey. */
@@ -97,25 +101,29 @@ export class Judge {
     const rebuilt = await tried(await this.view(), target, {});
     if (!this.#isGiven(`restore ${JSON.stringify(target)}`, rebuilt)) return undefined;
     const content = contentOf(rebuilt.state.store);
-    const writers = this.#clusters.filter(({ timelines, model }) => timelines.has(rebuilt.timeline) && model.has(content));
+    const writers = this.#clusters.filter(
+      ({ timelines, model }) => timelines.has(rebuilt.timeline) && model.has(content),
+    );
     const isExact = target.kind !== 'latest' && !rebuilt.isPastEnd;
     const source = writers.findLast((cluster) => !isExact || isStateAt(cluster, target, content));
     require(source !== undefined, RIGHT, () => `no cluster had ${content} at ${JSON.stringify(target)}`);
-    if (target.kind === 'latest') this.#requireNewest(writers, rebuilt.moment.revision);
+    if (target.kind === 'latest' && !this.#isNoteLost) this.#requireNewest(writers, rebuilt.moment.revision);
     return { rebuilt, source };
   }
 
   /** Chooses the state that `quorate undo` goes back to, once the history lacks it (cli/src/undo/from-backup.ts). */
   async undo(cluster: Cluster, target: Exclude<Target, { kind: 'latest' }>): Promise<void> {
-    const timeline = cluster.leader?.process?.backup?.status().timeline;
+    const uploaded = cluster.leader?.process?.backup?.status();
+    const timeline = uploaded?.timeline;
     if (timeline === undefined) return;
-    const rebuilt = await tried(await this.view(), target, { timeline });
+    const rebuilt = await tried(await this.view(), target, { timeline, uploaded });
     const isPastEnd = !(rebuilt instanceof ArchiveError) && rebuilt.isPastEnd;
     const outcome = isPastEnd ? new ArchiveError('out-of-range', 'the backup ends before that time') : rebuilt;
     if (!this.#isGiven(`undo ${JSON.stringify(target)} at ${cluster.name}`, outcome)) return;
     const content = contentOf(outcome.state.store);
-    // An earlier moment belongs to whichever cluster ran then.
-    const isOwn = target.kind === 'revision' || target.timeMs > cluster.begunMs;
+    // A time before the cluster's first write belongs to whichever cluster ran then.
+    const first = cluster.model.versions.slice(1).find(({ sentMs }) => sentMs >= cluster.begunMs);
+    const isOwn = target.kind === 'revision' || target.timeMs > (first?.appliedMs ?? Infinity);
     const isRight = (isOwn ? [cluster] : this.#clusters).some((one) => isStateAt(one, target, content));
     require(isRight, RIGHT, () => `${cluster.name} did not have ${content} at ${JSON.stringify(target)}`);
   }
@@ -161,7 +169,10 @@ export class Judge {
     const problems: string[] = [];
     for (const [at, keys] of (this.keys.length === 0 ? [[]] : [this.keys, []]).entries()) {
       const view = (views[at] ??= await this.view(keys));
-      const choices: ReadOptions[] = [{ timeline }];
+      const fulls = view.catalog.timelines.find(({ id }) => id === timeline)?.fulls ?? [];
+      // Two clusters may each have put a full into the timeline before either has noticed the other.
+      const isShared = this.#clusters.filter(({ timelines }) => timelines.has(timeline)).length > 1;
+      const choices: ReadOptions[] = [{ timeline }, ...(isShared ? fulls : []).map(({ name }) => ({ full: name }))];
       for (const choice of choices) {
         const outcome = await tried(view, target, choice);
         const isRefused = outcome instanceof ArchiveError;
@@ -185,7 +196,11 @@ function isStateAt({ model }: Cluster, target: Exclude<Target, { kind: 'latest' 
   return versions.some((version) => version.content === content);
 }
 
-async function tried({ archive, catalog }: View, target: Target, options: ReadOptions): Promise<Rebuilt | ArchiveError> {
+async function tried(
+  { archive, catalog }: View,
+  target: Target,
+  options: RebuildOptions,
+): Promise<Rebuilt | ArchiveError> {
   try {
     return await rebuild(archive, target, { ...options, catalog, pause: () => Promise.resolve() });
   } catch (error) {

@@ -48,7 +48,9 @@ export class Model {
     for (let revision = this.latest.revision + 1; revision <= store.revision; revision += 1) {
       const written = keyValuesAt(store, revision).find(({ modRevision }) => modRevision === revision);
       require(written !== undefined, 'simulator', () => `revision ${revision} is no put`);
-      const others = this.latest.content.split(' ').filter((pair) => pair !== '' && !pair.startsWith(`${written.key}=`));
+      const others = this.latest.content
+        .split(' ')
+        .filter((pair) => pair !== '' && !pair.startsWith(`${written.key}=`));
       const content = [...others, `${written.key}=${written.value}`].toSorted().join(' ');
       this.versions.push({ revision, content, sentMs: Number(written.value.split('@')[1]), appliedMs: dateMs });
     }

@@ -67,7 +67,7 @@ export class Operator {
 
   #drawTarget({ model }: Cluster): Target {
     const { dateMs, limits, schedule } = this.#site;
-    const pastMs = dateMs - this.#random.between(0, Math.min(schedule.nowMs, limits.keepMs));
+    const pastMs = dateMs - this.#random.between(0, Math.min(schedule.nowMs - SECOND_MS, limits.keepMs));
     const timeMs = Math.floor(pastMs / SECOND_MS) * SECOND_MS;
     const { revision } = model.at(timeMs)[0] ?? model.latest;
     const byTime = { kind: 'time', timeMs } as const;
@@ -113,7 +113,9 @@ export class Operator {
   #found(state: StateMachine, keys: readonly BackupKey[], source: Cluster | undefined): void {
     const { dateMs } = this.#site;
     const { store } = state;
-    const model = new Model([{ revision: store.revision, content: contentOf(store), sentMs: dateMs, appliedMs: dateMs }]);
+    const model = new Model([
+      { revision: store.revision, content: contentOf(store), sentMs: dateMs, appliedMs: dateMs },
+    ]);
     const origin = { name: this.#nextName, clusterId: 100 + this.clusters.length, model, keys, source };
     this.#note(`founds ${origin.name}`);
     this.#add(Cluster.found(this.#site, origin, this.#random.pick([1, 1, 3]), state), source);
@@ -138,8 +140,8 @@ export class Operator {
   }
 
   #empty(): void {
+    this.judge.losing('everything');
     this.#site.bucket.files.clear();
-    this.judge.disturbed(() => true);
   }
 
   /** Files that are written in the meantime stay in the mount point, which the disk then covers. */
@@ -147,9 +149,10 @@ export class Operator {
     const { files } = this.#site.bucket;
     const hidden = new Map(files);
     this.#hidden = hidden;
+    this.judge.losing('nothing');
     files.clear();
-    this.judge.disturbed(() => false);
     this.#site.schedule.after(this.#random.between(200, 4_000), () => {
+      this.judge.losing('unreported');
       files.clear();
       for (const [name, bytes] of hidden) files.set(name, bytes);
       this.#hidden = undefined;
@@ -167,8 +170,9 @@ export class Operator {
 
   async #prune(): Promise<void> {
     const { archive, catalog } = await this.judge.view();
+    const { dateMs: nowMs, limits } = this.#site;
     try {
-      for (const id of await planPrune(archive, catalog, { nowMs: this.#site.dateMs, keepMs: this.#site.limits.keepMs })) {
+      for (const id of await planPrune(archive, catalog, { nowMs, keepMs: limits.keepMs })) {
         this.#note(`prunes ${id}`);
         await deleteTimeline(archive, id);
         this.pruned += 1;

@@ -12,13 +12,17 @@ import { Schedule } from '../../world/schedule.js';
 import { FaultyBucket } from '../bucket.js';
 import type { Site } from './cluster.js';
 import type { Judge } from './judge.js';
-import { ACTS, Operator } from './operator.js';
+import { ACTS, type Act, Operator } from './operator.js';
 
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 const ROUND_MS = 500;
-const STORM_ROUNDS = 70;
+const STORM_ROUNDS = 56;
 /** Rounds after the storm: enough for the late requests, a restart, two surveys and a full. */
-const CALM_ROUNDS = 30;
+const CALM_ROUNDS = 32;
+/** A cluster that is alive but idle may lose its timeline to prune, and needs the remaining rounds to notice that. */
+const PRUNE_ROUNDS = STORM_ROUNDS + 14;
+/** Shares of the runs that have an act, where that is not 0.4. Pruning needs a restore that nothing else has spoilt. */
+const ACT_CHANCES: Partial<Record<Act, number>> = { empty: 0.15, unmount: 0.25, restore: 0.7 };
 const KEYS = ['a', 'b', 'c', 'd'] as const;
 
 export interface OperatorRunResult extends Pick<RunResult, 'failure' | 'lines' | 'hash'> {
@@ -43,12 +47,12 @@ function drawLimits(random: Stream): UploadLimits {
     partBytes: random.pick([1_024, 65_536]),
     fullMs: random.pick([3_000, 6_000, 60_000]),
     fullLogBytesMin: 2 ** 30,
-    surveyMs: 4_000,
+    surveyMs: 5_000,
     refusedMs: 2_000,
     retryMsMax: 1_000,
     timeoutMs: 1_500,
     listingMs: 3_000,
-    progressMs: 1_000,
+    progressMs: 2_000,
   };
 }
 
@@ -79,7 +83,7 @@ class OperatorRun implements Site {
     const { judge } = operator;
     const random = this.random.stream('rounds');
     // A run has only some kinds of act, so that one does not always undo the effect of another.
-    const acts = ['crash', ...ACTS.filter((act) => random.chance(act === 'empty' ? 0.2 : 0.5))] as const;
+    const acts = ['crash', ...ACTS.filter((act) => random.chance(ACT_CHANCES[act] ?? 0.4))] as const;
     const writeChance = random.pick([0.2, 0.7]);
     for (let round = 0; round < STORM_ROUNDS + CALM_ROUNDS; round += 1) {
       this.isStorm = round < STORM_ROUNDS;
@@ -91,10 +95,11 @@ class OperatorRun implements Site {
       if (this.isStorm && round > 4 && random.chance(0.15)) await operator.act(random.pick(acts));
       if (!operator.isMounted) continue;
       for (const cluster of operator.running) await judge.listen(cluster);
-      if (round > 4 && this.isStorm && random.chance(0.25)) await operator.lookBack();
-      if (round % 10 === 9) await operator.act('prune');
+      if (round > 4 && this.isStorm && random.chance(0.2)) await operator.lookBack();
+      if (round % 14 === 13 && round < PRUNE_ROUNDS) await operator.act('prune');
     }
     for (const cluster of operator.running) await judge.listen(cluster, true);
+    await judge.audit();
     await judge.restore({ kind: 'latest' });
   }
 

@@ -1,0 +1,26 @@
+/** Runs backups under an operator who makes mistakes (backups/operator). TEST_RUNS=N runs that many seeds, from TEST_SEED on. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runOperator } from '../src/backups/operator/run.js';
+
+const RUNS = process.env['TEST_RUNS'];
+const FIRST = Number(process.env['TEST_SEED'] ?? 1);
+/** These seeds prune, and find the mutants of mutants/backups.ts. */
+const SEEDS = RUNS === undefined ? [1, 2, 3, 4, 5, 6] : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
+
+test('whatever an operator does, reported moments stay restorable, and no restore gives a wrong state', async (t) => {
+  const sum = { given: 0, refused: 0, kept: 0, pruned: 0 };
+  for (const seed of SEEDS) {
+    const { failure, counts } = await runOperator(seed);
+    if (failure !== undefined)
+      assert.fail(`seed ${seed}:\n${(await runOperator(seed, 200)).lines.join('\n')}\n${failure.stack}`);
+    for (const name of ['given', 'refused', 'kept', 'pruned'] as const) sum[name] += counts[name];
+  }
+  t.diagnostic(JSON.stringify(sum));
+  assert.ok(sum.given > sum.refused, 'most restores and undos succeed');
+  assert.ok(sum.kept > SEEDS.length && sum.pruned > 0, 'reports are checked, and timelines are pruned');
+});
+
+test('a seed gives the same run again', async () => {
+  assert.equal((await runOperator(1)).hash, (await runOperator(1)).hash);
+});
