@@ -20,7 +20,7 @@ export {
   parseLogName,
   partName,
 } from './format/names.js';
-export { deleteEnd, type EndNote, noteEnd, noteUnchosen } from './format/notes.js';
+export { deleteEnd, type EndNote, longestKeepMs, noteClock, noteEnd, noteUnchosen } from './format/notes.js';
 export {
   type Branch,
   type FullRecord,
