@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
+import type { MemberStatus } from '@quorate/replica';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 
@@ -13,6 +14,11 @@ export const NAMES = ['node1', 'node2', 'node3'] as const;
 export const WITH_SHELL = { skip: process.platform === 'win32' };
 const BLOCK = /```sh\n([^`]+)```/g;
 const END = 'the commands have ended with';
+
+interface Status {
+  readonly members: readonly Partial<MemberStatus>[];
+  readonly remarks: readonly string[];
+}
 
 /** A page below docs/operating. */
 export class Page {
@@ -101,9 +107,12 @@ export class ExampleCluster {
   /** Waits until three voters report no problem, and have uploaded all writes if they have a backup. */
   async untilWhole(): Promise<void> {
     await this.until('three voters report no problem', async () => {
-      const { code, out } = await this.ask(2, 'status', '--strict');
-      const roles = out.match(/ (?:leader|follower) /g) ?? [];
-      return code === 0 && roles.length === 3 && !/writes wait|no full backup/.test(out);
+      const { out } = await this.ask(2, 'status', '--json');
+      const { members, remarks } = JSON.parse(out) as Status;
+      const isSound = ({ role, backup }: Status['members'][number]): boolean =>
+        role === 'follower' || (role === 'leader' && (!backup || (backup.state === 'ok' && backup.pendingMs === 0)));
+      // A first start with `if-empty` keeps its warning for an hour.
+      return members.filter(isSound).length === 3 && remarks.every((one) => one.includes('nothing was restored'));
     });
   }
 
@@ -123,7 +132,14 @@ export class ExampleCluster {
   }
 
   #evidence(): string {
-    return [this.#output, ...NAMES.map((name) => this.logOf(name).slice(-2_000))].join('\n');
+    return [
+      this.#output,
+      ...NAMES.map((name) =>
+        this.logOf(name)
+          .replace(/^.*"slow-turn".*\n/gm, '')
+          .slice(-1_500),
+      ),
+    ].join('\n');
   }
 
   async #stop(): Promise<void> {

@@ -4,12 +4,10 @@ import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ExampleCluster, NAMES, Page, WITH_SHELL } from './example-cluster.js';
 
+/** Returns the revision of the write. */
 async function put(cluster: ExampleCluster, key: string, value: string): Promise<number> {
-  const { out } = await cluster.until(`${key} is written`, async () => {
-    const ran = await cluster.ask(2, 'put', key, value, '--json');
-    return ran.code === 0 && ran;
-  });
-  return (JSON.parse(out) as { revision: number }).revision;
+  await cluster.until(`${key} is written`, async () => (await cluster.ask(2, 'put', key, value)).code === 0);
+  return Number(/^\d+/m.exec((await cluster.ask(2, 'history', key)).out)?.[0]);
 }
 
 async function allHave(cluster: ExampleCluster, key: string, value: string): Promise<void> {
