@@ -231,12 +231,12 @@ test('a time that a clock has skipped is refused, also once the wrong date has c
 });
 
 test('the timeline of a restored cluster begins with its first write, however late the bucket hears of it', async () => {
-  const backed = await BackedUpCluster.started();
+  const backed = await BackedUpCluster.started({ size: 3 });
   const { leader } = backed;
   const [parent] = await readTimelines(backed.archive);
   assert.ok(parent);
   // A forced member with a raised revision, whose parent has another cluster id, stands in for a restored one.
-  leader.kill();
+  for (const member of backed.cluster.members) member.kill();
   backed.bucket.files.delete(`timelines/${parent.id}.json`);
   await backed.archive.ensureTimeline({ ...parent, clusterId: 1 });
   backed.bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'down'));
