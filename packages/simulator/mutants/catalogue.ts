@@ -1,5 +1,6 @@
 /** Lists all mutants, and the known bugs that have no mutant. */
 import { rights } from './auth.js';
+import { backups } from './backups.js';
 import { elections } from './elections.js';
 import { inexpressible } from './inexpressible.js';
 import { membership } from './membership.js';
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...stateMachine,
   ...memory,
   ...rights,
+  ...backups,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

@@ -19,6 +19,8 @@
  *   assertion           an assertion in the simulated code failed
  *   exception           the simulated code threw an error
  *   backup              a bucket restores something else, or less, than the cluster had (backups/restores.ts)
+ *   stays restorable    a reported moment of a backup is lost (backups/operator/judge.ts)
+ *   right state         a restore or an undo gives a state of another moment or cluster (backups/operator/judge.ts)
  *   simulator           the simulator itself has a bug
  */
 export class Violation extends Error {
