@@ -1,5 +1,6 @@
 /** Lists all mutants, and the known bugs that have no mutant. */
 import { rights } from './auth.js';
+import { backups } from './backups.js';
 import { checks } from './checks.js';
 import { elections } from './elections.js';
 import { inexpressible } from './inexpressible.js';
@@ -27,6 +28,7 @@ export const mutants: readonly Mutant[] = [
   ...stateMachine,
   ...memory,
   ...rights,
+  ...backups,
   ...checks,
 ].toSorted((a, b) => rank(a) - rank(b));
 
