@@ -51,6 +51,11 @@ export class Programs {
     symlinkSync(this.#folderOf(release), link);
   }
 
+  /** Returns the path of a release's command `quorate`. */
+  programOf(release: Release): string {
+    return path.join(this.#folderOf(release), BUNDLES, 'quorate.js');
+  }
+
   /** Returns connect() of a release from 0.3.0 on. Its stores lack the methods that came later. */
   async connectOf(release: Version): Promise<typeof connect> {
     // The fixture of 0.3.0 lacks the client's entry point, so the bundler has named the file and the export.
