@@ -13,7 +13,13 @@ export const backups: readonly Mutant[] = [
     ...found,
     name: 'prunes-inside-the-window',
     planted: 'prune: a replaced timeline is deleted although retention still covers its moments',
-    edits: [inArchive('retention', 'const ids = replacedBefore(catalog, startMs);', 'const ids = replacedBefore(catalog, nowMs);')],
+    edits: [
+      inArchive(
+        'retention',
+        'const ids = replacedBefore(catalog, startMs);',
+        'const ids = replacedBefore(catalog, nowMs);',
+      ),
+    ],
   },
   {
     ...found,

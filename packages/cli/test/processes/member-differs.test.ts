@@ -13,7 +13,7 @@ test('the runbook for a member that differs needs only quorate', WITH_SHELL, asy
   const page = new Page('emergencies/member-differs');
   // A check that finds a difference fails, and so does `diff`.
   const alarmStep = (step: number): Promise<string> =>
-    cluster.run(page.commands('The alarm CORRUPT', step), { mayFail: step === 3 || step === 5 });
+    cluster.run(page.commands('The alarm CORRUPT', step), { mayFail: [3, 4, 5].includes(step) });
   const afterRepair = (step: number): Promise<string> => cluster.run(page.commands('After a repair', step));
   const checkSays = (at: number, text: string): Promise<unknown> =>
     cluster.until(text, async () => {

@@ -59,7 +59,9 @@ it('release 0.6.0 reads snapshots with origins, and has the same hash under a le
   assert.equal((JSON.parse(stdout) as { keys: number }).keys, 2);
 
   await one.kill('SIGTERM');
-  const files = readdirSync(one.dataDirectory, { recursive: true, withFileTypes: true }).filter((file) => file.isFile());
+  const files = readdirSync(one.dataDirectory, { recursive: true, withFileTypes: true }).filter((file) =>
+    file.isFile(),
+  );
   assert.ok(files.some(({ parentPath, name }) => readFileSync(path.join(parentPath, name)).includes('"origin":{')));
   await restart(one, OLD);
   await areEqualUnder(three);

@@ -172,7 +172,10 @@ export class Judge {
       const fulls = view.catalog.timelines.find(({ id }) => id === timeline)?.fulls ?? [];
       // Two clusters may each have put a full into the timeline before either has noticed the other.
       const isShared = this.#clusters.filter(({ timelines }) => timelines.has(timeline)).length > 1;
-      const choices: ReadOptions[] = [{ timeline }, ...(isShared ? fulls : []).map(({ name, writer }) => ({ full: name, writers: [writer] }))];
+      const choices: ReadOptions[] = [
+        { timeline },
+        ...(isShared ? fulls : []).map(({ name, writer }) => ({ full: name, writers: [writer] })),
+      ];
       for (const choice of choices) {
         const outcome = await tried(view, target, choice);
         const isRefused = outcome instanceof ArchiveError;
