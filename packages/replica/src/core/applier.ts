@@ -8,7 +8,7 @@ import type { Entry } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
 import type { WatchHub } from '@quorate/store';
 import { carriesTime } from '@quorate/store';
-import { type Failure, tooManyResults } from './common/failure.js';
+import { appliedInDoubt, type Failure, tooManyResults } from './common/failure.js';
 import type { ClusterTime } from './maintenance/cluster-time.js';
 import { PUBLICATION_TAG } from './members/directory.js';
 import type { Requests } from './requests/requests.js';
@@ -25,6 +25,8 @@ const GATHERED_EVENTS_MAX = 4_096;
 
 export interface ApplierOwner {
   readonly raft: Raft;
+  /** Whether this member's state is known to differ from the majority's. */
+  differs(): boolean;
   readonly requests: Requests;
   readonly counters: ReplicaCounters;
   readonly time: ClusterTime;
@@ -97,6 +99,8 @@ export class Applier {
       this.#owner.appliedOther(entry);
     }
     if (applied?.hasTooManyResults === true) requests.appliedUnanswered(entry.index, entry.term, this.#tooManyResults);
+    else if (applied !== undefined && applied.kind !== 'alarm' && this.#owner.differs())
+      requests.appliedUnanswered(entry.index, entry.term, appliedInDoubt);
     else if (applied?.walks !== undefined)
       requests.appliedLong(entry.index, { response: applied.response, walks: applied.walks }, resultsMax);
     else requests.applied(entry.index, entry.term, applied?.response);

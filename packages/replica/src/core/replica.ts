@@ -159,6 +159,7 @@ export class Replica implements NetworkInput {
       work: this.#work,
       resultsMax,
       workBytesMax: limits.committedBytesPerTurnMax,
+      differs: () => this.quarantine.isOn,
       applyConfig: (entry) => this.#applyConfig(entry),
       published: () => this.#updatePeers(),
       appliedOther: (entry) => {

@@ -98,6 +98,9 @@ export const inDoubt: Failure = failure(
   "this member's data differs from the majority's: ask another member",
 );
 
+/** The failure of a write that was accepted before the verdict, and applied after it. Its response would come from the wrong data. */
+export const appliedInDoubt: Failure = { ...outcomeUnknown, message: inDoubt.message };
+
 /** Returns the failure of a linearizable read that was made only to catch up. A member that differs catches up before it refuses. */
 export function failureToCatchUp(read: Result<undefined>): Failure | undefined {
   return read.ok || read === inDoubt ? undefined : read;

@@ -1,6 +1,8 @@
 /** A verdict closes every entrance of the member that differs [V4]. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { putOf } from '@quorate/store';
 import type { Result } from '../../../src/core/common/failure.js';
 import { ELECTION_MS, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 import { check, clusterOf, flip, lead, outrun, pair, restart, shortLogged } from './support.js';
@@ -63,6 +65,25 @@ test('a read that waits while the verdict is applied is refused', () => {
     reads.issue = issue;
   });
   assert.match(outcome, /differs from the majority/);
+});
+
+test('a write that is applied after the verdict gets no response from the damaged state', () => {
+  const cluster = clusterOf(3);
+  const leader = cluster.theLeader;
+  const [bad] = pair(cluster);
+  const { raft, checks } = leader.replica ?? assert.fail('the leader is up');
+  leader.ask({ ...ALARM, action: 'activate' });
+  flip(bad);
+  const { lastIndex } = raft;
+  checks.request(() => {});
+  // The check entry and the result are in the leader's log, and have not been applied by the member.
+  cluster.until(() => raft.lastIndex === lastIndex + 2);
+  leader.execute({ ...ALARM, action: 'deactivate' });
+  const answer = bad.execute(putOf('key', Buffer.from('next'), { returnPrevious: true }));
+  assert.equal(answer.result, undefined);
+  cluster.until(() => answer.result !== undefined);
+  const { result } = answer as { result?: Result<unknown> };
+  assert.equal(result?.ok === false && result.outcome, 'unknown', inspect(result, { depth: 4 }));
 });
 
 test('the member passes on checks and alarms, also after its restart', () => {
