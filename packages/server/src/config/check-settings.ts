@@ -16,7 +16,7 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   checkIntervalMs: setting(
     'QUORATE_CHECK_INTERVAL',
     duration(0, 1000 * CHECK_INTERVAL_MS),
-    "time between comparisons of all members' data, while this member leads; 0: only on request and after a repair",
+    "time between comparisons of all members' data, while this member leads; 0: only on request, around snapshots that are sent, and after a repair",
     { default: CHECK_INTERVAL_MS, option: 'checkIntervalMs' },
   ),
   checkAtStart: setting(

@@ -12,6 +12,8 @@ import type { StateMachine } from '../state/state-machine.js';
 
 /** Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang. */
 const STALL_ELECTIONS = 2;
+/** Election timeouts of silence after which a member needs a new check. With less, one on a bad link would outlast no hashing. */
+const FORGET_ELECTIONS = 20;
 
 export interface CopyGateOwner {
   readonly raft: Raft;
@@ -66,7 +68,8 @@ export class CopyGate {
     const { progress, firstIndex } = raft.status();
     for (const id of this.#needy.keys()) {
       const match = progress.find(({ member }) => member === id)?.match;
-      if (match === undefined || match + 1 >= firstIndex || !this.#isHeard(id)) this.#needy.delete(id);
+      if (match === undefined || match + 1 >= firstIndex || !this.#isHeard(id, FORGET_ELECTIONS))
+        this.#needy.delete(id);
     }
   }
 
@@ -93,7 +96,7 @@ export class CopyGate {
     );
   }
 
-  #isHeard(id: MemberId): boolean {
-    return this.#owner.peers.isHeardAfter(id, Math.max(0, this.#nowTick - this.#options.electionTicks));
+  #isHeard(id: MemberId, elections: number = 1): boolean {
+    return this.#owner.peers.isHeardAfter(id, Math.max(0, this.#nowTick - elections * this.#options.electionTicks));
   }
 }

@@ -113,7 +113,7 @@ export interface Tuning extends RepairTuning {
   readonly snapshotBytesPerSecondMax: number;
   /**
    * Milliseconds between comparisons of all members' states. Only the leader's setting applies. With 0, members are compared only by
-   * `cluster.check()` and after a repair. Default one hour.
+   * `cluster.check()`, around snapshots that are sent, and after a repair. Default one hour.
    */
   readonly checkIntervalMs: number;
   /** Whether this member asks for a comparison as soon as it has caught up after its start. It serves clients meanwhile. Default false. */

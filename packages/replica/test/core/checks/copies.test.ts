@@ -209,6 +209,22 @@ test('a lagging member waits for one check, which does not wait for the receiver
   assert.ok(waitedMs < 2 * ELECTION_MS, `${waitedMs} ms`);
 });
 
+test('a lagging member gets its snapshot although it falls silent more often than a check ends', () => {
+  const cluster = shortLogged(3, { limits: { logMemoryStepBytes: 64, snapshotSliceBytes: 2 } });
+  const leader = cluster.theLeader;
+  const [lagging] = pair(cluster);
+  leader.put('slow to hash', 'x'.repeat(2_000));
+  outrun(cluster, lagging);
+  restart(cluster, [lagging]);
+  for (let round = 0; round < 40 && copies(lagging, leader) === 0; round += 1) {
+    cluster.run(4 * ELECTION_MS);
+    lagging.pause();
+    cluster.run(1.5 * ELECTION_MS);
+    lagging.release();
+  }
+  assert.equal(copies(lagging, leader), 1);
+});
+
 test('the alarm stays if the members are equal only because a copy has replaced the other state', () => {
   const cluster = shortLogged(3);
   const bad = cluster.theLeader;
