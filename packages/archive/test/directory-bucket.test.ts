@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import {
   chownSync,
   existsSync,
+  lchownSync,
   linkSync,
   mkdirSync,
   mkdtempSync,
@@ -9,6 +10,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
@@ -89,6 +91,22 @@ test("root leaves its files to the folder's owner", { skip: process.geteuid?.() 
   for (const name of ['.incoming', 'a', 'a/verified', 'a/verified/1']) {
     const { uid, gid } = statSync(path.join(root, name));
     assert.deepEqual([uid, gid], [65_534, 65_533], name);
+  }
+});
+
+test("root follows no other user's link", { skip: process.geteuid?.() !== 0 && 'needs root' }, async (t) => {
+  for (const link of ['.incoming', 'a']) {
+    const { root, bucket } = await directory(t);
+    const outside = `${root}-outside`;
+    for (const folder of [root, outside]) mkdirSync(folder, { recursive: true });
+    writeFileSync(path.join(outside, 'old'), '');
+    utimesSync(path.join(outside, 'old'), 1, 1);
+    symlinkSync(outside, path.join(root, link));
+    lchownSync(path.join(root, link), 65_534, 65_533);
+    const refusal = { kind: 'denied', message: /is a link of the user 65534/ };
+    await assert.rejects(bucket.put('a/verified/1', Uint8Array.of(1)), refusal);
+    await assert.rejects(bucket.delete(`${link}/old`), refusal);
+    assert.deepEqual(readdirSync(outside), ['old']);
   }
 });
 

@@ -1,6 +1,6 @@
 /** A bucket in a directory. A file appears whole or not at all, is durable when put() resolves, and is never replaced. */
 import { randomUUID } from 'node:crypto';
-import { lchown, link, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
+import { lchown, link, lstat, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { BucketError, type BucketErrorKind } from '../common/errors.js';
 import { type Bucket, type ListedFile, PAGE_FILES_MAX } from './bucket.js';
@@ -98,6 +98,7 @@ export class DirectoryBucket implements Bucket {
       const path = join(this.#root, name);
       const temporary = join(this.#root, INCOMING, randomUUID());
       await this.#checkRoot();
+      for (const file of [temporary, path]) await this.#refuseLinks(file);
       await makeDirectory(dirname(temporary));
       if (this.#identity === undefined) await this.#checkRoot();
       await this.#sweep();
@@ -162,6 +163,7 @@ export class DirectoryBucket implements Bucket {
   delete(name: string, signal?: AbortSignal): Promise<void> {
     return this.#run(`deleting ${name}`, signal, async () => {
       const path = join(this.#root, name);
+      await this.#refuseLinks(path);
       await ifExists(unlink(path));
       try {
         for (let folder = dirname(path); folder.length > this.#root.length; folder = dirname(folder))
@@ -201,6 +203,16 @@ export class DirectoryBucket implements Bucket {
     else if (this.#identity !== undefined) {
       const advice = `mount its disk, or create the folder ${INCOMING} in it to begin anew`;
       throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
+    }
+  }
+
+  /** The members' user owns the directory, and must not be able to lead root's writes and deletions out of it. */
+  async #refuseLinks(file: string): Promise<void> {
+    if (process.geteuid?.() !== 0) return;
+    for (let folder = dirname(file); folder.length > this.#root.length; folder = dirname(folder)) {
+      const found = await ifExists(lstat(folder));
+      if (found?.isSymbolicLink() === true && found.uid !== 0)
+        throw new BucketError('denied', `${folder} is a link of the user ${found.uid}: run the command as that user`);
     }
   }
 
