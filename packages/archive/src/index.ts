@@ -33,7 +33,7 @@ export { type OpenOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
 export { type Full, isFinished, listFulls } from './read/fulls.js';
-export { chooseTimeline, type Kin, kinOf } from './read/lineage.js';
+export { ancestorsOf, chooseTimeline, type Kin, kinOf } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';
 export { restorable, type Verdict } from './read/restorable.js';

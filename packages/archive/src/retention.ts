@@ -74,9 +74,7 @@ export async function proveRetention(
   signal?: AbortSignal,
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
-  // A key file that was replaced by mistake must not cost the files that the key in safe keeping restores.
-  const unread = plan.fulls.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
-  if (unread !== undefined) throw unread;
+  requireKeysOf(plan.fulls);
   // The whole log is listed, because after a fork the full that stays may belong to the other side.
   const timeline = await readAlone(archive, id, signal);
   const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
@@ -86,6 +84,12 @@ export async function proveRetention(
   if (full === undefined) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
   await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, signal });
+}
+
+/** A key file that was replaced by mistake must not cost the files that the key in safe keeping restores. */
+function requireKeysOf(deleted: readonly Full[]): void {
+  const unread = deleted.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
+  if (unread !== undefined) throw unread;
 }
 
 async function requireRestorable(archive: Archive, remaining: Catalog, question: Question): Promise<Verdict> {
@@ -195,6 +199,7 @@ export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, kee
   // The deletion would settle an open choice between timelines, so this question is about all of them.
   for (const { parent, problem } of leftEntries(catalog, chooseTimeline(catalog)))
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
+  requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read' });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));

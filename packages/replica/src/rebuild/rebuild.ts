@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
+  ancestorsOf,
   type Catalog,
   chooseTimeline,
   describeMoment,
@@ -89,6 +90,8 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   const { isPastEnd, warnings } = reading;
   if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd)
     requireUploaded(options.uploaded, target, moment);
+  if (options.uploaded !== undefined && target.kind === 'revision')
+    requireInherited(catalog, options.timeline, reading, moment);
   const current = currentTimeline(catalog);
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
   const { highestRevision } = catalog;
@@ -110,6 +113,15 @@ function requireUploaded(
     'out-of-range',
     `${problem}: wait until \`quorate status\` shows that its writes are uploaded`,
   );
+}
+
+/** A cluster that was forced or copied keeps its numbering, so after the branch its parent has other writes under the same revisions. */
+function requireInherited(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): void {
+  const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
+  const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
+  if (child?.clusterId !== full.timeline.clusterId || moment.index <= (child.parent?.index ?? 0)) return;
+  const problem = `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
+  throw new ArchiveError('out-of-range', problem);
 }
 
 /** Returns the one timeline without children, or the reason why there is none. */

@@ -441,7 +441,9 @@ export class Uploader {
     this.#fulls = fulls;
     this.#notes.known = notes.ends;
     const written = [...fulls, ...notes.ends, ...runs.map(({ writer, last }) => ({ writer, index: last }))];
-    if (written.some(({ writer, index }) => index >= this.#termIndex && !this.#writers.includes(writer))) {
+    const isShared = written.some(({ writer, index }) => index >= this.#termIndex && !this.#writers.includes(writer));
+    // A fork from before this leadership stops a restore as well, and a new full would only hide it.
+    if (isShared || timeline.forks.length > 0) {
       await this.#branch(record);
       return timeline;
     }

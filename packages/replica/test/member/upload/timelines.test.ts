@@ -1,9 +1,10 @@
 /** Tests what a cluster does about other writers in its prefix, and about files that are old or lost. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Archive, BackupKey, BucketError, readTimelines } from '@quorate/archive';
+import { Archive, BackupKey, BucketError, planPrune, readCatalog, readTimelines } from '@quorate/archive';
 import { Directory } from '../../../src/core/members/directory.js';
 import { REVISION_GAP } from '../../../src/rebuild/new-cluster.js';
+import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
@@ -318,4 +319,65 @@ test('retention deletes nothing from a timeline with an old fork, and the cluste
   await backed.write(10, 1_500);
   assert.notEqual(backed.status().timeline, timeline);
   assert.ok(files.every((name) => backed.bucket.files.has(name)));
+});
+
+test('a new leader leaves a timeline with a fork that its predecessor has not seen', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(3, 1_500);
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const index = backed.logs[0]?.last ?? 0;
+  leader.kill();
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  leader.start();
+  await backed.write(4, 1_500);
+  await backed.uploaded();
+  await backed.assertRestores({ timeline: backed.status().timeline });
+  assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
+});
+
+/** Forces the leader to continue alone, which begins a child timeline. */
+function force(backed: BackedUpCluster, leader: BackedUpCluster['leader']): void {
+  for (const member of backed.cluster.members) member.kill();
+  leader.isForced = true;
+  leader.start();
+}
+
+test('undo refuses a revision that only the parent has, if the cluster has used its number for another write', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const [survivor] = backed.cluster.followers;
+  assert.ok(survivor);
+  await backed.write(1, 1_500);
+  survivor.kill();
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const target = { kind: 'revision', revision: backed.leader.store.revision } as const;
+  backed.bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'down'));
+  force(backed, survivor);
+  await backed.run(3_000);
+  await backed.write(4, 1_500);
+  backed.bucket.intercept = async (_operation, _name, perform) => perform();
+  await backed.uploaded();
+  const uploaded = backed.status();
+  await assert.rejects(rebuild(backed.archive, target, { timeline: uploaded.timeline, uploaded }), /had left by then/);
+});
+
+test('pruning deletes no timeline that only another key restores', async () => {
+  const backed = new BackedUpCluster({ size: 3 });
+  const { bucket, leader, cluster } = backed;
+  for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  backed.configure(leader, { keys: [keyOf(2)] });
+  force(backed, leader);
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const pruned = async (...keys: BackupKey[]): Promise<string[]> => {
+    const archive = new Archive({ bucket, keys });
+    const nowMs = (leader.seams?.calendar.dateMs() ?? 0) + 30 * 86_400_000;
+    return planPrune(archive, await readCatalog(archive), { nowMs, keepMs: 1_000 });
+  };
+  await assert.rejects(pruned(keyOf(2)), { kind: 'wrong-key' });
+  assert.equal((await pruned(keyOf(2), keyOf(1))).length, 1);
 });
