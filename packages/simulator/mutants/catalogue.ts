@@ -1,7 +1,5 @@
 /** Lists all mutants, and the known bugs that have no mutant. */
 import { rights } from './auth.js';
-import { backups } from './backups.js';
-import { checks } from './checks.js';
 import { elections } from './elections.js';
 import { inexpressible } from './inexpressible.js';
 import { membership } from './membership.js';
@@ -9,6 +7,8 @@ import { memory } from './memory.js';
 import type { Inexpressible, Mutant } from './mutant.js';
 import { operators } from './operators.js';
 import { reads } from './reads.js';
+import { backups } from './recovery/backups.js';
+import { checks } from './recovery/checks.js';
 import { replication } from './replication.js';
 import { requests } from './requests.js';
 import { snapshots } from './snapshots.js';

@@ -5,7 +5,7 @@ import { runOperator } from '../src/backups/operator/run.js';
 
 const RUNS = process.env['TEST_RUNS'];
 const FIRST = Number(process.env['TEST_SEED'] ?? 1);
-/** These seeds prune, and find the mutants of mutants/backups.ts. */
+/** These seeds prune, and find the mutants of mutants/recovery/backups.ts. */
 const SEEDS = RUNS === undefined ? [1, 2, 8, 9, 23, 28] : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
 
 test('whatever an operator does, reported moments stay restorable, and no restore gives a wrong state', async (t) => {

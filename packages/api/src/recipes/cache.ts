@@ -189,7 +189,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   async *#changes(signal: AbortSignal): AsyncGenerator<Change, void, undefined> {
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
       try {
-        return yield* follow(this.#store, { prefix: this.#prefix }, { signal });
+        yield* follow(this.#store, { prefix: this.#prefix }, { signal });
+        return;
       } catch (error) {
         if (this.#reads === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;
         if (warnedAt !== this.#reads) this.#warn('waits for its permission', error);

@@ -89,8 +89,10 @@ export class Reading {
       if (target.kind === 'time' && target.timeMs === this.reached.timeMs) return;
       throw problem.after(this.reached);
     }
-    if (target.kind === 'time' && this.straddling !== undefined)
-      return this.#requireSoundDates(target.timeMs, this.straddling.moment);
+    if (target.kind === 'time' && this.straddling !== undefined) {
+      this.#requireSoundDates(target.timeMs, this.straddling.moment);
+      return;
+    }
     if (target.kind === 'revision') {
       const problem = `the backup has no revision ${target.revision}: timeline ${this.timeline.id} ends at ${describeMoment(this.reached)}`;
       throw new ArchiveError('out-of-range', problem);

@@ -113,9 +113,11 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
 
   for (const stage of stages) {
     it(`have the complete name that a pod asks containerd for: ${stage}`, () => {
-      const read = (name: string): unknown => JSON.parse(readFileSync(inLayout(stage, name), 'utf8'));
-      const [{ RepoTags }] = read('manifest.json') as [{ RepoTags: [string] }];
-      const { manifests } = read('index.json') as { manifests: [{ annotations: Record<string, string> }] };
+      const [forDocker, index] = ['manifest.json', 'index.json'].map((name): unknown =>
+        JSON.parse(readFileSync(inLayout(stage, name), 'utf8')),
+      );
+      const [{ RepoTags }] = forDocker as [{ RepoTags: [string] }];
+      const { manifests } = index as { manifests: [{ annotations: Record<string, string> }] };
       assert.equal(manifests[0].annotations['io.containerd.image.name'], `docker.io/library/${RepoTags[0]}`);
     });
 

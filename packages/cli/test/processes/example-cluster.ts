@@ -101,7 +101,7 @@ export class ExampleCluster {
   }
 
   until<Result>(what: string, isMet: () => Promise<Result | false | undefined> | Result | false | undefined) {
-    return waitUntil(isMet, what, { evidence: () => this.#evidence(), timeoutMs: 120_000 }) as Promise<Result>;
+    return waitUntil<Result>(isMet, what, { evidence: () => this.#evidence(), timeoutMs: 120_000 });
   }
 
   /** Waits until three voters report no problem, and have uploaded all writes if they have a backup. */

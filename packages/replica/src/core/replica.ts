@@ -150,23 +150,7 @@ export class Replica implements NetworkInput {
     this.time = new ClusterTime(seams.clock, this.#state.store.timeMs);
     const resultsMax = resultsMaxOf(options);
     this.watches = new WatchHub(() => this.#state.store, owner, { eventsPerRevisionMax: resultsMax });
-    this.#applier = new Applier({
-      raft: this.#raft,
-      requests: this.#requests,
-      counters: this.counters,
-      time: this.time,
-      watches: this.watches,
-      work: this.#work,
-      resultsMax,
-      workBytesMax: limits.committedBytesPerTurnMax,
-      differs: () => this.quarantine.isOn,
-      applyConfig: (entry) => this.#applyConfig(entry),
-      published: () => this.#updatePeers(),
-      appliedOther: (entry) => {
-        this.checks.applied(entry);
-        this.quarantine.review();
-      },
-    });
+    this.#applier = this.#makeApplier(resultsMax, limits.committedBytesPerTurnMax);
     const parts = this.#parts();
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
     ({ priorities: this.#priorities, departure: this.#departure } = makeSuccession(parts));
@@ -178,6 +162,26 @@ export class Replica implements NetworkInput {
     // A sole voter campaigns immediately, because no other member can be the leader.
     if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
     this.#owner.requestTurn();
+  }
+
+  #makeApplier(resultsMax: number, workBytesMax: number): Applier {
+    return new Applier({
+      raft: this.#raft,
+      requests: this.#requests,
+      counters: this.counters,
+      time: this.time,
+      watches: this.watches,
+      work: this.#work,
+      resultsMax,
+      workBytesMax,
+      differs: () => this.quarantine.isOn,
+      applyConfig: (entry) => this.#applyConfig(entry),
+      published: () => this.#updatePeers(),
+      appliedOther: (entry) => {
+        this.checks.applied(entry);
+        this.quarantine.review();
+      },
+    });
   }
 
   #parts(): Parts {

@@ -15,7 +15,7 @@ export interface Evidence {
   /** The results that the replay has passed, in their order. */
   readonly checks: readonly CheckRecord[];
   /** Reads the id of the member that has uploaded a full. */
-  memberOf(full: NamedFull): Promise<number>;
+  readonly memberOf: (full: NamedFull) => Promise<number>;
 }
 
 /** Returns the name of the full's member, if the next check of that member has found it to differ. */
@@ -31,6 +31,10 @@ async function suspectOf(full: NamedFull, { checks, memberOf }: Evidence): Promi
   return undefined;
 }
 
+function from(name: string): string {
+  return `comes from the member ${name}, which a check then found to differ`;
+}
+
 /** Returns undefined if the fulls agree, and one of them at least is beyond suspicion. */
 export async function blame(evidence: Evidence): Promise<ArchiveError | undefined> {
   const { fulls, unmatched } = evidence;
@@ -39,7 +43,6 @@ export async function blame(evidence: Evidence): Promise<ArchiveError | undefine
   const last = agreeing.at(-1) ?? first;
   const suspects: (string | undefined)[] = [];
   for (const full of agreeing) suspects.push(await suspectOf(full, evidence));
-  const from = (name: string): string => `comes from the member ${name}, which a check then found to differ`;
   const suspect = suspects.at(-1);
   if (unmatched === undefined) {
     if (suspect === undefined || suspects.includes(undefined)) return undefined;

@@ -65,6 +65,15 @@ function LeftAlone({ count }: { count: number }): VNode {
   );
 }
 
+function titleOf({ place, revision, seenRevision }: Restore): VNode | string {
+  if (seenRevision !== undefined) return `Undo ${atRevision(seenRevision)}`;
+  return (
+    <>
+      Put back <PlaceName place={place} /> as of {atRevision(revision)}
+    </>
+  );
+}
+
 export function RestoreDialog(props: Restore & { readonly onClose: () => void }): VNode {
   const { place, revision, seenRevision, onClose } = props;
   const [dropsLeases, setDropsLeases] = useState(false);
@@ -93,18 +102,10 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
     }
   };
   const action = `Put back ${preview?.isMore ? 'at least ' : ''}${formatCount(total, 'key')}`;
-  const title =
-    seenRevision === undefined ? (
-      <>
-        Put back <PlaceName place={place} /> as of {atRevision(revision)}
-      </>
-    ) : (
-      `Undo ${atRevision(seenRevision)}`
-    );
   return (
     <Dialog
       wide
-      title={title}
+      title={titleOf(props)}
       action={total > 0 ? action : 'Put back'}
       disabled={total === 0 || resource.isLoading}
       onAction={run}

@@ -1,5 +1,5 @@
 /** Mutants that let a damaged member win a comparison, or spread its state. */
-import { inReplica, type Mutant, replicaTest } from './mutant.js';
+import { inReplica, type Mutant, replicaTest } from '../mutant.js';
 
 const found = {
   bug: 'own',

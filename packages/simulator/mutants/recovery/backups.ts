@@ -1,5 +1,5 @@
 /** Mutants that make a backup lose moments, or give wrong ones, while an operator makes mistakes. */
-import { inArchive, type Mutant } from './mutant.js';
+import { inArchive, type Mutant } from '../mutant.js';
 
 const found = {
   bug: 'own',
