@@ -47,7 +47,8 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
   };
   const sources = { flags: given, env: io.env, envFile, readFile };
   const { config, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
-  if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(config, errors, warnings);
+  // The warnings of this check are about what a member writes.
+  if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(config, errors, []);
   warn(io, warnings);
   if (errors.length > 0) throw new CliFailure(EXIT.usage, errors.join('\nquorate: '));
   return config;

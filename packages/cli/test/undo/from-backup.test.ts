@@ -92,5 +92,8 @@ test('an undo takes no time from a backup that a wrong clock has dated', async (
   await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
   const { code, err } = await run('undo', '--prefix', 'a/', '--at', new Date(nextMs).toISOString(), '--yes');
   assert.deepEqual([code, (await run('get', 'a/1')).out], [1, 'bad\n']);
-  assert.match(err, /reading the backup\n.*clock is or was wrong; use --revision, 1 or later/);
+  // The leader's note of the wrong clock gives the second message, once it has reached the bucket.
+  const refusal =
+    /^the history .* reading the backup\n.*clock (?:is or was wrong; use --revision, 1 or later|was wrong, .*\(revision 1\).*choose a revision)/;
+  assert.match(err, refusal);
 });

@@ -4,7 +4,7 @@ import { mock, test } from 'node:test';
 import { crc32 } from 'node:zlib';
 import { apply, hashOf, load, platform, put, serialise, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
-import { StateCopy, StateReader, type StateSink, StateSummary, Store } from '../../src/index.js';
+import { StateCopy, StateReader, type StateSink, StateSummary, Store, SYSTEM } from '../../src/index.js';
 import { Slabs } from '../../src/keyspace/slabs.js';
 import { anyCommand } from '../arbitraries.js';
 
@@ -41,8 +41,16 @@ test('a stream has the same hash, and the same copy, whether a store is built fr
           [summary.hash, summary.keys, summary.leases, summary.revision, summary.compactRevision],
           [hashOf(store), store.keyCount, store.leaseCount, store.revision, store.compactRevision],
         );
-        assert.deepEqual(copied(stream, chunkBytes, 0), stream);
+        // A copy is for a new cluster, and so drops the alarm CORRUPT.
         const raised = load(stream);
+        const dropped = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
+        for (const one of dropped)
+          raised.apply({
+            operation: { kind: 'alarm', action: 'deactivate', ...one },
+            limits: undefined,
+            author: SYSTEM,
+          });
+        assert.deepEqual(copied(stream, chunkBytes, 0), dropped.length === 0 ? stream : serialise(raised.freeze()));
         raised.raiseRevision(raiseBy);
         assert.deepEqual(copied(stream, chunkBytes, raiseBy), serialise(raised.freeze()));
       },
