@@ -194,6 +194,7 @@ export class Coordinator {
       leader: self,
       previous,
       isAlarmed: alarms.length > 0,
+      isFilling: directory.list().some(({ promoteWhenCaughtUp }) => promoteWhenCaughtUp),
     });
     const isEqual = verdict.result === 'equal';
     if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isResolved : isUndecided) {

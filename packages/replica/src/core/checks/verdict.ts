@@ -17,6 +17,8 @@ export interface Circumstances {
   readonly previous: Pick<CheckStatus, 'differing' | 'stopped'> | undefined;
   /** Whether a CORRUPT alarm is active. */
   readonly isAlarmed: boolean;
+  /** Whether a learner awaits its promotion, as after a repair. */
+  readonly isFilling?: boolean;
 }
 
 export interface Verdict extends Pick<CheckStatus, 'differing' | 'members' | 'result' | 'stopped'> {
@@ -28,7 +30,8 @@ export interface Verdict extends Pick<CheckStatus, 'differing' | 'members' | 're
 }
 
 /** `witnesses` are all members of a configuration that is not joint. */
-export function judge(witnesses: readonly Witness[], { leader, previous, isAlarmed }: Circumstances): Verdict {
+export function judge(witnesses: readonly Witness[], circumstances: Circumstances): Verdict {
+  const { leader, previous, isAlarmed, isFilling = false } = circumstances;
   const voters = witnesses.filter(({ isVoter }) => isVoter);
   const quorum = majorityOf(voters.length);
   const hashes = witnesses.flatMap(({ hash }) => hash ?? []);
@@ -61,7 +64,9 @@ export function judge(witnesses: readonly Witness[], { leader, previous, isAlarm
     !isAlarmed &&
     voters.filter(({ id, hash, isUp }) => hash === sound && isUp && !differing.includes(id)).length >= quorum;
   // A member that is down cannot repair itself, and would hold up the others.
-  const candidates = canSpare ? witnesses.filter(({ id, isUp }) => isUp && differing.includes(id)) : [];
+  const stoppable = canSpare ? witnesses.filter(({ id, isUp }) => isUp && differing.includes(id)) : [];
+  // Members are repaired one at a time, so one that has been waiting for its turn keeps voting until the last repair has ended.
+  const candidates = stoppable.filter(({ id }) => !isFilling || previous?.differing.includes(id) !== true);
   const next = candidates.find(({ id }) => id === leader) ?? candidates[0];
   const weight = Math.max(0, ...hashes.map((hash) => weightOf(witnesses, hash)));
   const agreedIndex = Math.max(...witnesses.map(({ origin }) => origin.agreedIndex));

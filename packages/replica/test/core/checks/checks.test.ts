@@ -7,6 +7,7 @@ import { StateHash } from '../../../src/core/checks/state-hash.js';
 import { withinConfig } from '../../../src/core/members/check-record.js';
 import { Directory, type RecordedMember } from '../../../src/core/members/directory.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
+import { ELECTION_MS } from '../virtual-cluster.js';
 import { ask, attempt, check, clusterOf, flip, latest, pair, restart } from './support.js';
 
 /** Settings with which hashing takes several ticks. */
@@ -96,6 +97,23 @@ test('of two differing members in five, the second refuses its clients and halts
   cluster.theLeader.replica?.administer({ kind: 'remove', id: first.id }, () => {});
   cluster.until(() => cluster.halts.length === 2);
   assert.equal(cluster.halts[1], `${second.id} corrupt`);
+});
+
+test("the second of two differing members keeps voting while the first one's successor catches up", () => {
+  const cluster = clusterOf(5);
+  const [first, second] = pair(cluster);
+  const leader = cluster.theLeader.replica ?? assert.fail('the leader is up');
+  flip(first, 1);
+  flip(second, 2);
+  check(cluster);
+  cluster.run(4 * ELECTION_MS);
+  leader.administer({ kind: 'replace', id: first.id, instance: 'a'.repeat(32) }, () => {});
+  cluster.until(() => leader.state.config.learners.length === 1 && leader.state.config.votersOutgoing.length === 0);
+  // Such a check precedes the successor's snapshot.
+  const { differing, stopped } = check(cluster);
+  assert.deepEqual([differing, stopped], [[second.id], undefined]);
+  leader.administer({ kind: 'remove', id: leader.state.config.learners[0] ?? 0 }, () => {});
+  cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
 });
 
 test('a differing leader sends no snapshot, even if it is the only member that could', () => {
