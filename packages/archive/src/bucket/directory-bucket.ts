@@ -219,6 +219,8 @@ export class DirectoryBucket implements Bucket {
   async #sweep(): Promise<void> {
     if (this.#isSwept) return;
     this.#isSwept = true;
+    // The directory's owner could turn the folder into a link meanwhile, and sweeps by itself.
+    if (process.geteuid?.() === 0 && (await stat(this.#root)).uid !== 0) return;
     const incoming = join(this.#root, INCOMING);
     for (const name of await readdir(incoming)) {
       const found = await ifExists(stat(join(incoming, name)));

@@ -168,7 +168,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
     return await withProgress(io, { label: 'reading what remains' }, () => planPrune(archive, catalog, window));
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
-    const advice = cause.kind === 'ambiguous' ? '. Here, --timeline names the one to delete' : '';
+    const advice = ['ambiguous', 'wrong-key'].includes(cause.kind) ? '. Here, --timeline names the one to delete' : '';
     const message = `nothing was deleted, because a restore fails or is in doubt: ${cause.message}${advice}`;
     throw new CliFailure(EXIT.failed, message, { cause });
   }

@@ -87,11 +87,15 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   const marked = await replay.run(reading);
   const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
   state.store.endExpecting();
-  const { isPastEnd, warnings } = reading;
+  const { isPastEnd } = reading;
   if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd)
     requireUploaded(options.uploaded, target, moment);
-  if (options.uploaded !== undefined && target.kind === 'revision')
-    requireInherited(catalog, options.timeline, reading, moment);
+  const left = options.uploaded && leftBehind(catalog, options.timeline, reading, moment);
+  if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
+  const warnings = [
+    ...reading.warnings,
+    ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
+  ];
   const current = currentTimeline(catalog);
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
   const { highestRevision } = catalog;
@@ -116,12 +120,11 @@ function requireUploaded(
 }
 
 /** A cluster that was forced or copied keeps its numbering, so after the branch its parent has other writes under the same revisions. */
-function requireInherited(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): void {
+function leftBehind(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): string | undefined {
   const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
   const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
-  if (child?.clusterId !== full.timeline.clusterId || moment.index <= (child.parent?.index ?? 0)) return;
-  const problem = `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
-  throw new ArchiveError('out-of-range', problem);
+  if (child?.clusterId !== full.timeline.clusterId || moment.index <= (child.parent?.index ?? 0)) return undefined;
+  return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
 }
 
 /** Returns the one timeline without children, or the reason why there is none. */

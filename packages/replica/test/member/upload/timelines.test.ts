@@ -354,6 +354,7 @@ test('undo refuses a revision that only the parent has, if the cluster has used 
   await backed.write(2, 1_500);
   await backed.uploaded();
   const target = { kind: 'revision', revision: backed.leader.store.revision } as const;
+  const { timeMs } = (await rebuild(backed.archive, target)).moment;
   backed.bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'down'));
   force(backed, survivor);
   await backed.run(3_000);
@@ -362,6 +363,12 @@ test('undo refuses a revision that only the parent has, if the cluster has used 
   await backed.uploaded();
   const uploaded = backed.status();
   await assert.rejects(rebuild(backed.archive, target, { timeline: uploaded.timeline, uploaded }), /had left by then/);
+  const { warnings } = await rebuild(
+    backed.archive,
+    { kind: 'time', timeMs },
+    { timeline: uploaded.timeline, uploaded },
+  );
+  assert.match(warnings.join(), /had left by then: repeat with --at/);
 });
 
 test('pruning deletes no timeline that only another key restores', async () => {
