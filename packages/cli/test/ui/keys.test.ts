@@ -109,12 +109,15 @@ browserTest('a deleted prefix is shown as it was, and is put back', async ({ sto
   await screenshot(page, 'keys-past');
   await button(page, 'Compare with now').click();
   await page.getByRole('list', { name: 'Differences' }).getByText('two').waitFor();
+  await using lock = await store.lock('back/job');
   await button(page, 'Put back…').click();
   await page.getByText('This brings back 2 keys.').waitFor();
+  await page.getByText('This skips 1 key.').waitFor();
   await checkAccessibility(page);
   await screenshot(page, 'history-restore');
   await button(page, 'Put back 2 keys').click();
   await holds(store, 'back/deep/b', 'two');
+  assert.ok(await store.kv.get(lock.key));
   await row(page, 'Deleted')
     .filter({ hasText: mode === 'secure' ? 'root' : 'back/a' })
     .click();

@@ -106,6 +106,9 @@ test('a write fails unless its keys are as they were seen, and an edit keeps the
   const after = (await page.call('keys/get', { key })).found;
   assert.deepEqual([after.value, after.lease.id, after.lease.isTtl], [{ base64: 'gA==' }, before.lease.id, true]);
   assert.ok(after.lease.leftMs <= before.lease.leftMs);
+  await page.call('keys/restore', { keys: [key], revision: before.modRevision, seenRevision: revision });
+  const undone = (await page.call('keys/get', { key })).found;
+  assert.deepEqual([undone.value.text, undone.lease.id], ['one', before.lease.id]);
   const earlier = await fill(store, ['b']);
   const other = await fill(store, ['b']);
   const stale: [string, object][] = [

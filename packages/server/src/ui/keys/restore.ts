@@ -39,6 +39,8 @@ interface Step {
 
 /** Whether a key stays as it is. With `dropsLeases`, a past lease does not count: the key comes back without it, and so has no owner. */
 function isLeft({ prefix, dropsLeases }: Restore, { key, left, right }: Difference): boolean {
+  // For a key that the visitor has named and whose lease is the same, this is an ordinary edit, such as the Undo of a saved value.
+  if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
   const reason = reasonToLeave({
     // Without a prefix, the visitor has named each key.
     isRecord: isBelowRecipes(key) && !isBelowRecipes(prefix ?? key),
@@ -67,8 +69,8 @@ function* nextStep(view: BrowseView, restore: Restore, seenRevision: number, fir
   return { differences, changes, next: found.differences[cut]?.key ?? found.next };
 }
 
-function operationOf({ key, right }: Difference): Operation {
-  return right === undefined ? deletionOf(key) : putOf(key, right.value);
+function operationOf({ key, left, right }: Difference): Operation {
+  return right === undefined ? deletionOf(key) : putOf(key, right.value, { lease: left?.lease ?? NO_LEASE });
 }
 
 export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
@@ -87,7 +89,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
             counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
           const possible = step.differences.filter((one) => !isLeft(withChoice, one));
           leftAlone += step.differences.length - possible.length;
-          leaseGone += possible.filter(({ right }) => (right?.lease ?? NO_LEASE) !== NO_LEASE).length;
+          leaseGone += possible.filter((one) => isLeft({ ...given, dropsLeases: false }, one)).length;
           for (const one of possible) {
             if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
             keyBytes += one.key.length;
