@@ -6,7 +6,7 @@
  *     npm install --package-lock-only --omit-lockfile-registry-resolved
  */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
@@ -54,6 +54,7 @@ let registry: Promise<string> | undefined;
  * each package. The committed lockfiles have no addresses, because each machine may have its own registry.
  */
 async function addAddresses(lockfile: string): Promise<void> {
+  if (!existsSync(lockfile)) return;
   const base = (await (registry ??= run('npm', ['config', 'get', 'registry'], tmpdir()))).trim().replace(/\/$/, '');
   const lock = JSON.parse(readFileSync(lockfile, 'utf8')) as {
     packages: Record<string, { name?: string; version?: string; resolved?: string }>;
