@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { brotliDecompressSync } from 'node:zlib';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
 import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { waitUntil } from '@quorate/testkit';
@@ -247,7 +248,6 @@ it('deletes a key whose TTL has passed since the backup, and lets a granted leas
 for (const isEncrypted of [true, false]) {
   it(`the bucket shows ${isEncrypted ? 'no secret and no value with a key' : 'them without one, so the search works'}`, async (t) => {
     const site = new Site(t, { isEncrypted });
-    // Compression leaves random bytes as they are, and so do the short texts among them.
     const [inFull, inLog] = [randomBytes(50_000), randomBytes(50_000)];
     const auth = { rootPassword: 'the root password' };
     const plain = await open({ dir: site.at('old'), auth });
@@ -255,9 +255,10 @@ for (const isEncrypted of [true, false]) {
     const { tokenKey, users } = plain.door.rights().auth;
     await plain.close();
     await site.member('old', ({ kv }) => kv.put('another/telling/name', inLog));
-    const all = Buffer.concat(
-      site.files.flatMap((name) => [Buffer.from(name), readFileSync(path.join(site.bucket, name))]),
-    );
+    const stored = site.files.flatMap((name) => [Buffer.from(name), readFileSync(path.join(site.bucket, name))]);
+    // Compression gains a few bytes or none, by chance, and then recodes even the random ones.
+    const compressed = stored.filter((bytes) => bytes.toString('latin1', 0, 10) === 'QUORBAK\n\x01\x01');
+    const all = Buffer.concat([...stored, ...compressed.map((bytes) => brotliDecompressSync(bytes.subarray(62)))]);
     const secrets = [
       inFull.subarray(9_000, 9_016),
       inLog.subarray(9_000, 9_016),
