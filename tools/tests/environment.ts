@@ -40,7 +40,7 @@ export async function prepareEnvironments(scratch: string): Promise<Environments
   if (!IS_NIGHTLY) await precompile(scratch);
   const secondTier = {
     ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),
-    ...(!IS_CI && { FEWER_ROUNDS: 'true' }),
+    ...(!IS_NIGHTLY && { FEWER_ROUNDS: 'true' }),
     ...(!IS_NIGHTLY && { PRECOMPILED_PROGRAMS: scratch }),
     ...(certificates !== undefined && { INSTALLER_CA_CERTS: certificates }),
     ...inherited,

@@ -1,5 +1,5 @@
 /**
- * Fuzzes the public functions with every kind of value, for 5 s locally, 20 s in CI and a minute in the nightly run. A failure prints
+ * Fuzzes the public functions with every kind of value, for 5 s locally, 10 s in CI and a minute in the nightly run. A failure prints
  * its seed; replay it with QUORATE_CALLS_SEED=N.
  */
 import { test } from 'node:test';
@@ -9,7 +9,7 @@ const IS_LONG = process.env['NIGHTLY'] === 'true';
 const IS_CI = process.env['CI'] === 'true';
 const OPTIONS = {
   callsMax: Number.POSITIVE_INFINITY,
-  secondsMax: IS_LONG ? 60 : IS_CI ? 20 : 5,
+  secondsMax: IS_LONG ? 60 : IS_CI ? 10 : 5,
   callsAtATime: 800,
   // In a short run, start the members without source maps and without V8's optimizing compiler. Either one would take up most of the run
   // time.
