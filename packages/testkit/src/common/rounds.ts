@@ -1,6 +1,6 @@
 /**
- * Reduces the number of rounds in randomized tests if FEWER_ROUNDS is set. Outside CI, tools/tests/environment.ts sets that variable to save time.
- * A test file that is run directly, as in mutation testing, runs all rounds.
+ * Reduces the number of rounds in randomized tests if FEWER_ROUNDS is set. Outside the nightly run, tools/tests/environment.ts sets that
+ * variable to save time. A test file that is run directly, as in mutation testing, runs all rounds.
  */
 const HAS_FEWER_ROUNDS = process.env['FEWER_ROUNDS'] === 'true';
 
