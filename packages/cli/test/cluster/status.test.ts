@@ -1,4 +1,4 @@
-/** What `quorate status` says about a failing backup, and to whom. */
+/** Tests what `quorate status` says about a failing backup, and to whom. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type BackupStatus, openStandalone } from '@quorate/replica';

@@ -66,6 +66,7 @@ export class ClusterGuard {
   errorOf({ header }: WatchResponse, endpoint?: string): ClientError | undefined {
     const id = header?.clusterId ?? 0n;
     if (id === 0n || id === (this.#id ??= id)) return undefined;
-    return new ClientError(GRPC_CODES.FAILED_PRECONDITION, 'rejected', 'etcdserver: cluster ID mismatch', { endpoint });
+    const { grpcCode, text } = ETCD_ERRORS.ClusterIdMismatch;
+    return new ClientError(grpcCode, 'rejected', text, { endpoint });
   }
 }
