@@ -20,7 +20,19 @@ export {
   parseLogName,
   partName,
 } from './format/names.js';
-export { deleteEnd, type EndNote, longestKeepMs, noteClock, noteEnd, noteUnchosen } from './format/notes.js';
+export {
+  deleteBad,
+  deleteEnd,
+  type EndNote,
+  longestKeepMs,
+  noteBad,
+  noteBranch,
+  noteClock,
+  noteDoubt,
+  noteEnd,
+  noteUnchosen,
+  readNotes,
+} from './format/notes.js';
 export {
   type Branch,
   type FullRecord,
@@ -30,9 +42,9 @@ export {
   type TimelineRecord,
 } from './format/records.js';
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
-export { type Catalog, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
+export { type Catalog, type Recent, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
-export { type Full, isFinished, listFulls } from './read/fulls.js';
+export { type Full, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, type Kin, kinOf } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';

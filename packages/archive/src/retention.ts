@@ -6,7 +6,7 @@ import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
 import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
-import { type Full, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
+import { type Full, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
 import { type Question, restorable, type Verdict } from './read/restorable.js';
 
@@ -51,10 +51,13 @@ function baseOf(
   return undefined;
 }
 
-/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. */
+/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A doubted full does not count. */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
-  const base = baseOf(usable, window);
+  const base = baseOf(
+    usable.filter((full) => !isDoubted(full)),
+    window,
+  );
   const isAbandoned = (full: Full): boolean =>
     !isFinished(full) && full.writer === window.writer && full.index < (usable.at(-1)?.index ?? 0);
   const oldest = base ?? usable[0];

@@ -212,3 +212,22 @@ test('a child that has left entries of its own cluster behind without a note is 
   assert.match((await restore(archive)).reading.warnings.join(), /lacks entries 11 to 20 of 1+: .* old copy/);
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /lacks entries 11 to 20/ });
 });
+
+test('a time that both a child and its parent have needs a choice', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, childOf('1', '2', 10, 20));
+  await assert.rejects(restore(archive, at(15)), { kind: 'ambiguous', choices: [id('1'), id('2')] });
+  assert.equal((await restore(archive, at(15), { timeline: id('1') })).reading.timeline.id, id('1'));
+  assert.equal((await restore(archive, at(25))).reading.timeline.id, id('2'));
+});
+
+test('a chosen writer is followed past the files of a rival that has no key', async () => {
+  const { archive } = inMemory();
+  const [own, rival] = [new Writer(archive, 'a'), new Writer(archive.withoutKeys(), 'b')];
+  await own.full(1);
+  await own.log(2, 6);
+  await rival.log(2, 4);
+  await assert.rejects(restore(archive), { kind: 'plain' });
+  assert.deepEqual((await restore(archive, LATEST, { writers: [own.id] })).span, [1, 6]);
+});

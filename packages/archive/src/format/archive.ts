@@ -78,6 +78,11 @@ export class Archive {
     return new Archive({ ...this.#options, bucket: new RetryingBucket(this.bucket, policy, waiter) });
   }
 
+  /** Returns the same archive for the files from before encryption was turned on. Anybody who can write to the bucket may have made them. */
+  withoutKeys(): Archive {
+    return new Archive({ ...this.#options, keys: [] });
+  }
+
   /** Draws an id for a timeline or a writer. */
   newId(): string {
     return Buffer.from(this.#sealer.randomBytes(ID_BYTES)).toString('hex');
@@ -120,13 +125,13 @@ export class Archive {
     return bytes && decodeTimeline(name, bytes);
   }
 
-  /** Records a rehearsal, and removes the older records as far as the bucket allows. */
+  /** Records a rehearsal, and removes the other records as far as the bucket allows. A later one comes from a wrong clock. */
   async writeRehearsal(timeline: string, rehearsal: Rehearsal, signal?: AbortSignal): Promise<void> {
     const name = rehearsalName(timeline, rehearsal.timeMs);
     await this.put(await seal(this.#sealer, name, Buffer.from(JSON.stringify(momentOf(rehearsal)))), signal);
     try {
       for (const other of await this.#rehearsals(timeline, signal))
-        if (other < name) await this.bucket.delete(other, signal);
+        if (other !== name) await this.bucket.delete(other, signal);
     } catch (error) {
       if (!(error instanceof BucketError)) throw error;
     }

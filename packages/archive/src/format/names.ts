@@ -15,7 +15,7 @@ const ID = /^[0-9a-f]{16}$/;
 const TIMELINE = /^timelines\/([0-9a-f]{16})\.json$/;
 const LOG = /^([0-9a-f]{16})\/log\/(\d{16})-(\d{16})-([0-9a-f]{16})$/;
 const REHEARSAL = /^[0-9a-f]{16}\/verified\/\d{16}$/;
-const FULL = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done)$/;
+const FULL = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done|doubt)$/;
 
 export interface LogRef {
   readonly timeline: string;
@@ -82,6 +82,10 @@ export function doneName(full: FullRef): string {
   return `${fullName(full)}/done`;
 }
 
+export function doubtName(full: FullRef): string {
+  return `${fullName(full)}/doubt`;
+}
+
 export function rehearsalsFolder(timeline: string): string {
   return `${checked(timeline)}/verified/`;
 }
@@ -105,7 +109,7 @@ export function parseLogName(name: string): LogRef | undefined {
   return ref.first >= 1 && ref.first <= ref.last && ref.last < Number.MAX_SAFE_INTEGER ? ref : undefined;
 }
 
-/** Parses the name of a part or of `done`. */
+/** Parses the name of any file of a full. */
 export function parseFullName(name: string): FullRef | undefined {
   const [, timeline, index, writer] = FULL.exec(name) ?? [];
   if (timeline === undefined || writer === undefined) return undefined;

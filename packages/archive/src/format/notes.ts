@@ -3,9 +3,12 @@
  * can stop a restore or a deletion, but cannot cause one.
  */
 import type { Archive } from './archive.js';
+import { doubtName, type FullRef } from './names.js';
 
 const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
 const LEFT = /\/left-([0-9a-f]{16})$/;
+const BRANCH = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
+const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
 const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
 /** Some services take an empty file for a folder. */
 const CONTENT = Uint8Array.of(10);
@@ -29,27 +32,42 @@ export interface Notes {
   readonly ends: readonly EndNote[];
   /** Children that began because their cluster had found entries here that it lacked. No operator has chosen them. */
   readonly unchosen: readonly string[];
+  /** For each proposed child, this timeline's last index in the bucket at that time. */
+  readonly branches: ReadonlyMap<string, number>;
   readonly clocks: readonly ClockNote[];
+  /** Names of the log files and fulls that a rehearsal has found damaged. */
+  readonly bad: readonly string[];
+}
+
+/** The folder sorts before the log, so that a tool which copies a live bucket in order has no note that is newer than its log. */
+function notesFolder(timeline: string): string {
+  return `${timeline}/_notes/`;
 }
 
 function endName(timeline: string, { index, keepMs, writer }: EndNote): string {
-  return `${timeline}/notes/end-${String(index).padStart(16, '0')}-${Math.ceil(keepMs)}-${writer}`;
+  return `${notesFolder(timeline)}end-${String(index).padStart(16, '0')}-${Math.ceil(keepMs)}-${writer}`;
 }
 
 export async function readNotes(archive: Archive, timeline: string, signal?: AbortSignal): Promise<Notes> {
   const ends: EndNote[] = [];
   const unchosen: string[] = [];
+  const branches = new Map<string, number>();
   const clocks: ClockNote[] = [];
-  for await (const page of archive.bucket.list(`${timeline}/notes/`, '', signal)) {
+  const bad: string[] = [];
+  for await (const page of archive.bucket.list(notesFolder(timeline), '', signal)) {
     for (const { name } of page) {
       const [, index, keepMs, writer] = END.exec(name) ?? [];
       if (writer !== undefined) ends.push({ index: Number(index), keepMs: Number(keepMs), writer });
       unchosen.push(...(LEFT.exec(name)?.slice(1) ?? []));
+      const [, child, lastIndex] = BRANCH.exec(name) ?? [];
+      if (child !== undefined) branches.set(child, Number(lastIndex));
+      const [, file] = BAD.exec(name) ?? [];
+      if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
       if (untilMs !== undefined) clocks.push({ fromMs: Number(fromMs), untilMs: Number(untilMs) });
     }
   }
-  return { ends: ends.toSorted((one, other) => one.index - other.index), unchosen, clocks };
+  return { ends: ends.toSorted((one, other) => one.index - other.index), unchosen, branches, clocks, bad };
 }
 
 export function longestKeepMs(ends: readonly EndNote[]): number {
@@ -65,9 +83,38 @@ export function deleteEnd(archive: Archive, timeline: string, note: EndNote, sig
 }
 
 export function noteUnchosen(archive: Archive, parent: string, child: string, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(`${parent}/notes/left-${child}`, CONTENT, signal);
+  return archive.bucket.put(`${notesFolder(parent)}left-${child}`, CONTENT, signal);
+}
+
+export function noteBranch(
+  archive: Archive,
+  parent: string,
+  child: string,
+  lastIndex: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  return archive.bucket.put(`${notesFolder(parent)}branch-${child}-${lastIndex}`, CONTENT, signal);
+}
+
+/** States that a check has found the full's member to differ. The note lies among the full's files, and is deleted with them. */
+export function noteDoubt(archive: Archive, full: FullRef, signal?: AbortSignal): Promise<void> {
+  return archive.bucket.put(doubtName(full), CONTENT, signal);
+}
+
+/** `file` is the name of a log file, a full, or a file of a full. */
+function badName(file: string): string {
+  const [timeline = '', folder, name] = file.split('/');
+  return `${notesFolder(timeline)}bad-${folder}_${name}`;
+}
+
+export function noteBad(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
+  return archive.bucket.put(badName(file), CONTENT, signal);
+}
+
+export function deleteBad(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
+  return archive.bucket.delete(badName(file), signal);
 }
 
 export function noteClock(archive: Archive, timeline: string, note: ClockNote, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(`${timeline}/notes/clock-${note.fromMs}-${note.untilMs}`, CONTENT, signal);
+  return archive.bucket.put(`${notesFolder(timeline)}clock-${note.fromMs}-${note.untilMs}`, CONTENT, signal);
 }

@@ -52,6 +52,8 @@ export interface Recent {
   readonly timeline?: string;
   /** An earlier result of listFulls() under the same keys. */
   readonly fulls?: readonly Full[];
+  /** Fulls after this date do not shorten the listing, because nobody has looked for forks before them yet. */
+  readonly sinceMs?: number;
 }
 
 async function recordedIds(archive: Archive, signal: AbortSignal | undefined): Promise<string[]> {
@@ -111,7 +113,8 @@ async function survey(
   problems.push(...fulls.flatMap(({ problem }) => problem ?? []));
   const finished = fulls.filter(isFinished).map(({ index }) => index);
   const usable = fulls.filter(isUsable).map(({ record }) => record);
-  const after = recent === undefined ? 0 : (usable.at(-1)?.index ?? finished.at(-1) ?? 0);
+  const seen = usable.findLast(({ timeMs }) => timeMs <= (recent?.sinceMs ?? Infinity)) ?? usable[0];
+  const after = recent === undefined ? 0 : (seen?.index ?? finished.at(-1) ?? 0);
   const runs = await listRuns(archive, id, recent === undefined ? finished : [], signal, after);
   const forks = await findForks(archive, runs, signal);
   const lastIndex = runs.reduce((highest, { last }) => Math.max(highest, last), finished.at(-1) ?? 0);

@@ -109,6 +109,16 @@ export async function chooseSide(
     const [loser, otherLoser] = writers.filter((writer) => !chosen.includes(writer));
     if (loser !== undefined && otherLoser === undefined) limit(loser, index - 1);
   }
+  // The files of a cluster with other keys cannot be compared, so their forks are not known.
+  for (const run of runs) {
+    const rival = runs.find(
+      ({ writer, first, last }) => chosen.includes(writer) && first <= run.last && last >= run.first,
+    );
+    if (rival === undefined || chosen.includes(run.writer)) continue;
+    const problem = await archive.readLog(run.lastFile, signal).then(() => undefined, asProblem);
+    if (problem?.kind === 'plain' || problem?.kind === 'wrong-key')
+      limit(run.writer, Math.max(run.first, rival.first) - 1);
+  }
   const common = Math.min(...limits.values());
   // A writer without log files has only a full, and nothing shows the side of that full.
   const limitOf = (writer: string): number => limits.get(writer) ?? common;

@@ -3,7 +3,7 @@ import type { ListedFile } from '../bucket/bucket.js';
 import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { mapInParallel } from '../common/prefetch.js';
 import type { Archive, StoredFullRecord } from '../format/archive.js';
-import { doneName, type FullRef, fullName, fullsFolder, parseFullName, partName } from '../format/names.js';
+import { doneName, doubtName, type FullRef, fullName, fullsFolder, parseFullName, partName } from '../format/names.js';
 
 /** A full with neither `record` nor `problem` lacks `done`: its upload is in progress, or was given up. */
 export interface Full extends FullRef {
@@ -28,6 +28,12 @@ export function isUsable(full: Full): full is UsableFull {
 /** True if the upload was completed, whatever has happened to the files since. */
 export function isFinished(full: Full): boolean {
   return full.record !== undefined || full.problem !== undefined;
+}
+
+/** True if a check has found the full's member to differ. The files are sound then, but the state in them may be wrong. */
+export function isDoubted(full: Full): boolean {
+  const doubt = doubtName(full);
+  return full.files.some(({ name }) => name === doubt);
 }
 
 async function examined(
@@ -71,9 +77,13 @@ export async function listFulls(
       full.bytes += file.bytes;
     }
   }
-  return mapInParallel(
+  const listed = await mapInParallel(
     [...fulls.values()],
     (full, each) => examined(archive, full, known.get(full.name), each),
     signal,
+  );
+  // An idle cluster replaces a full with one at the same index.
+  return listed.toSorted(
+    (one, other) => one.index - other.index || (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0),
   );
 }

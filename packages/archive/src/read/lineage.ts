@@ -1,6 +1,6 @@
 /** The family of timelines in a prefix: which belong together, and which one is current. */
 import { ArchiveError, fileError } from '../common/errors.js';
-import { describeMoment } from '../common/moment.js';
+import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
@@ -86,6 +86,12 @@ export function requireSuccession(parent: Timeline, child: Timeline, choices: re
     const problem = `timeline ${child.id} began from copied or rolled-back disks, and lacks entries of ${parent.id}`;
     throw ambiguous(problem, choices);
   }
+}
+
+/** Throws if an ancestor has later writes than a time that falls to the timeline. Both clusters ran then, or a clock was wrong. */
+export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: number): void {
+  const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
+  if (rival !== undefined) throw ambiguous(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
 }
 
 /**

@@ -5,8 +5,17 @@ import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { type Full, isFinished, isUsable, type UsableFull } from './fulls.js';
-import { ancestorsOf, chooseTimeline, hasData, leftEntries, noFullError, requireSuccession } from './lineage.js';
+import { type Full, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
+import {
+  ancestorsOf,
+  chooseTimeline,
+  hasData,
+  leftEntries,
+  noFullError,
+  requireSoleClaim,
+  requireSuccession,
+} from './lineage.js';
+import { gapsIn } from './runs.js';
 
 export type Target =
   | { readonly kind: 'latest' }
@@ -75,6 +84,7 @@ function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Ti
   const found = line.find(hasBegun) ?? line.findLast(({ earliest }) => earliest !== undefined) ?? named;
   for (const [at, parent] of line.slice(1, line.indexOf(found) + 1).entries())
     requireSuccession(parent, line[at] as Timeline, [found]);
+  if (id === undefined && target.kind === 'time') requireSoleClaim(catalog, found, target.timeMs);
   return found;
 }
 
@@ -104,7 +114,12 @@ function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, nam
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
-  return full;
+  if (!isDoubted(full)) return full;
+  // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
+  const older = usable.findLast((one) => one.index < full.index && !isDoubted(one));
+  const isJoined =
+    older !== undefined && !gapsIn(timeline.runs, older.index, full.index).some(({ first }) => first <= full.index);
+  return isJoined ? older : full;
 }
 
 async function filesFor(
@@ -156,7 +171,9 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   return proofs;
 }
 
-function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target): Generator<string> {
+function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
+  if (isDoubted(start))
+    yield `${start.name} comes from a member that a check then found to differ, so the restored data may be wrong`;
   for (const { message } of timeline.problems) yield message;
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, side.limitOf(writer) + 1);
@@ -206,6 +223,6 @@ export async function planRead(
     ...(isAtFull ? { files: [], afterGap: undefined } : await filesFor(archive, full, side, signal)),
     fork,
     proofs: proofsOf(catalog, timeline, fulls),
-    warnings: [...warningsOf(catalog, timeline, side, target)],
+    warnings: [...warningsOf(catalog, timeline, side, target, full)],
   };
 }

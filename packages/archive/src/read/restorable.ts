@@ -4,14 +4,15 @@
  * The answer comes from the Reading that a restore itself would follow, so the two cannot disagree. To ask about the files that a deletion
  * would leave, pass a catalog without the others.
  */
-import { type ArchiveError, asProblem } from '../common/errors.js';
+import { type ArchiveError, asProblem, damaged } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
+import { parseLogName } from '../format/names.js';
 import type { Catalog } from './catalog.js';
 import type { ReadOptions } from './plan.js';
 import { Reading } from './reading.js';
 
 export interface Question extends ReadOptions {
-  /** `listed` rests on names and records. `read` also fetches every file that the restore uses, and checks its content. */
+  /** `listed` rests on names, records and notes. `read` also fetches every file that the restore uses, and checks its content. */
   readonly evidence: 'listed' | 'read';
   /** True to ask only about the moment of the full that `full` names. The default is the latest moment. */
   readonly isFullAlone?: boolean;
@@ -24,6 +25,11 @@ export interface Verdict {
   readonly reading: Reading | undefined;
   /** The last index up to which the files are known to lead, or 0. */
   readonly reach: number;
+}
+
+function knownDamage({ timeline, full }: Reading): ArchiveError | undefined {
+  const bad = timeline.notes.bad.find((name) => name === full.name || (parseLogName(name)?.last ?? 0) > full.index);
+  return bad === undefined ? undefined : damaged(bad, '`quorate backup verify` has failed at it');
 }
 
 /** Rejects only if the bucket fails. */
@@ -42,6 +48,8 @@ export async function restorable(archive: Archive, catalog: Catalog, question: Q
     const { latest, problems } = reading.timeline;
     const unreadable = latest === undefined ? problems.at(-1) : undefined;
     if (unreadable !== undefined) return { reading, problem: unreadable, reach: 0 };
+    const bad = question.evidence === 'listed' ? knownDamage(reading) : undefined;
+    if (bad !== undefined) return { reading, problem: bad, reach: 0 };
     return { reading, problem: (await reading.shortfall())?.after(latest), reach: reading.lastIndex };
   } catch (error) {
     return { reading, problem: asProblem(error), reach: 0 };

@@ -3,6 +3,7 @@ import { readCatalog, type Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions, restore } from '@quorate/replica';
 import { backupOf } from '@quorate/replica/member/door';
 import { checkRestore } from '@quorate/replica/member/start/restore';
+import { isGrowing } from '@quorate/replica/rebuild/growth';
 import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
 import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -28,12 +29,16 @@ export interface RestoreFlags extends BucketFlags {
 
 type Destination = RestoreOptions & { readonly name: string };
 
+const ALIVE =
+  'the cluster that writes this backup is still running, and the restored data lacks its later writes: to move that cluster, stop it and ' +
+  'restore again';
+
 export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<void> {
   const target = targetOf(flags);
   const config = bucketSettings(io, flags, ['raftStoreDir', 'raftNodeId', 'raftAddress', 'raftAdvertiseAddress']);
   const destination = flags.dryRun === true ? undefined : await destinationOf(flags, config);
   const { timeline, writer: writers, full } = flags;
-  const { rebuilt, report, ids } = await withBucket(io, config, (archive) =>
+  const { rebuilt, report, ids, isAlive } = await withBucket(io, config, (archive) =>
     withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) => {
       const catalog = await readCatalog(archive);
       const read = await rebuild(archive, target, {
@@ -48,11 +53,16 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         rebuilt: read,
         report: await renew(read),
         ids: destination && (await write(read, destination, progress)),
+        isAlive:
+          destination !== undefined &&
+          target.kind === 'latest' &&
+          (await isGrowing(archive, read, config.backupIntervalMs)),
       };
     }),
   );
   const { moment, state, isPastEnd, warnings } = rebuilt;
   warn(io, warnings);
+  if (isAlive) warn(io, [ALIVE]);
   if (isPastEnd) {
     warn(io, [
       `the backup ends at ${momentOf(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,

@@ -5,22 +5,19 @@
  * or ambiguous fails the start, because somebody has to choose the moment.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Archive, ArchiveError, BucketError, logEnd, openArchive, readCatalog } from '@quorate/archive';
+import { type Archive, ArchiveError, BucketError, openArchive, readCatalog } from '@quorate/archive';
 import { parseTimelineName, TIMELINES_FOLDER } from '@quorate/archive/format/names';
 import type { BackupAnswer } from '../core/boot/boot-steps.js';
-import { BACKUP_INTERVAL_MS } from '../member/arguments/backup-options.js';
 import { QuorateError } from '../member/interface/api.js';
 import type { BackupOptions } from '../member/interface/backup.js';
 import type { Tracer } from '../seams/index.js';
+import { isGrowing } from './growth.js';
 import { renew } from './new-cluster.js';
 import { rebuild } from './rebuild.js';
 
 const PAUSE_FIRST_MS = 500;
 const PAUSE_MAX_MS = 10_000;
 const PROGRESS_MS = 5_000;
-/** Allowance for an upload that is under way, and the limit of the wait for a living writer's next upload. */
-const UPLOAD_MS = 500;
-const QUIET_MAX_MS = 30_000;
 
 const UNREADABLE = 'the bucket cannot be read, and may hold a backup';
 const NO_BACKUP =
@@ -75,11 +72,7 @@ export class LatestBackup {
     };
     const rebuilt = await rebuild(archive, { kind: 'latest' }, { signal, progress });
     // A writer that no address leads to, such as a lone embedded member, shows itself only by its uploads.
-    const quietMs = Math.min(QUIET_MAX_MS, 2 * (backup.intervalMs ?? BACKUP_INTERVAL_MS.default) + UPLOAD_MS);
-    const { index, timeMs } = rebuilt.moment;
-    const youthMs = Math.min(quietMs, timeMs + quietMs - Date.now());
-    if (youthMs > 0) await delay(youthMs, undefined, { signal });
-    if ((await logEnd(archive, rebuilt.timeline, index, signal)).index > index) {
+    if (await isGrowing(archive, rebuilt, backup.intervalMs, signal)) {
       return await this.#wait(
         'the backup is still growing, so the cluster that writes it is alive: join it or stop it',
       );

@@ -7,15 +7,10 @@ import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
 import { Directory } from '../core/members/directory.js';
 import type { TraceEvents } from '../seams/trace.js';
 import type { Rebuilt } from './rebuild.js';
+import { REVISION_GAP } from './revision-gap.js';
 
 /**
- * Distance from the bucket's highest revision to the restored one. The lost cluster may have gone on without its bucket, and its revisions
- * are in use as fencing tokens. A billion is more than an hour of writes at the highest rate.
- */
-export const REVISION_GAP = 1_000_000_000;
-
-/**
- * The distance also grows with the backup's age, faster than any cluster writes. A restored cluster may be lost before its first upload,
+ * The distance to the restored revision also grows with the backup's age, faster than any cluster writes. A restored cluster may be lost before its first upload,
  * and the next restore, which reads the same bucket, must begin above that cluster's revisions.
  */
 const REVISIONS_PER_MS = 1_000;

@@ -32,6 +32,7 @@ import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
 import { VERSIONS } from '../wire/versions.js';
 import { entriesUntil } from './dates.js';
+import { REVISION_GAP } from './revision-gap.js';
 
 /** Entries between two pauses. */
 const SLICE_ENTRIES = 8_192;
@@ -119,11 +120,12 @@ function requireUploaded(
   );
 }
 
-/** A cluster that was forced or copied keeps its numbering, so after the branch its parent has other writes under the same revisions. */
+/** A cluster that was forced, copied or restored from a file keeps its numbering, so after the branch its parent has other writes under the same revisions. */
 function leftBehind(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): string | undefined {
   const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
   const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
-  if (child?.clusterId !== full.timeline.clusterId || moment.index <= (child.parent?.index ?? 0)) return undefined;
+  if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
+  if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP) return undefined;
   return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
 }
 

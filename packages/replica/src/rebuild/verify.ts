@@ -11,7 +11,10 @@ import {
   type Archive,
   ArchiveError,
   BucketError,
+  type Catalog,
+  deleteBad,
   type Moment,
+  noteBad,
   Reading,
   readCatalog,
   restorable,
@@ -41,10 +44,31 @@ export interface Verified {
   readonly warnings: readonly string[];
 }
 
-/** Rejects with an ArchiveError that names the first bad file. */
+/** Rejects with an ArchiveError that names the first bad file. A note in the bucket tells the leader, which takes a full if it needs one. */
 export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<Verified> {
+  const catalog = await readCatalog(archive, options.signal);
+  // Somebody may have mended the files since the last rehearsal.
+  const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
+  const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
+    const file = error instanceof ArchiveError && ['damaged', 'foreign'].includes(error.kind) ? (error.file ?? '') : '';
+    if (/^\w+\/(?:full|log)\/./.test(file)) await ifWritable(noteBad(archive, file));
+    throw error;
+  });
+  for (const file of catalog.timelines.find(({ id }) => id === verified.timeline)?.notes.bad ?? [])
+    await ifWritable(deleteBad(archive, file));
+  return verified;
+}
+
+async function ifWritable(writing: Promise<void>): Promise<void> {
+  try {
+    await writing;
+  } catch (error) {
+    if (!(error instanceof BucketError)) throw error;
+  }
+}
+
+async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
   const { signal } = options;
-  const catalog = await readCatalog(archive, signal);
   const listed = await restorable(archive, catalog, { ...options, evidence: 'listed' });
   if (listed.reading === undefined || listed.problem !== undefined) throw listed.problem;
   const { timeline } = listed.reading;

@@ -11,7 +11,7 @@ import { openArchive } from '@quorate/archive';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type MemberStore, type OpenOptions, open } from '../../src/index.js';
-import { REVISION_GAP } from '../../src/rebuild/new-cluster.js';
+import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { CLUSTER_ID, History, put } from './history.js';
 
 const NAMES = ['a', 'b', 'c'] as const;

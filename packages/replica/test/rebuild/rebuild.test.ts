@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Archive, BucketError, type MemoryBucket, parseKeys, type Target } from '@quorate/archive';
 import { type Command, rangeOf } from '@quorate/store';
-import { REVISION_GAP, renew } from '../../src/rebuild/new-cluster.js';
+import { renew } from '../../src/rebuild/new-cluster.js';
 import { type Rebuilt, rebuild } from '../../src/rebuild/rebuild.js';
+import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { bytesOf, History, put, START_MS } from './history.js';
 

@@ -26,6 +26,15 @@ export interface UploadCounts {
   gaps: number;
 }
 
+/** The member's start. */
+export interface Start {
+  /** The applied index, which is where a copy of the data directory has most likely left the timeline. */
+  readonly index: number;
+  readonly timeline: string | undefined;
+  /** The date at which the member found no trace of that timeline in the prefix. */
+  missedMs?: number | undefined;
+}
+
 /** The context of a member. */
 export interface MemberContext extends UploadSeams {
   readonly replica: Replica;
@@ -34,6 +43,7 @@ export interface MemberContext extends UploadSeams {
   readonly backlog: Backlog;
   readonly keeps: Keeps;
   readonly counts: UploadCounts;
+  readonly start: Start;
   /** Proposes an entry. The proposal is dropped unless the member leads. */
   propose(data: Uint8Array): void;
   /** Reports that the uploader's state may have changed. */

@@ -47,7 +47,6 @@ export class ContinuousBackup {
   readonly #context: MemberContext;
   readonly #timer: Timer;
   readonly #announcer: Announcer;
-  readonly #startIndex: number;
   readonly #unrestoredUntilMs: number;
   #uploader: Uploader | undefined;
   /** The timeline of `#uploader` and of `#known`. */
@@ -80,6 +79,7 @@ export class ContinuousBackup {
       backlog: new Backlog(replica, seams, limits),
       keeps: new Keeps(replica, limits.keepMs),
       counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
+      start: { index: replica.state.appliedIndex, timeline: replica.state.directory.timeline?.id },
       propose: (data) => {
         if (replica.raft.term !== this.#term || replica.hasHalted) return;
         if (replica.raft.propose(data).accepted) driver.requestTurn();
@@ -88,7 +88,6 @@ export class ContinuousBackup {
       changed: () => this.#lookSoon(),
     };
     this.#announcer = new Announcer(seams, limits.renewalsMs);
-    this.#startIndex = replica.state.appliedIndex;
     this.#timeline = replica.state.directory.timeline?.id;
     this.#heardMs = seams.clock.nowMs();
     this.#unrestoredUntilMs = options.isUnrestored ? this.#heardMs + UNRESTORED_MS : Number.NEGATIVE_INFINITY;
@@ -235,7 +234,7 @@ export class ContinuousBackup {
 
   #currentUploader(): Uploader {
     this.#followTimeline();
-    this.#uploader ??= new Uploader(this.#context, this.#startIndex, this.#known);
+    this.#uploader ??= new Uploader(this.#context, this.#known);
     return this.#uploader;
   }
 

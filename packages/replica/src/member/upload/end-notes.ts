@@ -1,4 +1,9 @@
-/** Notes the end of the log outside the log, so that a reader notices the loss of the last files. Each note also states `keepMs`. */
+/**
+ * Notes the end of the log outside the log, so that a reader notices the loss of the last files. Each note also states `keepMs`.
+ *
+ * A running leader notes the end that the log had one period earlier. A replica of the bucket gets its files in any order, and would
+ * otherwise have a note before the files that it names.
+ */
 import { deleteEnd, type EndNote, noteEnd } from '@quorate/archive';
 import type { LeaderContext } from './context.js';
 
@@ -22,10 +27,11 @@ export class EndNotes {
   }
 
   /** Never rejects: the log's own uploads report a failing bucket, and a bucket may lock its files. */
-  async write(timeline: string, writer: string, index: number, isLast: boolean): Promise<void> {
+  async write(timeline: string, writer: string, end: number, isLast: boolean): Promise<void> {
     const { archive, attempts, clock, keeps } = this.#context;
+    const index = isLast ? end : Math.min(end, Math.max(this.#tried.index, this.known.at(-1)?.index ?? 0));
     const note = { index, keepMs: keeps.longestMs(this.known), writer };
-    this.#tried = { index, atMs: clock.nowMs(), isLast };
+    this.#tried = { index: end, atMs: clock.nowMs(), isLast };
     try {
       await attempts.once((signal) => noteEnd(archive, timeline, note, signal));
       this.#notedIndex = index;

@@ -94,6 +94,24 @@ export class LogUpload {
   }
 }
 
+/**
+ * Uploads the entries in memory again, at least up to `index`, and returns the log that continues them. If the bucket's entries are those of
+ * a copied cluster, the overlap shows a reader the fork. Returns undefined if the entries have left memory meanwhile.
+ */
+export async function repeatedLog(
+  context: LeaderContext,
+  timeline: string,
+  writer: string,
+  index: number,
+): Promise<LogUpload | undefined> {
+  const log = new LogUpload(context, timeline, writer, {
+    index: context.replica.raft.core.log.firstIndex - 1,
+    timeMs: 0,
+  });
+  while (log.end.index < index) if (!(await log.upload(context.backlog.mark()))) return undefined;
+  return log;
+}
+
 /** Whether the entries from `index` on are in the member's memory. */
 export function isAtHand({ raft }: Replica, index: number): boolean {
   return index >= raft.core.log.firstIndex;

@@ -1,6 +1,6 @@
 /**
  * Finds out what the bucket holds. A week of log is 600,000 files, so no function here lists all of it: a listing starts near the end of the
- * log, or at the newest full.
+ * log, or at the newest full that an earlier survey has seen.
  */
 import {
   type Archive,
@@ -11,6 +11,8 @@ import {
   type ListedLog,
   listFulls,
   type Reading,
+  type Recent,
+  type Run,
   readCatalog,
   readTimelines,
   restorable,
@@ -18,6 +20,7 @@ import {
   type TimelineRecord,
 } from '@quorate/archive';
 import type { Branch } from '../../core/members/timeline.js';
+import type { Start } from './context.js';
 
 /** Number of entries before the applied index at which the search for the newest log file starts, and the factor of each further try. */
 const FIRST_DISTANCE = 256;
@@ -57,35 +60,60 @@ export interface OwnSurvey {
   readonly full: Reading['full'] | undefined;
   /** The last index that such a restore reaches. */
   readonly reach: number;
+  readonly damage: string | undefined;
 }
 
-/** Asks how far a restore of the cluster's own timeline would come. `fulls` is the result of the last survey. */
-export async function surveyOwn(
-  archive: Archive,
-  id: string,
-  fulls: readonly Full[],
-  signal: AbortSignal,
-): Promise<OwnSurvey> {
-  const catalog = await readCatalog(archive, signal, { timeline: id, fulls });
-  const { reading, reach } = await restorable(archive, catalog, { evidence: 'listed', timeline: id, signal });
+/** Asks how far a restore of the cluster's own timeline would come. */
+export async function surveyOwn(archive: Archive, recent: Required<Recent>, signal: AbortSignal): Promise<OwnSurvey> {
+  const catalog = await readCatalog(archive, signal, recent);
+  const { reading, reach, problem } = await restorable(archive, catalog, {
+    evidence: 'listed',
+    timeline: recent.timeline,
+    signal,
+  });
   const timeline = catalog.timelines[0] as Timeline;
-  return { timeline, full: reading?.full, reach };
+  return { timeline, full: reading?.full, reach, damage: problem?.kind === 'damaged' ? problem.message : undefined };
 }
 
-/** Returns the reason why a restore that names no timeline would stop to ask, if it would. */
-export async function openChoice(archive: Archive, signal: AbortSignal): Promise<string | undefined> {
-  const { problem } = await restorable(archive, await readCatalog(archive, signal, {}), { evidence: 'listed', signal });
-  if (problem?.kind !== 'ambiguous') return undefined;
-  return `an empty start cannot restore until \`quorate backup prune --timeline\` has deleted the unwanted timeline: ${problem.message}`;
+/** Estimates the stored bytes of the entries after `index`. */
+export function bytesAfter(runs: readonly Run[], index: number): number {
+  const share = ({ first, last }: Run): number => Math.max(0, last - Math.max(first - 1, index)) / (last - first + 1);
+  return runs.reduce((sum, run) => sum + run.bytes * share(run), 0);
 }
 
-/** Returns a warning if the timeline has a full that the member's keys cannot read. */
-export function otherKey({ fulls }: Timeline): string | undefined {
+/** The warnings of a child timeline. */
+export interface Family {
+  /** The reason why a restore that names no timeline would stop to ask. */
+  readonly choice: string | undefined;
+  /** Set if the cluster was restored with one key, and has been started with another. */
+  readonly key: string | undefined;
+}
+
+export async function surveyFamily(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Family> {
+  const catalog = await readCatalog(archive, signal, {});
+  const { problem } = await restorable(archive, catalog, { evidence: 'listed', signal });
+  const advice =
+    'an empty start cannot restore until `quorate backup prune --timeline` has deleted the unwanted timeline';
+  const parent = catalog.timelines.find(({ id }) => id === own.parent?.timeline);
+  return {
+    choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,
+    key: otherKey(parent?.fulls.filter(isFinished).slice(-1) ?? []),
+  };
+}
+
+/** Returns a warning if the member's keys cannot read one of the fulls. */
+export function otherKey(fulls: readonly Full[]): string | undefined {
   const problem = fulls.findLast((full) => full.problem?.kind === 'wrong-key')?.problem;
   return (
     problem &&
     `${problem.message}: newer files need this member's key, so keep both keys safe, and list both in the key file`
   );
+}
+
+/** Returns a warning while the prefix has nothing from before the member missed its timeline there. */
+export function otherPlace({ missedMs }: Start, { earliest }: Timeline): string | undefined {
+  if (missedMs === undefined || (earliest?.timeMs ?? Infinity) < missedMs) return undefined;
+  return "the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart that member if the URL is new";
 }
 
 /** Sentences about the other timelines of the prefix. */

@@ -1,8 +1,16 @@
 /** The first steps of a leadership: settling the timeline, and finding the place where its log goes on. */
-import { ArchiveError, listFulls, type TimelineRecord } from '@quorate/archive';
+import {
+  ArchiveError,
+  type LogFile,
+  type LogRef,
+  listFulls,
+  noteBranch,
+  readNotes,
+  type TimelineRecord,
+} from '@quorate/archive';
 import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
-import { REVISION_GAP } from '../../rebuild/new-cluster.js';
+import { REVISION_GAP } from '../../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
@@ -40,12 +48,17 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
     if (unrelated !== undefined) return { kind: 'refused', problem: unrelated };
   }
   if (timeline === undefined) {
-    proposeTimeline(context, branch);
+    await proposeTimeline(context, branch);
     return { kind: 'proposed' };
   }
-  const lastIndex = branch && (await attempts.repeated((signal) => lastIndexOf(archive, branch, signal)));
-  const record = recordWith(lastIndex ?? 0);
-  // A damaged record cannot be replaced, and must not stop uploads. Each full repeats the record.
+  // Each full repeats the record. Without one, the parent's present end says nothing: the parent may have grown since this timeline began.
+  const copy = newestFull(await attempts.repeated((signal) => listFulls(archive, timeline.id, signal)))?.record
+    ?.timeline;
+  const notes = branch && (await attempts.repeated((signal) => readNotes(archive, branch.id, signal)));
+  const record = copy ?? recordWith(notes?.branches.get(timeline.id) ?? branch?.index ?? 0);
+  const isMissed = stored === undefined && copy === undefined && timeline.id === context.start.timeline;
+  if (isMissed) context.start.missedMs ??= Math.floor(context.calendar.dateMs());
+  // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'owned', record };
   return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };
 }
@@ -86,11 +99,18 @@ async function keylessProblem(
   return undefined;
 }
 
-export function proposeTimeline(
+/** The note of the parent's end comes first, because another leader may have to write the record. */
+export async function proposeTimeline(
   context: LeaderContext,
   parent: Branch | undefined,
   id: string = context.archive.newId(),
-): void {
+): Promise<void> {
+  const { archive, attempts } = context;
+  if (parent !== undefined) {
+    const lastIndex = await attempts.repeated((signal) => lastIndexOf(archive, parent, signal));
+    if (lastIndex > parent.index)
+      await attempts.repeated((signal) => noteBranch(archive, parent.id, id, lastIndex, signal));
+  }
   context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
 }
 
@@ -99,6 +119,8 @@ export type Continuation =
   | { readonly kind: 'continue'; readonly end: LogEnd; readonly gap?: string | undefined }
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
   | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
+  /** The bucket's entries up to `index` are under another key. Only a reader with both keys can compare them with this member's. */
+  | { readonly kind: 'unread'; readonly index: number }
   /** The bucket has entries that this cluster has not written. */
   | { readonly kind: 'fork' }
   | { readonly kind: 'refused'; readonly problem: string };
@@ -112,8 +134,12 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   const file = await attempts.repeated(async (signal) => await read(signal));
   if (file instanceof ArchiveError) {
     if (file.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
-    const isAhead = (listed?.last ?? 0) > replica.state.appliedIndex;
-    return isAhead ? { kind: 'fork' } : { kind: 'anew', gap: file.message, timeMs: 0 };
+    const index = listed?.last ?? 0;
+    const plain = file.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : undefined;
+    if (index > replica.state.appliedIndex || (plain !== undefined && contradicts(plain, replica)))
+      return { kind: 'fork' };
+    if (file.kind === 'wrong-key' && isAtHand(replica, index)) return { kind: 'unread', index };
+    return { kind: 'anew', gap: file.message, timeMs: 0 };
   }
   if (file !== undefined && contradicts(file, replica)) return { kind: 'fork' };
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
@@ -132,6 +158,11 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   }
   const last = Math.max(file?.last ?? 0, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
+}
+
+async function readPlain({ archive, attempts }: LeaderContext, log: LogRef): Promise<LogFile | undefined> {
+  const file = await attempts.repeated((signal) => orFault(archive.withoutKeys().readLog(log, signal)));
+  return file instanceof ArchiveError ? undefined : file;
 }
 
 export function gapAfter(index: number): string {

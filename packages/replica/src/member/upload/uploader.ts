@@ -29,15 +29,26 @@ import {
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
+import { Doubts } from './doubts.js';
 import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
-import { LogUpload } from './log-upload.js';
+import { LogUpload, repeatedLog } from './log-upload.js';
 import type { Progress } from './progress.js';
-import { futureDates, isInFuture, neighboursOf, openChoice, orFault, otherKey, surveyOwn } from './survey.js';
+import {
+  bytesAfter,
+  futureDates,
+  isInFuture,
+  neighboursOf,
+  orFault,
+  otherKey,
+  otherPlace,
+  surveyFamily,
+  surveyOwn,
+} from './survey.js';
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
-type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock';
-type Subject = 'gap' | 'rehearsal' | 'key' | 'choice' | 'neighbours' | 'prune' | 'clock';
+type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock' | 'doubt';
+type Subject = 'gap' | 'rehearsal' | 'key' | 'parent-key' | 'place' | 'choice' | 'neighbours' | 'prune' | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
@@ -46,8 +57,6 @@ export class Uploader {
   readonly #context: LeaderContext;
   /** An index of this leadership's term. Earlier leaders have uploaded only entries before it. */
   readonly #termIndex: number;
-  /** The applied index at the member's start, which is where a copy of its data directory has most likely left the timeline. */
-  readonly #startIndex: number;
   /** The ids under which this leadership has written. The first is the usual one. */
   readonly #writers: [string, ...string[]];
   readonly #running = new Set<Task>();
@@ -66,12 +75,13 @@ export class Uploader {
   /** The result of the last listing, which saves reading the fulls' records again. */
   #fulls: readonly Full[] = [];
   #isKeyNew = false;
-  /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
-  #hasSeenDifference = false;
+  readonly #doubts: Doubts;
   #begunFullIndex = 0;
   /** Bytes of log after the newest full, minus `#log.bytes`. */
   #logBytesBefore = 0;
   #surveyDueMs = Number.NEGATIVE_INFINITY;
+  /** The date at which the last listing began. */
+  #listedMs: number | undefined;
   /** Reading of the clock when a file was last looked for. */
   #linkedMs = Number.NEGATIVE_INFINITY;
   #dates: Dates;
@@ -94,7 +104,7 @@ export class Uploader {
   #last: Moment | undefined;
 
   /** `known` is the progress that the member has last heard of. */
-  constructor(member: MemberContext, startIndex: number, known: Progress | undefined) {
+  constructor(member: MemberContext, known: Progress | undefined) {
     const { archive, counts, calendar, loop, limits } = member;
     const attempts = new Attempts(loop, limits, () => {
       counts.errors += 1;
@@ -114,8 +124,8 @@ export class Uploader {
     };
     // A note is not worth a second attempt, which would hold up a member that stops.
     this.#notes = new EndNotes({ ...this.#context, archive });
+    this.#doubts = new Doubts(this.#context);
     this.#termIndex = member.replica.state.appliedIndex;
-    this.#startIndex = startIndex;
     this.#fullMs = member.clock.nowMs();
     this.#writers = [archive.newId()];
     const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0 } = known ?? {};
@@ -126,13 +136,14 @@ export class Uploader {
 
   /** Starts the tasks that are due. */
   poll(): void {
-    this.#hasSeenDifference ||= this.#context.replica.state.directory.check?.result === 'different';
+    this.#doubts.look();
     const record = this.#record;
     if (record === undefined) {
       this.#start('takeover', () => this.#takeOver());
       return;
     }
     if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
+    if (this.#doubts.isDue) this.#start('doubt', () => this.#doubts.note(record.id));
     const log = this.#log;
     if (log !== undefined && log.end.index < this.#lastIndex && (this.#isHurried || log.isDue)) {
       this.#start('log', () => this.#uploadLog(log));
@@ -142,7 +153,7 @@ export class Uploader {
     if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#start('survey', () => this.#survey(record));
     if (this.#isNoteDue)
       this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
-    if (this.#isChoiceDue && this.#base === 'present') this.#start('choice', () => this.#checkChoice());
+    if (this.#isChoiceDue && this.#base === 'present') this.#start('choice', () => this.#checkChoice(record));
     const endMs = log?.end.timeMs ?? 0;
     if (endMs > this.#futureMs && isInFuture(endMs, this.#context.calendar.dateMs()))
       this.#start('clock', () => this.#noteClock(record, endMs));
@@ -259,7 +270,9 @@ export class Uploader {
     if (next.kind === 'refused') return await this.#refuse(next.problem);
     this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
+    if (next.kind === 'unread') this.#log = await repeatedLog(context, record.id, this.#writers[0], next.index);
     this.#record = record;
+    if (next.kind === 'unread') return this.#loseBase(undefined);
     if (next.kind === 'continue') {
       this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
       this.#base = 'assumed';
@@ -294,7 +307,7 @@ export class Uploader {
     const id = (this.#childId ??= archive.newId());
     // The note comes first, so that the child never exists without it.
     await attempts.repeated((signal) => noteUnchosen(archive, record.id, id, signal));
-    proposeTimeline(this.#context, { id: record.id, index: this.#startIndex }, id);
+    await proposeTimeline(this.#context, { id: record.id, index: this.#context.start.index }, id);
     await attempts.sleep(limits.retryMsMax);
   }
 
@@ -362,7 +375,7 @@ export class Uploader {
     const full = this.#newestFull;
     const { store, appliedIndex } = replica.state;
     if (full === undefined || this.#isHurried) return false;
-    if (this.#isKeyNew || (this.#hasSeenDifference && !this.#writers.includes(full.writer))) return true;
+    if (this.#isKeyNew || (this.#doubts.hasSeenDifference && !this.#writers.includes(full.writer))) return true;
     const logBytes = this.#logBytesBefore + (this.#log?.bytes ?? 0);
     const isHeavy = logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
     const isOld = Math.max(calendar.dateMs() - full.timeMs, clock.nowMs() - this.#fullMs) >= limits.fullMs;
@@ -409,9 +422,14 @@ export class Uploader {
     this.#surveyDueMs = clock.nowMs() + limits.surveyMs;
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
-    this.#warn('key', otherKey(timeline));
+    this.#warn('place', otherPlace(this.#context.start, timeline));
+    this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
-    this.#dates = { ...this.#dates, verifiedMs: timeline.rehearsal?.timeMs };
+    const verifiedMs = timeline.rehearsal?.timeMs;
+    this.#dates = {
+      ...this.#dates,
+      verifiedMs: isInFuture(verifiedMs ?? 0, calendar.dateMs()) ? undefined : verifiedMs,
+    };
     if (this.#record !== record) return;
     this.#context.changed();
     // Somebody may have emptied the prefix.
@@ -423,19 +441,24 @@ export class Uploader {
     if (!this.#isHurried) this.#start('prune', () => this.#prune(record, timeline));
   }
 
-  async #checkChoice(): Promise<void> {
+  async #checkChoice(record: TimelineRecord): Promise<void> {
     const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
-    this.#warn('choice', await attempts.repeated((signal) => openChoice(archive, signal)));
+    const { choice, key } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
+    this.#warn('choice', choice);
+    this.#warn('parent-key', key);
   }
 
   /** Checks that a restore of the latest moment reaches as far as this uploader believes. */
   async #checkBase(record: TimelineRecord): Promise<Timeline> {
-    const { archive, attempts } = this.#context;
+    const { archive, attempts, calendar, limits } = this.#context;
     const [log, known] = [this.#log, this.#newestFull];
     const expected = log?.end.index ?? 0;
-    const { timeline, full, reach } = await attempts.repeated((signal) =>
-      surveyOwn(archive, record.id, this.#fulls, signal),
+    // An earlier leader has made a survey at most one period before its last upload.
+    const sinceMs = this.#listedMs ?? (log?.end.timeMs ?? 0) - limits.surveyMs;
+    this.#listedMs = calendar.dateMs();
+    const { timeline, full, reach, damage } = await attempts.repeated((signal) =>
+      surveyOwn(archive, { timeline: record.id, fulls: this.#fulls, sinceMs }, signal),
     );
     const { fulls, runs, notes } = timeline;
     this.#fulls = fulls;
@@ -453,11 +476,11 @@ export class Uploader {
     if (full === undefined || reach < expected) {
       this.#uploadedIndex = reach;
       const isFirst = full === undefined && this.#base === 'assumed';
-      this.#loseBase(isFirst ? undefined : `the bucket lacks the entries after index ${this.#uploadedIndex}`);
+      this.#loseBase(isFirst ? undefined : (damage ?? `the bucket lacks the entries after index ${reach}`));
       return timeline;
     }
     this.#base = 'present';
-    if (known?.index !== full.index) this.#logBytesBefore = runs.reduce((sum, { bytes }) => sum + bytes, 0) - log.bytes;
+    if (known?.index !== full.index) this.#logBytesBefore = bytesAfter(runs, full.index) - log.bytes;
     this.#newestFull = full;
     this.#isKeyNew = full.keyId !== archive.keyId;
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs };

@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { BackupKey, BucketError, type Interceptor, MemoryBucket } from '@quorate/archive';
-import { encodeCommand, SYSTEM } from '@quorate/store';
+import { BackupKey, BucketError, type Interceptor, listFulls, MemoryBucket, planRetention } from '@quorate/archive';
+import { encodeCommand, rangeOf, SYSTEM } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { rebuild } from '../../../src/rebuild/rebuild.js';
 import type { VirtualMember } from '../../core/virtual-cluster.js';
 import { BackedUpCluster } from './support.js';
 
@@ -46,7 +47,7 @@ test('a put whose response is lost is repeated with the same bytes', async () =>
   };
   await backed.write(3, 1_500);
   await backed.uploaded();
-  assert.equal(backed.status().errors, backed.bucket.files.size - backed.names('/notes/').length);
+  assert.equal(backed.status().errors, backed.bucket.files.size - backed.names('/_notes/').length);
 });
 
 test('followers keep the entries that are not uploaded, so that the next leader leaves no gap', async () => {
@@ -196,19 +197,32 @@ function flip({ store }: VirtualMember, key: string): void {
   value[0] = (value[0] ?? 0) ^ 1;
 }
 
-test('a full of a leader that is later found to differ is followed by a sound one at once', async () => {
+test('a full of a leader that is later found to differ is followed by a sound one at once, and restores avoid it', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 15_000 } });
   const { leader } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
   leader.put('key', 'value');
   await backed.uploaded();
+  const sound = backed.cluster.followers[0]?.store.range(rangeOf('key', ''));
   flip(leader, 'key');
   await backed.until(() => backed.fulls === 2);
+  const target = { kind: 'revision', revision: leader.store.revision } as const;
+  await backed.write(1, 1_500);
   leader.replica?.checks.request(() => {});
   await backed.until(() => backed.cluster.leader !== undefined && backed.cluster.leader !== leader);
   await backed.run(5_000);
   await backed.assertRestores();
   assert.equal(backed.fulls, 3);
+  // No check has been equal, so the first full is in doubt too. Its state is right, as if another member had led then.
+  const [first = '', wrong = ''] = backed.names('/doubt');
+  assert.equal(backed.names('/doubt').length, 2);
+  assert.match((await rebuild(backed.archive, target)).warnings.join(), /a check then found to differ/);
+  backed.bucket.files.delete(first);
+  const { state, warnings } = await rebuild(backed.archive, target);
+  assert.deepEqual([state.store.range(rangeOf('key', '')), warnings], [sound, []]);
+  const fulls = await listFulls(backed.archive, wrong.slice(0, 16));
+  const plan = planRetention(fulls, { nowMs: fulls[1]?.record?.timeMs ?? 0, keepMs: 0 });
+  assert.deepEqual(plan.fulls, []);
 });
 
 test('a leader gives up its full when it is found to differ', async () => {

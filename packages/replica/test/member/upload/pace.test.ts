@@ -49,16 +49,16 @@ test('a leader lists when it begins, and then once a period, whatever it uploads
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
-  assert.ok(list <= 10, `${list} listings at the first start`);
+  assert.ok(list <= 11, `${list} listings at the first start`);
   await backed.write(8, 1_000);
   assert.equal(backed.bucket.requests.list, list);
   await backed.write(5, 1_000);
   assert.equal(backed.bucket.requests.list, list + 6);
 });
 
-test('a new leader does not list the log before the newest full', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000 } });
-  await backed.write(8, 1_000);
+test('a new leader does not list the log before a full that a survey has seen', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000, surveyMs: 4_000 } });
+  await backed.write(12, 1_000);
   await backed.uploaded();
   // Three pages of old files.
   const [first = ''] = backed.names('/log/');

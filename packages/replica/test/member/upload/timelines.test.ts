@@ -1,10 +1,18 @@
 /** Tests what a cluster does about other writers in its prefix, and about files that are old or lost. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Archive, BackupKey, BucketError, planPrune, readCatalog, readTimelines } from '@quorate/archive';
+import {
+  Archive,
+  BackupKey,
+  BucketError,
+  deleteTimeline,
+  planPrune,
+  readCatalog,
+  readTimelines,
+} from '@quorate/archive';
 import { Directory } from '../../../src/core/members/directory.js';
-import { REVISION_GAP } from '../../../src/rebuild/new-cluster.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
+import { REVISION_GAP } from '../../../src/rebuild/revision-gap.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
@@ -296,7 +304,7 @@ test('a new leader does not report `ok` before it has seen the full that its log
   await backed.write(2, 1_500);
   for (const name of backed.names('/full/')) backed.bucket.files.delete(name);
   backed.bucket.intercept = (_operation, name, perform) =>
-    name.endsWith('/notes/') ? new Promise(() => {}) : Promise.resolve(perform());
+    name.endsWith('/_notes/') ? new Promise(() => {}) : Promise.resolve(perform());
   const { leader, logs } = backed;
   leader.kill();
   leader.start();
@@ -369,6 +377,11 @@ test('undo refuses a revision that only the parent has, if the cluster has used 
     { timeline: uploaded.timeline, uploaded },
   );
   assert.match(warnings.join(), /had left by then: repeat with --at/);
+  // A restore from a file gives the cluster another id, and keeps the numbering too.
+  const catalog = await readCatalog(backed.archive);
+  const timelines = catalog.timelines.map((one) => ({ ...one, record: one.record && { ...one.record, clusterId: 1 } }));
+  const options = { timeline: uploaded.timeline, uploaded, catalog: { ...catalog, timelines } };
+  await assert.rejects(rebuild(backed.archive, target, options), /had left by then/);
 });
 
 test('pruning deletes no timeline that only another key restores', async () => {
@@ -387,4 +400,139 @@ test('pruning deletes no timeline that only another key restores', async () => {
   };
   await assert.rejects(pruned(keyOf(2)), { kind: 'wrong-key' });
   assert.equal((await pruned(keyOf(2), keyOf(1))).length, 1);
+});
+
+test('a cluster that was restored with one key and is started with another warns', async () => {
+  const backed = new BackedUpCluster({ size: 3 });
+  const { leader, cluster } = backed;
+  for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  backed.configure(leader, { keys: [keyOf(2)] });
+  force(backed, leader);
+  await backed.write(2, 1_500);
+  assert.equal(backed.names('timelines/').length, 2);
+  assert.match(backed.status().warning ?? '', /keep both keys safe/);
+});
+
+/** Puts another entry in place of the last one in the bucket, as a copy of the cluster would have written it. */
+async function rewriteLast(backed: BackedUpCluster, keys: BackupKey[]): Promise<void> {
+  const archive = new Archive({ bucket: backed.bucket, keys, isInline: true });
+  const last = backed.logs.at(-1);
+  assert.ok(last);
+  const file = await archive.readLog(last);
+  const entries = file.entries.map((entry) => ({ ...entry, data: Uint8Array.of(6, 0xd1) }));
+  backed.bucket.files.delete(file.name);
+  await archive.put(await archive.sealLog(last.timeline, OTHER, { ...file, entries }));
+}
+
+test('a leader that cannot read the log uploads its own entries again, so that a reader with both keys sees a fork', async () => {
+  for (const isCopy of [false, true]) {
+    const backed = new BackedUpCluster();
+    backed.configure(backed.leader, { keys: [keyOf(1)] });
+    await backed.uploaded();
+    await backed.write(2, 1_500);
+    if (isCopy) await rewriteLast(backed, [keyOf(1)]);
+    restartWith(backed, keyOf(2));
+    await backed.write(1, 1_500);
+    const [timeline] = (await readCatalog(new Archive({ bucket: backed.bucket, keys: [keyOf(2), keyOf(1)] })))
+      .timelines;
+    assert.deepEqual([backed.status().state, (timeline?.forks.length ?? 0) > 0, timeline?.gaps], ['ok', isCopy, []]);
+  }
+});
+
+test("a leader with a new key leaves a plain timeline that is another cluster's", async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_500);
+  await rewriteLast(backed, []);
+  restartWith(backed, keyOf(1));
+  await backed.write(1, 1_500);
+  assert.equal(backed.eventsOf('backup-forked').length, 1);
+});
+
+test('a new leader finds a fork that a later full has passed', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 4_000 } });
+  await backed.write(6, 1_000);
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const index = backed.logs[0]?.last ?? 0;
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  leader.kill();
+  leader.start();
+  await backed.write(2, 1_500);
+  assert.notEqual(backed.status().timeline, timeline);
+});
+
+test("a child whose files were deleted does not take its parent's later writes for ones that it has replaced", async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const { archive, leader } = backed;
+  const { timeline: parent = '' } = backed.status();
+  await backed.write(1, 1_500);
+  force(backed, leader);
+  await backed.write(1, 1_500);
+  const index = (backed.logs.findLast(({ timeline }) => timeline === parent)?.last ?? 0) + 1;
+  const entries = [{ index, term: 9, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 2, timeMs: 1 }];
+  await archive.put(await archive.sealLog(parent, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  leader.kill();
+  await deleteTimeline(archive, (await readTimelines(archive)).find(({ id }) => id !== parent)?.id ?? '');
+  leader.isForced = false;
+  leader.start();
+  await backed.write(1, 1_500);
+  await assert.rejects(backed.assertRestores(), { message: /has grown since/ });
+});
+
+test('a member that starts at a bare mount point warns until the disk is back', async () => {
+  const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
+  const { leader, bucket } = backed;
+  await backed.write(1, 1_500);
+  leader.kill();
+  const disk = new Map(bucket.files);
+  bucket.files.clear();
+  leader.start();
+  await backed.write(3, 1_500);
+  assert.match(backed.status().warning ?? '', /mount the backup's disk/);
+  bucket.files.clear();
+  for (const [name, bytes] of disk) bucket.files.set(name, bytes);
+  await backed.write(4, 1_500);
+  assert.equal(backed.status().warning, undefined);
+  await backed.assertRestores();
+});
+
+for (const [folder, writes] of [
+  ['/000000', 0],
+  ['/log/', 2],
+] as const) {
+  test(`the leader takes a full once a rehearsal has failed at ${folder}`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
+    await backed.write(writes, 1_500);
+    backed.bucket.files.get(backed.names(folder)[0] ?? '')?.fill(0, 62);
+    await assert.rejects(verify(backed.archive), { kind: 'damaged' });
+    await backed.run(10_000);
+    assert.equal(backed.fulls, 2);
+    await backed.assertRestores();
+  });
+}
+
+test("a replica of a live bucket restores, although it lacks the last files and has the leader's note", async () => {
+  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  await backed.write(6, 1_000);
+  const noted = backed.names('/end-').join();
+  while (backed.names('/end-').join() === noted) await backed.write(1, 500);
+  for (const name of backed.names('/log/').slice(-3)) backed.bucket.files.delete(name);
+  assert.ok((await restored(backed.archive, { kind: 'latest' })).store.revision > 6);
+});
+
+test('the date of a rehearsal on a machine whose clock was ahead does not count, and does not stay', async () => {
+  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+  const { timeline = '' } = backed.status();
+  for (const [timeMs, expected] of [
+    [8e12, undefined],
+    [1_234, 1_234],
+  ] as const) {
+    await backed.archive.writeRehearsal(timeline, { timeMs, index: 1, revision: 1 });
+    await backed.run(2_500);
+    assert.equal(backed.status().verifiedMs, expected);
+  }
 });

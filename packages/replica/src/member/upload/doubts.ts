@@ -1,0 +1,52 @@
+/** Marks the fulls of members that a check has found to differ, so that restores and retention prefer other fulls. */
+import { ArchiveError, type Full, isDoubted, isUsable, listFulls, noteDoubt, partName } from '@quorate/archive';
+import type { CheckRecord } from '../../core/members/check-record.js';
+import { readSnapshotHeader, snapshotHeaderBytes } from '../../wal/format/snapshot-header.js';
+import type { LeaderContext } from './context.js';
+import { orFault } from './survey.js';
+
+export class Doubts {
+  /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
+  hasSeenDifference = false;
+  readonly #context: LeaderContext;
+  /** The verdict is kept, because a repair or the next check takes it out of the directory. */
+  #verdict: CheckRecord | undefined;
+  #notedIndex = 0;
+
+  constructor(context: LeaderContext) {
+    this.#context = context;
+  }
+
+  look(): void {
+    const { check } = this.#context.replica.state.directory;
+    if (check?.result !== 'different') return;
+    this.hasSeenDifference = true;
+    if (check.index !== this.#verdict?.index && check.differing.length > 0) this.#verdict = check;
+  }
+
+  get isDue(): boolean {
+    return (this.#verdict?.index ?? 0) > this.#notedIndex;
+  }
+
+  /** A full from before the last equal check is beyond doubt. */
+  async note(timeline: string): Promise<void> {
+    const { archive, attempts } = this.#context;
+    const { index = 0, equalDateMs = 0, differing = [] } = this.#verdict ?? {};
+    const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
+    for (const full of fulls.filter(isUsable).toReversed()) {
+      if (full.record.timeMs < equalDateMs || isDoubted(full)) continue;
+      const member = await attempts.repeated((signal) => orFault(this.#memberOf(full, signal)));
+      if (member instanceof ArchiveError || !differing.includes(member)) continue;
+      await attempts.repeated((signal) => noteDoubt(archive, full, signal));
+    }
+    this.#notedIndex = index;
+  }
+
+  async #memberOf(full: Full, signal: AbortSignal): Promise<number> {
+    const { archive, platform } = this.#context;
+    const [name, part] = [partName(full, 0), full.record?.parts[0]];
+    if (part === undefined) return 0;
+    const bytes = await archive.openPart(name, part, await archive.fetch(name, Number.POSITIVE_INFINITY, signal));
+    return readSnapshotHeader(platform, name, bytes.subarray(0, snapshotHeaderBytes(name, bytes))).ids.memberId;
+  }
+}
