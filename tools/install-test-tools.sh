@@ -163,6 +163,8 @@ build_etcd() {
   folder=$tools/$1
   shift
   export GOPATH="$tools/cache/go" GOMODCACHE="$tools/cache/go/modules" GOCACHE="$tools/cache/go/build" CGO_ENABLED=0
+  # The compiler spends a third of its time collecting garbage otherwise.
+  export GOGC=400
   # Go never gives up on a stalled download. macOS has no `timeout`.
   limit=
   if has timeout; then limit="timeout $BUILD_TIMEOUT_SECONDS"; fi
@@ -177,7 +179,7 @@ build_etcd() {
 
 # Skips optimization, as the tests' Go client does: the build is faster, and both share compiled packages.
 etcd_for_tests() {
-  build_etcd etcd-3.7 -gcflags='all=-N -l'
+  build_etcd etcd-3.7 -gcflags='all=-N -l -dwarf=false'
 }
 
 etcd_for_benchmarks() {

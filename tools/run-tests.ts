@@ -18,6 +18,7 @@ Runs the test files that have one of the fragments in their path. Without any, r
 
   --second-tier   the files that the first tier leaves out
   --node-24       the files that CI also runs on Node.js 24
+  --not-node-24   leave those files out
   --portable      the files that CI runs on macOS and Windows
   --verbose       print each test, and what it notes
   --costs         print the ten costliest files
@@ -29,6 +30,7 @@ const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
   'second-tier': FLAG,
   'node-24': FLAG,
+  'not-node-24': FLAG,
   portable: FLAG,
   verbose: FLAG,
   costs: FLAG,
@@ -81,7 +83,9 @@ const unmatched = [...positionals.filter((one) => !all.some((file) => matches(fi
 if (unmatched.length > 0) refuse(unmatched.map((one) => `no test file has ${one} in its path`).join('\n'));
 const fragments = [...positionals, ...(values.portable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
 const isDefault = fragments.length === 0 && !values['second-tier'];
-const files = all.filter((file) => matches(file, fragments) || (isFirstTier(file) ? isDefault : values['second-tier']));
+const files = all
+  .filter((file) => matches(file, fragments) || (isFirstTier(file) ? isDefault : values['second-tier']))
+  .filter((file) => !(values['not-node-24'] && matches(file, NODE_24)));
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));

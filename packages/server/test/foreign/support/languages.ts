@@ -67,11 +67,15 @@ export const GO: Language = {
     // tools/install-test-tools.sh builds etcd with the same caches, so most packages are compiled already.
     const go = path.join(CACHE, 'go');
     const caches = { GOPATH: go, GOMODCACHE: path.join(go, 'modules'), GOCACHE: path.join(go, 'build') };
-    await run('go', ['build', '-mod=mod', '-modcacherw', '-o', program, '-gcflags=all=-N -l', '-ldflags=-s -w', '.'], {
-      cwd: folder,
-      // CGO_ENABLED=0 and the flags above speed up the build, which otherwise takes 50% longer.
-      env: { ...process.env, ...caches, CGO_ENABLED: '0' },
-    });
+    await run(
+      'go',
+      ['build', '-mod=mod', '-modcacherw', '-o', program, '-gcflags=all=-N -l -dwarf=false', '-ldflags=-s -w', '.'],
+      {
+        cwd: folder,
+        // These variables and the flags above speed up the build, which otherwise takes 50% longer.
+        env: { ...process.env, ...caches, CGO_ENABLED: '0', GOGC: '400' },
+      },
+    );
     return { command: [program] };
   },
 };
