@@ -1,8 +1,7 @@
 /** `quorate backup restore`: rebuilds a moment of the continuous backup, and writes it as the data directory of a new cluster's first member. */
 import { readCatalog, type Target } from '@quorate/archive';
-import { QuorateError, type RestoreOptions, restore } from '@quorate/replica';
-import { backupOf } from '@quorate/replica/member/door';
-import { checkRestore } from '@quorate/replica/member/start/restore';
+import { QuorateError, type RestoreOptions } from '@quorate/replica';
+import { checkRestore, restoreState } from '@quorate/replica/member/start/restore';
 import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
 import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -105,16 +104,11 @@ async function write(
 ): Promise<{ readonly clusterId: number; readonly memberId: number }> {
   const { position, store } = rebuilt.state;
   const directory = branchingDirectory(rebuilt);
-  const snapshot = backupOf({ clusterId: rebuilt.clusterId, memberId: 1 }, { position, directory, store });
+  const ids = { clusterId: rebuilt.clusterId, memberId: 1 };
   progress.begin({ label: 'writing', unit: 'bytes', total: store.streamBytes });
-  function* pieces(): Generator<Uint8Array> {
-    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) {
-      progress.add(piece.length);
-      yield piece;
-    }
-  }
-  const { clusterId, memberId } = await asCommand(() => restore({ ...destination, source: pieces() }));
-  return { clusterId, memberId };
+  return await asCommand(() =>
+    restoreState(destination, ids, { position, directory, store }, (bytes) => progress.add(bytes)),
+  );
 }
 
 async function asCommand<T>(work: () => T | Promise<T>): Promise<T> {

@@ -14,6 +14,7 @@ import { RestoredDirectory } from '../../core/boot/restored-directory.js';
 import { Directory } from '../../core/members/directory.js';
 import { restoredInstance } from '../../core/members/directory-marks.js';
 import { restoredPosition } from '../../core/state/restore.js';
+import { FrozenState, type StateMachine } from '../../core/state/state-machine.js';
 import { encodeHead } from '../../core/state/state-stream.js';
 import type { DiskError } from '../../seams/index.js';
 import { WAL_DIRECTORY } from '../../wal/format/segment.js';
@@ -92,7 +93,7 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SavedStateReader = new SavedStateReader(copy);
   const target = new Target(plan, () => reader.header);
-  try {
+  await target.fill(output, async () => {
     for await (const piece of understoodPieces(plan.source)) {
       if (target.failure !== undefined) throw target.failure;
       await understood(() => reader.push(piece));
@@ -100,18 +101,46 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
     }
     const { hasDigest } = await understood(() => reader.finish());
     if (plan.requireDigest && !hasDigest) throw refused(DIGEST_MISSING);
-    output.end();
-    await target.write(output);
-    await target.finish();
-  } catch (error) {
-    // Report a failed write even if the source has failed since then.
-    const cause = target.failure ?? error;
-    await target.abort();
-    throw cause;
-  }
+  });
   const { revision, compactRevision, keys } = copy;
   const { clusterId, memberId } = plan;
   return { clusterId, memberId, revision, compactRevision, keys, ...(copy.hadAlarm && { hadCorruptAlarm: true }) };
+}
+
+/**
+ * Like restore(), for a state that is in memory. The state is written as a member writes its snapshots, and so is not parsed and hashed as
+ * a foreign file is. `progress` receives the size of each written slice.
+ */
+export async function restoreState(
+  options: Omit<RestoreOptions, 'source' | 'bumpRevision' | 'requireDigest'>,
+  ids: SnapshotHeader['ids'],
+  { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
+  progress: (bytes: number) => void,
+): Promise<Pick<RestoreResult, 'clusterId' | 'memberId'>> {
+  const plan = planRestore({ ...options, source: [] });
+  const output = new Output();
+  const target = new Target(plan, () => ({ ids, metadata: position }));
+  const members = Directory.of(plan.members, directory.branchAt(position.index));
+  const state = new FrozenState(position, members.encode(), store.freeze());
+  const chunks = state.chunks();
+  const buffer = new Uint8Array(PIECE_BYTES);
+  try {
+    await target.fill(output, async () => {
+      for (
+        let slice = chunks.next(PIECE_BYTES, buffer);
+        slice !== undefined;
+        slice = chunks.next(PIECE_BYTES, buffer)
+      ) {
+        if (target.failure !== undefined) throw target.failure;
+        output.add(slice);
+        progress(slice.length);
+        if (output.full.length > 0) await target.write(output);
+      }
+    });
+  } finally {
+    state.release();
+  }
+  return { clusterId: plan.clusterId, memberId: plan.memberId };
 }
 
 /** Throws what restore() would for its options or its directory. A caller that needs long to produce the source checks first. */
@@ -205,6 +234,21 @@ class Target {
     this.#saved = saved;
   }
 
+  /** Runs `produce`, writes the rest of its output and completes the directory. After a failure, nothing is left. */
+  async fill(output: Output, produce: () => Promise<void>): Promise<void> {
+    try {
+      await produce();
+      output.end();
+      await this.write(output);
+      await this.#finish();
+    } catch (error) {
+      // Report a failed write even if the source has failed since then.
+      const cause = this.failure ?? error;
+      await this.#abort();
+      throw cause;
+    }
+  }
+
   async write(output: Output): Promise<void> {
     const isFirst = this.#open === undefined;
     const { folder } = this.#open ?? (await this.#make());
@@ -221,7 +265,7 @@ class Target {
     if (isFirst) await this.#writing[0];
   }
 
-  async finish(): Promise<void> {
+  async #finish(): Promise<void> {
     await Promise.all(this.#writing);
     guardFromEtcd(this.#plan.dir);
     await written((callback) => this.#open?.folder.finish(callback));
@@ -230,7 +274,7 @@ class Target {
   }
 
   /** Deletes everything written so far, so that a retry starts with an empty directory. */
-  async abort(): Promise<void> {
+  async #abort(): Promise<void> {
     const { dir } = this.#plan;
     await Promise.allSettled(this.#writing);
     await this.#close(async ({ lock }) => {
