@@ -13,6 +13,8 @@ const [POSITION, LENGTH, REVISION, ORDER, OLDER, NUMBERS] = [0, 1, 2, 3, 4, 5];
 const BLOCK_CHANGES = 4096;
 /** A Map holds 2^24 entries at most, so the keys are spread over several. */
 const MAP_KEYS_MAX = 2 ** 23;
+/** The usual size of etcd's pages. The next rows may be in any other page, so reading further ahead gains little. */
+const PAGE_BYTES = 4096;
 
 export class KeyHistory {
   /** The highest revision of any row. */
@@ -60,13 +62,17 @@ export class KeyHistory {
   *write(writer: StateWriter, compactRevision: number, leases: ReadonlySet<bigint>): Generator<void, void> {
     const isVisible = (change: number): boolean =>
       change >= 0 && (this.#number(change, LENGTH) > 0 || this.#number(change, REVISION) >= compactRevision);
+    let previous = -1;
     for (const key of this.#newest.flatMap((map) => [...map.keys()]).toSorted()) {
       const newest = this.#mapOf(key).get(key) as number;
       if (!isVisible(newest)) continue;
       writer.key(key);
       for (let change = newest, hasOlder = true; hasOlder; change = this.#number(change, OLDER)) {
         const [modRevision, order] = [this.#number(change, REVISION), this.#number(change, ORDER)];
-        const row = decodeKeyRow(this.#file.read(this.#number(change, POSITION), this.#number(change, LENGTH), 0));
+        const [position, length] = [this.#number(change, POSITION), this.#number(change, LENGTH)];
+        // Reading ahead pays only for keys that were written in their order, because those are neighbours in the file.
+        const row = decodeKeyRow(this.#file.read(position, length, change === previous + 1 ? PAGE_BYTES : 0));
+        previous = change;
         const isOrphan = change === newest && row.lease !== NO_LEASE && !leases.has(row.lease);
         if (isOrphan) this.orphans++;
         hasOlder = modRevision > compactRevision && isVisible(this.#number(change, OLDER));
