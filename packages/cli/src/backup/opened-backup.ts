@@ -1,8 +1,16 @@
 /** Opens what `quorate snapshot` reads: a backup of Quorate, a snapshot of etcd, or the data directory of a stopped etcd. */
 import { stat } from 'node:fs/promises';
-import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
+import {
+  inspectSnapshot,
+  QuorateError,
+  type RestoreOptions,
+  type RestoreResult,
+  restore,
+  type SnapshotSummary,
+} from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/adapters/system/platform';
 import { etcdDatabaseIn, openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
+import { restoreConverted } from '@quorate/replica/member/start/restore';
 import { WalError } from '@quorate/replica/wal/format/errors';
 import type { SnapshotHeader } from '@quorate/replica/wal/format/snapshot-header';
 import { SnapshotUnframer } from '@quorate/replica/wal/format/snapshot-stream';
@@ -17,6 +25,8 @@ export interface OpenedBackup {
   readonly bytes: number;
   /** Yields the content as a Quorate backup, once. */
   readonly pieces: AsyncIterable<Uint8Array>;
+  /** Restores the content, instead of a use of `pieces`. */
+  readonly restore: (options: Omit<RestoreOptions, 'source'>) => Promise<RestoreResult>;
 }
 
 /** Runs `use` under a display of progress. Rejects with a CliFailure that names the file and says what is wrong. */
@@ -32,13 +42,17 @@ export function withBackup<T>(
     if (!(await startsAsBolt(file))) {
       const header = await readHeader(file);
       progress.begin({ label, unit: 'bytes', total: bytes });
-      return await use({ format: 'quorate', header, bytes, pieces: progress.counting(readFileStream(file)) }, progress);
+      const pieces = progress.counting(readFileStream(file));
+      const restoreFile: OpenedBackup['restore'] = (options) => restore({ ...options, source: pieces });
+      return await use({ format: 'quorate', header, bytes, pieces, restore: restoreFile }, progress);
     }
     const backup = await openEtcdBackup(source);
     try {
       progress.begin({ label, unit: 'bytes' });
       const pieces = progress.counting(backup.pieces());
-      const result = await use({ format: 'etcd', header: backup.header, bytes, pieces }, progress);
+      const convert: OpenedBackup['restore'] = (options) =>
+        restoreConverted({ ...options, source: progress.counting(backup.state()) }, backup);
+      const result = await use({ format: 'etcd', header: backup.header, bytes, pieces, restore: convert }, progress);
       for (const warning of backup.warnings()) io.err(`quorate: warning: ${warning}\n`);
       return result;
     } finally {

@@ -2,7 +2,7 @@
 import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { SnapshotPiece } from '@quorate/client';
-import { restore, type SnapshotSummary } from '@quorate/replica';
+import type { SnapshotSummary } from '@quorate/replica';
 import { isBolt } from '@quorate/replica/etcd/bolt-format';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
@@ -124,9 +124,9 @@ export interface RestoreOptions extends RestoreFlags {
 
 export async function snapshotRestore(io: CliIo, file: string, options: RestoreOptions): Promise<void> {
   const { dataDir: dir, skipHashCheck } = options;
-  const { plan, result } = await withBackup(io, file, 'restoring', async ({ header: { ids, metadata }, pieces }) => {
+  const { plan, result } = await withBackup(io, file, 'restoring', async ({ header: { ids, metadata }, restore }) => {
     const planned = planRestore(options, { ...ids, index: metadata.index, term: metadata.term });
-    return { plan: planned, result: await restore({ source: pieces, dir, requireDigest: !skipHashCheck, ...planned }) };
+    return { plan: planned, result: await restore({ dir, requireDigest: !skipHashCheck, ...planned }) };
   });
   const { clusterId, memberId, revision, keys } = result;
   if (result.hadCorruptAlarm) io.err(`quorate: warning: ${SAVED_DURING_ALARM}\n`);

@@ -18,8 +18,12 @@ const DATABASE = ['member', 'snap', 'db'];
 
 export interface EtcdBackup {
   readonly header: SnapshotHeader;
-  /** Yields the backup, once. It ends with a SHA-256 if the source had a good one or is a data directory. */
+  /** Whether the source had a good SHA-256, or is a data directory. */
+  readonly isWhole: boolean;
+  /** Yields the backup, once. It ends with a SHA-256 if `isWhole` is true. */
   pieces(): AsyncGenerator<Uint8Array>;
+  /** Like pieces(), but yields only the serialised state, for a reader in this process. */
+  state(): AsyncGenerator<Uint8Array>;
   /** The things that the operator should know, in a sentence each. They are known after pieces(). */
   readonly warnings: () => readonly string[];
   close(): Promise<void>;
@@ -69,16 +73,19 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
     const indexing = database.index(digest ?? (await digestOf(handle, database.usedBytes)));
     let step = indexing.next();
     for (; step.done !== true; step = indexing.next()) await setImmediate();
-    async function* pieces(): AsyncGenerator<Uint8Array> {
-      for (const piece of database.pieces()) {
+    async function* paced(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for (const piece of pieces) {
         yield piece;
         await setImmediate();
       }
       if ((await handle.stat()).mtimeMs !== before.mtimeMs) throw new EtcdFileError('it changed while it was read');
     }
+    const isWhole = hasDigest || log !== undefined;
     return {
       header: step.value,
-      pieces: () => (hasDigest || log !== undefined ? sealed(pieces()) : pieces()),
+      isWhole,
+      pieces: () => (isWhole ? sealed(paced(database.pieces())) : paced(database.pieces())),
+      state: () => paced(database.state()),
       warnings: () => warningsOf(database, hasDigest),
       close: () => handle.close(),
     };

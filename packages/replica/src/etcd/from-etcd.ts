@@ -100,14 +100,19 @@ export class EtcdDatabase {
   *pieces(): Generator<Uint8Array, void> {
     const { ids, metadata } = this.#header as SnapshotHeader;
     const framer = new SnapshotFramer(nodePlatform, ids, metadata);
-    const writer = this.#writer;
-    const finished = (): Uint8Array[] => writer.chunks.splice(0).flatMap((chunk) => framer.blocks(chunk));
     yield framer.header;
-    yield* framer.blocks(encodeHead(this.#directory.encode()));
-    for (const _ of this.#history.write(writer, this.applied.compactRevision, this.applied.leases)) yield* finished();
-    writer.finish();
-    yield* finished();
+    for (const chunk of this.state()) yield* framer.blocks(chunk);
     yield framer.end();
+  }
+
+  /** Yields the serialised state that pieces() frames. Call only one of the two. */
+  *state(): Generator<Uint8Array, void> {
+    const writer = this.#writer;
+    const { compactRevision, leases } = this.applied;
+    yield encodeHead(this.#directory.encode());
+    for (const _ of this.#history.write(writer, compactRevision, leases)) yield* writer.chunks.splice(0);
+    writer.finish();
+    yield* writer.chunks.splice(0);
   }
 
   /** Takes the header and the leases from a backup without keys. */

@@ -32,7 +32,7 @@ import { QuorateError } from '../interface/api.js';
 import { done, unusable } from '../interface/data-directory.js';
 import { PIECE_BYTES, piecesOf } from './backup-pieces.js';
 import { ETCD_GUARD_FILE, guardFromEtcd, isEtcdGuard } from './etcd-guard.js';
-import { SavedStateReader } from './saved-state.js';
+import { type Conversion, ConvertedStateReader, SavedStateReader } from './saved-state.js';
 
 export interface SnapshotSummary {
   /** Ids of the cluster and the member where the backup was taken. */
@@ -88,10 +88,20 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
  * owns the directory yet.
  */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
-  const plan = planRestore(options);
+  return await copyState(planRestore(options), (sink) => new SavedStateReader(sink));
+}
+
+/** Like restore(), but `source` is the state() of a snapshot of etcd that the caller has opened. */
+export async function restoreConverted(options: RestoreOptions, conversion: Conversion): Promise<RestoreResult> {
+  return await copyState(planRestore(options), (sink) => new ConvertedStateReader(sink, conversion));
+}
+
+type SourceReader = SavedStateReader | ConvertedStateReader;
+
+async function copyState(plan: RestorePlan, readerFor: (sink: StateCopy) => SourceReader): Promise<RestoreResult> {
   const output = new Output();
   const copy = new RestoredCopy(plan, () => reader, output);
-  const reader: SavedStateReader = new SavedStateReader(copy);
+  const reader: SourceReader = readerFor(copy);
   const target = new Target(plan, () => reader.header);
   await target.fill(output, async () => {
     for await (const piece of understoodPieces(plan.source)) {
@@ -156,10 +166,10 @@ export function checkRestore(options: RestoreOptions): void {
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;
-  readonly #saved: () => SavedStateReader;
+  readonly #saved: () => SourceReader;
   readonly #output: Output;
 
-  constructor(plan: RestorePlan, saved: () => SavedStateReader, output: Output) {
+  constructor(plan: RestorePlan, saved: () => SourceReader, output: Output) {
     super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
     this.#plan = plan;
     this.#saved = saved;

@@ -7,6 +7,7 @@ import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import type { Branch } from '../../core/members/timeline.js';
 import { StateStream } from '../../core/state/state-stream.js';
+import type { EtcdBackup } from '../../etcd/etcd-backup.js';
 import { DIGEST_BYTES, SECTOR_BYTES } from '../../etcd/seal.js';
 import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
@@ -57,6 +58,38 @@ export class SavedStateReader {
     this.#stream.finish();
     this.#store.finish();
     return { ...header, hasDigest };
+  }
+}
+
+/** The facts about a snapshot of etcd that its converted state lacks. */
+export type Conversion = Pick<EtcdBackup, 'header' | 'isWhole'>;
+
+/** Like SavedStateReader, for the state that this process converts from etcd's file. The converter has checked that file's SHA-256. */
+export class ConvertedStateReader {
+  readonly header: SnapshotHeader;
+  readonly #isWhole: boolean;
+  readonly #stream: StateStream;
+  readonly #store: StateReader;
+
+  constructor(sink: StateSink, { header, isWhole }: Conversion) {
+    this.header = header;
+    this.#isWhole = isWhole;
+    this.#store = new StateReader(nodePlatform, sink);
+    this.#stream = new StateStream(this.#store);
+  }
+
+  get branch(): Branch | undefined {
+    return this.#stream.finish().branchAt(this.header.metadata.index);
+  }
+
+  push(chunk: Uint8Array): void {
+    this.#stream.push(chunk);
+  }
+
+  finish(): { readonly hasDigest: boolean } {
+    this.#stream.finish();
+    this.#store.finish();
+    return { hasDigest: this.#isWhole };
   }
 }
 
