@@ -3,6 +3,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { assert } from '@quorate/common/assert';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { isClaim } from '../../adapters/disk/directory-claim.js';
@@ -11,6 +12,7 @@ import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { RestoredDirectory } from '../../core/boot/restored-directory.js';
+import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
 import { Directory } from '../../core/members/directory.js';
 import { restoredInstance } from '../../core/members/directory-marks.js';
 import { restoredPosition } from '../../core/state/restore.js';
@@ -133,18 +135,17 @@ export async function restoreState(
   const members = Directory.of(plan.members, directory.branchAt(position.index));
   const state = new FrozenState(position, members.encode(), store.freeze());
   const chunks = state.chunks();
-  const buffer = new Uint8Array(PIECE_BYTES);
+  const buffer = new Uint8Array(SNAPSHOT_SLICE_BYTES);
+  const next = (): Uint8Array | undefined => chunks.next(buffer.length, buffer);
   try {
     await target.fill(output, async () => {
-      for (
-        let slice = chunks.next(PIECE_BYTES, buffer);
-        slice !== undefined;
-        slice = chunks.next(PIECE_BYTES, buffer)
-      ) {
+      for (let slice = next(); slice !== undefined; slice = next()) {
         if (target.failure !== undefined) throw target.failure;
         output.add(slice);
         progress(slice.length);
         if (output.full.length > 0) await target.write(output);
+        // The disk begins its next operation only in a turn of the event loop, and should work while this loop does.
+        await setImmediate();
       }
     });
   } finally {
