@@ -105,7 +105,7 @@ async function copyState(plan: RestorePlan, readerFor: (sink: StateCopy) => Sour
   const copy = new RestoredCopy(plan, () => reader, output);
   const reader: SourceReader = readerFor(copy);
   const target = new Target(plan, () => reader.header);
-  await target.fill(output, async () => {
+  await target.build(output, async () => {
     for await (const piece of understoodPieces(plan.source)) {
       if (target.failure !== undefined) throw target.failure;
       await understood(() => reader.push(piece));
@@ -138,7 +138,7 @@ export async function restoreState(
   const buffer = new Uint8Array(SNAPSHOT_SLICE_BYTES);
   const next = (): Uint8Array | undefined => chunks.next(buffer.length, buffer);
   try {
-    await target.fill(output, async () => {
+    await target.build(output, async () => {
       for (let slice = next(); slice !== undefined; slice = next()) {
         if (target.failure !== undefined) throw target.failure;
         output.add(slice);
@@ -246,7 +246,7 @@ class Target {
   }
 
   /** Runs `produce`, writes the rest of its output and completes the directory. After a failure, nothing is left. */
-  async fill(output: Output, produce: () => Promise<void>): Promise<void> {
+  async build(output: Output, produce: () => Promise<void>): Promise<void> {
     try {
       await produce();
       output.end();
