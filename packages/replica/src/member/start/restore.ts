@@ -3,6 +3,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { assert } from '@quorate/common/assert';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { isClaim } from '../../adapters/disk/directory-claim.js';
@@ -11,9 +12,11 @@ import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { RestoredDirectory } from '../../core/boot/restored-directory.js';
+import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
 import { Directory } from '../../core/members/directory.js';
 import { restoredInstance } from '../../core/members/directory-marks.js';
 import { restoredPosition } from '../../core/state/restore.js';
+import { FrozenState, type StateMachine } from '../../core/state/state-machine.js';
 import { encodeHead } from '../../core/state/state-stream.js';
 import type { DiskError } from '../../seams/index.js';
 import { WAL_DIRECTORY } from '../../wal/format/segment.js';
@@ -31,7 +34,7 @@ import { QuorateError } from '../interface/api.js';
 import { done, unusable } from '../interface/data-directory.js';
 import { PIECE_BYTES, piecesOf } from './backup-pieces.js';
 import { ETCD_GUARD_FILE, guardFromEtcd, isEtcdGuard } from './etcd-guard.js';
-import { SavedStateReader } from './saved-state.js';
+import { type Conversion, ConvertedStateReader, SavedStateReader } from './saved-state.js';
 
 export interface SnapshotSummary {
   /** Ids of the cluster and the member where the backup was taken. */
@@ -87,12 +90,22 @@ export async function inspectSnapshot(source: SavedState): Promise<SnapshotSumma
  * owns the directory yet.
  */
 export async function restore(options: RestoreOptions): Promise<RestoreResult> {
-  const plan = planRestore(options);
+  return await copyState(planRestore(options), (sink) => new SavedStateReader(sink));
+}
+
+/** Like restore(), but `source` is the state() of a snapshot of etcd that the caller has opened. */
+export async function restoreConverted(options: RestoreOptions, conversion: Conversion): Promise<RestoreResult> {
+  return await copyState(planRestore(options), (sink) => new ConvertedStateReader(sink, conversion));
+}
+
+type SourceReader = SavedStateReader | ConvertedStateReader;
+
+async function copyState(plan: RestorePlan, readerFor: (sink: StateCopy) => SourceReader): Promise<RestoreResult> {
   const output = new Output();
   const copy = new RestoredCopy(plan, () => reader, output);
-  const reader: SavedStateReader = new SavedStateReader(copy);
+  const reader: SourceReader = readerFor(copy);
   const target = new Target(plan, () => reader.header);
-  try {
+  await target.build(output, async () => {
     for await (const piece of understoodPieces(plan.source)) {
       if (target.failure !== undefined) throw target.failure;
       await understood(() => reader.push(piece));
@@ -100,18 +113,45 @@ export async function restore(options: RestoreOptions): Promise<RestoreResult> {
     }
     const { hasDigest } = await understood(() => reader.finish());
     if (plan.requireDigest && !hasDigest) throw refused(DIGEST_MISSING);
-    output.end();
-    await target.write(output);
-    await target.finish();
-  } catch (error) {
-    // Report a failed write even if the source has failed since then.
-    const cause = target.failure ?? error;
-    await target.abort();
-    throw cause;
-  }
+  });
   const { revision, compactRevision, keys } = copy;
   const { clusterId, memberId } = plan;
   return { clusterId, memberId, revision, compactRevision, keys, ...(copy.hadAlarm && { hadCorruptAlarm: true }) };
+}
+
+/**
+ * Like restore(), for a state that is in memory. The state is written as a member writes its snapshots, and so is not parsed and hashed as
+ * a foreign file is. `progress` receives the size of each written slice.
+ */
+export async function restoreState(
+  options: Omit<RestoreOptions, 'source' | 'bumpRevision' | 'requireDigest'>,
+  ids: SnapshotHeader['ids'],
+  { position, directory, store }: Pick<StateMachine, 'position' | 'directory' | 'store'>,
+  progress: (bytes: number) => void,
+): Promise<Pick<RestoreResult, 'clusterId' | 'memberId'>> {
+  const plan = planRestore({ ...options, source: [] });
+  const output = new Output();
+  const target = new Target(plan, () => ({ ids, metadata: position }));
+  const members = Directory.of(plan.members, directory.branchAt(position.index));
+  const state = new FrozenState(position, members.encode(), store.freeze());
+  const chunks = state.chunks();
+  const buffer = new Uint8Array(SNAPSHOT_SLICE_BYTES);
+  const next = (): Uint8Array | undefined => chunks.next(buffer.length, buffer);
+  try {
+    await target.build(output, async () => {
+      for (let slice = next(); slice !== undefined; slice = next()) {
+        if (target.failure !== undefined) throw target.failure;
+        output.add(slice);
+        progress(slice.length);
+        if (output.full.length > 0) await target.write(output);
+        // The disk begins its next operation only in a turn of the event loop, and should work while this loop does.
+        await setImmediate();
+      }
+    });
+  } finally {
+    state.release();
+  }
+  return { clusterId: plan.clusterId, memberId: plan.memberId };
 }
 
 /** Throws what restore() would for its options or its directory. A caller that needs long to produce the source checks first. */
@@ -127,10 +167,10 @@ export function checkRestore(options: RestoreOptions): void {
 /** A StateCopy that also validates the restore options against the snapshot, as soon as the snapshot's header has been read. */
 class RestoredCopy extends StateCopy {
   readonly #plan: RestorePlan;
-  readonly #saved: () => SavedStateReader;
+  readonly #saved: () => SourceReader;
   readonly #output: Output;
 
-  constructor(plan: RestorePlan, saved: () => SavedStateReader, output: Output) {
+  constructor(plan: RestorePlan, saved: () => SourceReader, output: Output) {
     super(nodePlatform, plan.bumpRevision, (piece) => output.add(piece));
     this.#plan = plan;
     this.#saved = saved;
@@ -205,6 +245,21 @@ class Target {
     this.#saved = saved;
   }
 
+  /** Runs `produce`, writes the rest of its output and completes the directory. After a failure, nothing is left. */
+  async build(output: Output, produce: () => Promise<void>): Promise<void> {
+    try {
+      await produce();
+      output.end();
+      await this.write(output);
+      await this.#finish();
+    } catch (error) {
+      // Report a failed write even if the source has failed since then.
+      const cause = this.failure ?? error;
+      await this.#abort();
+      throw cause;
+    }
+  }
+
   async write(output: Output): Promise<void> {
     const isFirst = this.#open === undefined;
     const { folder } = this.#open ?? (await this.#make());
@@ -221,7 +276,7 @@ class Target {
     if (isFirst) await this.#writing[0];
   }
 
-  async finish(): Promise<void> {
+  async #finish(): Promise<void> {
     await Promise.all(this.#writing);
     guardFromEtcd(this.#plan.dir);
     await written((callback) => this.#open?.folder.finish(callback));
@@ -230,7 +285,7 @@ class Target {
   }
 
   /** Deletes everything written so far, so that a retry starts with an empty directory. */
-  async abort(): Promise<void> {
+  async #abort(): Promise<void> {
     const { dir } = this.#plan;
     await Promise.allSettled(this.#writing);
     await this.#close(async ({ lock }) => {
