@@ -162,6 +162,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} set its data aside {{ $value | humanizeDuration }} ago, and took a new copy"
           description: Its memory or its disk may be faulty. See docs/operating/emergencies/member-differs.md.
+      - alert: QuorateFormerState
+        expr: quorate_former_state{job="quorate"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} had other data than the leader, and has kept it in former-state.db"
+          description: All members may now serve wrong data. See docs/operating/emergencies/member-differs.md.
       - alert: QuorateDamagedFiles
         expr: quorate_damaged_files{job="quorate"} > 0
         for: 15m

@@ -39,6 +39,8 @@ export interface TraceEvents {
   'snapshot-dropped': { from: number; index: number; term: number };
   'snapshot-refused': { from: number; reason: string };
   'snapshot-rejected': { index: number; from: number };
+  /** The snapshot differs from the member's own state, which is now saved in the file `kept`, at `revision`. */
+  'snapshot-contradicts': { from: number; reason: string; revision: number; kept: string };
   'snapshot-installed': { index: number; from: number };
   'remove-failed': { reason: string };
   'history-compacted': { revision: number };

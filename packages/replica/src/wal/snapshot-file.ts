@@ -73,7 +73,7 @@ function temporaryName(disk: Disk, name: string): string {
 }
 
 /** Number of bytes written between syncs of a snapshot file. A single large sync at the end would delay the log's syncs. */
-const SYNC_BYTES: number = 4 * 1024 * 1024;
+export const SYNC_BYTES: number = 4 * 1024 * 1024;
 
 /** Writes one snapshot. After an error only abort() is allowed. */
 export class SnapshotWriter {

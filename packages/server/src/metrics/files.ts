@@ -34,4 +34,10 @@ export const FILE_ROWS: readonly MetricRow<FileMetrics>[] = [
     '1 while a damaged file is not replaced yet, otherwise 0.',
     ({ damaged }) => damaged,
   ],
+  [
+    'quorate_former_state',
+    'gauge',
+    "1 while the member keeps a state that the leader's snapshot has contradicted, otherwise 0.",
+    ({ formerState }) => formerState,
+  ],
 ];

@@ -35,6 +35,7 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['snapshot-sent', 'info'],
   ['snapshot-refused', 'warn'],
   ['snapshot-rejected', 'warn'],
+  ['snapshot-contradicts', 'error'],
   ['log-torn-tail', 'warn'],
   ['refused-by-peer', 'warn'],
   ['certificates-changed', 'info'],

@@ -4,6 +4,8 @@
  * The snapshot is valid only when all data has arrived, the checksums match, and the file is durable under its final name. If Raft then
  * accepts the snapshot, the new state replaces the old one [B36] [B53] [B66].
  *
+ * A start would load the file under its final name, so the member compares the new state with its own first [V7].
+ *
  * The temporary file is removed when a transfer is dropped, or at the next start after a crash.
  */
 import type { MemberId, Raft, SnapshotMetadata } from '@quorate/raft';
@@ -33,6 +35,8 @@ export interface SnapshotReceiverOptions {
   readonly clock: Clock;
   readonly took: WorkListener['took'];
   send(to: MemberId, message: PeerMessage): void;
+  /** Prepares the member for losing its state to `state`. Each step gets a turn; a step that has to wait requests the next turn itself. */
+  makeWayFor(state: StateMachine, from: MemberId): Iterator<void, void>;
   /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
   arrived(snapshot: ArrivedSnapshot): void;
   failed(error: DiskError): void;
@@ -69,10 +73,10 @@ interface Transfer {
   readonly buffers: Uint8Array[];
 }
 
-/** A snapshot that is fully on disk but is still being loaded incrementally. */
+/** A snapshot that is fully written, but not yet offered. */
 interface Finishing {
   readonly transfer: Transfer;
-  readonly file: SnapshotFile;
+  readonly steps: Iterator<void, void>;
 }
 
 export class SnapshotReceiver {
@@ -90,14 +94,7 @@ export class SnapshotReceiver {
 
   /** Performs the next step of loading a fully received snapshot. */
   turn(): void {
-    const finishing = this.#finishing;
-    if (finishing === undefined) return;
-    if (finishing.transfer.loader.prepare()) {
-      this.#options.requestTurn();
-      return;
-    }
-    this.#finishing = undefined;
-    this.#offer(finishing);
+    if (this.#finishing?.steps.next().done === true) this.#finishing = undefined;
   }
 
   /**
@@ -191,49 +188,51 @@ export class SnapshotReceiver {
       }
       transfer.writtenBytes += length;
       transfer.buffers.push(buffer);
-      if (!chunk.last) this.#acknowledge(transfer);
+      if (!chunk.last) return this.#acknowledge(transfer);
+      this.#transfer = undefined;
+      this.#finishing = { transfer, steps: this.#finish(transfer) };
+      this.#options.requestTurn();
     });
-    if (chunk.last) this.#finish(transfer);
   }
 
   abort(): void {
     this.#transfer?.writer.abort();
     this.#transfer = undefined;
     // Leave a completed snapshot file on disk. The next start loads it, as it would after a crash (docs/internals/disk-format.md, case 14).
+    this.#finishing?.transfer.writer.abort();
     this.#finishing = undefined;
   }
 
-  #finish(transfer: Transfer): void {
-    const { clock, took } = this.#options;
-    const writtenMs = clock.nowMs();
-    transfer.writer.finish((error, file) => {
-      if (this.#transfer !== transfer) return;
-      this.#transfer = undefined;
-      if (error !== undefined || file === undefined) {
-        if (error !== undefined) this.#options.failed(error);
-        return;
-      }
-      const nowMs = clock.nowMs();
-      took('received-synced', nowMs - writtenMs);
-      took('snapshot-received', nowMs - transfer.begunMs);
-      this.#finishing = { transfer, file };
-      this.#options.requestTurn();
-    });
-  }
-
-  #offer({ transfer, file }: Finishing): void {
-    const { from, begin, loader } = transfer;
+  *#finish(transfer: Transfer): Generator<void, void> {
+    const { clock, took, requestTurn } = this.#options;
+    const { from, begin, loader, writer } = transfer;
     const done = (status: 'installed' | 'rejected'): void =>
       this.#reply(from, begin.transferId, status, transfer.writtenBytes);
+    while (loader.prepare()) yield requestTurn();
     let state: StateMachine;
     try {
       state = loader.finish(begin.metadata);
     } catch (loadError) {
       this.#options.trace.event('snapshot-refused', { from, reason: String(loadError) });
+      writer.abort();
       done('rejected');
       return;
     }
-    this.#options.arrived({ from, term: begin.term, metadata: begin.metadata, state, file, done });
+    const way = this.#options.makeWayFor(state, from);
+    while (way.next().done !== true) yield;
+    const writtenMs = clock.nowMs();
+    let durable: SnapshotFile | undefined;
+    writer.finish((error, file) => {
+      if (this.#finishing?.transfer !== transfer) return;
+      if (error !== undefined) return this.#options.failed(error);
+      const nowMs = clock.nowMs();
+      took('received-synced', nowMs - writtenMs);
+      took('snapshot-received', nowMs - transfer.begunMs);
+      durable = file;
+      requestTurn();
+    });
+    while (durable === undefined) yield;
+    this.#options.arrived({ from, term: begin.term, metadata: begin.metadata, state, file: durable, done });
   }
 
   #refuse(transfer: Transfer, error: unknown): void {

@@ -9,10 +9,12 @@ import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '../../sea
 import type { SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal } from '../../wal/wal.js';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
+import { contradiction } from '../checks/contradiction.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
+import { FORMER_STATE_FILE, saveFormerState } from './former-state.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotTaker } from './snapshot-taker.js';
@@ -72,6 +74,8 @@ export class Snapshots {
   /** True if the snapshot that is being taken was not due. */
   #isExtra = false;
   takenTotal = 0;
+  /** Whether the data directory holds a state that a snapshot has contradicted. */
+  hasFormerState: boolean;
   /** Snapshot transfer counters for each peer, by member id. */
   readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
 
@@ -80,6 +84,7 @@ export class Snapshots {
     this.#owner = owner;
     this.#newest = newest;
     const { disk, platform, trace, clock, took } = owner;
+    this.hasFormerState = disk.list('').includes(FORMER_STATE_FILE);
     const { electionTicks, tickMs, snapshotBytesPerSecondMax } = options;
     const send = (to: MemberId, message: PeerMessage): void => owner.sendPeer(to, message);
     const requestTurn = (): void => owner.requestTurn();
@@ -104,7 +109,17 @@ export class Snapshots {
     });
     const arrived = (snapshot: ArrivedSnapshot): void => this.#offer(snapshot);
     const ends = { arrived, failed, requestTurn, clock, took };
-    this.#receiver = new SnapshotReceiver({ disk, platform, ids: options, giveUpTicks, trace, send, ...ends });
+    const makeWayFor = (state: StateMachine, from: MemberId): Iterator<void, void> => this.#makeWayFor(state, from);
+    this.#receiver = new SnapshotReceiver({
+      disk,
+      platform,
+      ids: options,
+      giveUpTicks,
+      trace,
+      send,
+      makeWayFor,
+      ...ends,
+    });
     const taken = (snapshot: SnapshotFile): void => {
       this.takenTotal += 1;
       this.#supersede(snapshot);
@@ -269,6 +284,29 @@ export class Snapshots {
     // this member's log reaches.
     this.#stepInstall(from, begin);
     this.#owner.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
+  }
+
+  /** Saves this member's state if `later` contradicts it, unless a majority has already found this member to differ. */
+  *#makeWayFor(later: StateMachine, from: MemberId): Generator<void, void> {
+    const { disk, platform, trace } = this.#owner;
+    const own = this.#owner.state();
+    if (own.directory.differs(this.#options.memberId) || this.#owner.isOtherHistory(later)) return;
+    const slices = contradiction(own.store, later.store, platform);
+    let slice = slices.next();
+    for (; slice.done !== true; slice = slices.next()) yield this.#owner.requestTurn();
+    const reason = slice.value;
+    if (reason === undefined) return;
+    const { revision } = own.store;
+    let isSaved = false;
+    const isWanted = (): boolean => !this.#aborted;
+    saveFormerState({ disk, platform, ids: this.#options }, own.freeze(), isWanted, (error) => {
+      if (error !== undefined) return this.#owner.failed(error);
+      isSaved = true;
+      this.hasFormerState = true;
+      trace.event('snapshot-contradicts', { from, reason, revision, kept: FORMER_STATE_FILE });
+      this.#owner.requestTurn();
+    });
+    while (!isSaved) yield;
   }
 
   /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next iteration of the main loop. */

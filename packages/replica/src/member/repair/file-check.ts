@@ -5,10 +5,12 @@
  * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the current one is
  * damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged segments.
  */
+import { access } from 'node:fs';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { systemCalendar } from '../../adapters/system/system.js';
 import { forget, later } from '../../adapters/system/timers.js';
 import type { Replica } from '../../core/replica.js';
+import { FORMER_STATE_FILE } from '../../core/snapshots/former-state.js';
 import { type Disk, DiskError, type Tracer } from '../../seams/index.js';
 import { WalError } from '../../wal/format/errors.js';
 import { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
@@ -47,9 +49,10 @@ export class FileCheck {
   readonly #disk: Disk;
   readonly #options: FileCheckOptions;
   readonly #verifier: FileVerifier;
-  readonly #metrics: { -readonly [Name in keyof FileMetrics]: FileMetrics[Name] };
+  readonly #metrics: { -readonly [Name in Exclude<keyof FileMetrics, 'formerState'>]: FileMetrics[Name] };
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
+  #isLooking = false;
 
   constructor(replica: Replica, disk: Disk, options: FileCheckOptions) {
     const { clusterId, memberId, dir } = options;
@@ -71,7 +74,19 @@ export class FileCheck {
   }
 
   get metrics(): FileMetrics {
-    return { ...this.#metrics };
+    const { hasFormerState } = this.#replica.snapshots;
+    if (hasFormerState) this.#lookForFormerState();
+    return { ...this.#metrics, formerState: Number(hasFormerState) };
+  }
+
+  /** The operator deletes the file to end the alert. A scrape must not wait for the disk, so the next one gets the result. */
+  #lookForFormerState(): void {
+    if (this.#isLooking) return;
+    this.#isLooking = true;
+    access(`${absolute(this.#options.dir)}/${FORMER_STATE_FILE}`, (error) => {
+      this.#isLooking = false;
+      if (error?.code === 'ENOENT') this.#replica.snapshots.hasFormerState = false;
+    });
   }
 
   start(): void {

@@ -2,6 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SIXTH_VERSION } from '@quorate/store';
+import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { StateMachine } from '../../../src/core/state/state-machine.js';
+import { DiskError } from '../../../src/seams/index.js';
+import { SnapshotUnframer } from '../../../src/wal/format/snapshot-stream.js';
 import { ELECTION_MS, type VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 import { check, type clusterOf, flip, latest, lead, outrun, pair, restart, shortLogged } from './support.js';
 
@@ -36,7 +40,8 @@ function takeSnapshot(cluster: VirtualCluster, { replica }: VirtualMember): void
 }
 
 const isAlarmed = (cluster: VirtualCluster): boolean => cluster.theLeader.store.alarms().length > 0;
-const storedAt = ({ store }: VirtualMember): string => Buffer.from(store.get('key')?.value ?? []).toString();
+const storedAt = ({ store }: Pick<VirtualMember, 'store'>): string =>
+  Buffer.from(store.get('key')?.value ?? []).toString();
 
 function assertUndecided(cluster: Cluster): void {
   const { result, differing, witnesses } = check(cluster);
@@ -274,4 +279,78 @@ test('a leader of release 0.6.0 gets no origins, and no hash from a fresh copy',
   leader.replica?.raft.propose(Uint8Array.of(SIXTH_VERSION, 0xd1));
   cluster.run(ELECTION_MS);
   assert.deepEqual(heard, ['other kind,index,status,hash', 'other kind,index,status,hash']);
+});
+
+const FORMER_STATE = 'former-state.db';
+
+function formerState({ disk }: VirtualMember): StateMachine | undefined {
+  if (!disk.list('').includes(FORMER_STATE)) return undefined;
+  const loader = StateMachine.loader(nodePlatform);
+  const unframer = new SnapshotUnframer(nodePlatform, FORMER_STATE, (block) => loader.push(block.slice()));
+  unframer.push(disk.read(FORMER_STATE, 0, disk.size(FORMER_STATE)));
+  return loader.finish(unframer.finish().metadata);
+}
+
+/** Returns a cluster in which `last` is down and needs a snapshot, and the other two have the state that `damage` has left. */
+function lastWitness(damage: (leader: VirtualMember) => void): { cluster: Cluster; last: VirtualMember } {
+  const cluster = shortLogged(3);
+  const [copy, last] = pair(cluster);
+  cluster.theLeader.ask({ kind: 'auth', change: 'add-role', role: 'reader' });
+  const permission = { type: 'read', key: 'a', rangeEnd: undefined } as const;
+  cluster.theLeader.ask({ kind: 'auth', change: 'grant-permission', role: 'reader', ...permission });
+  cluster.catchUp();
+  outrun(cluster, copy);
+  cluster.theLeader.put('stores the commit index', '');
+  damage(cluster.theLeader);
+  last.kill();
+  copy.start();
+  cluster.until(() => copies(copy, cluster.theLeader) === 1);
+  outrun(cluster, last);
+  return { cluster, last };
+}
+
+const DAMAGES: Readonly<Record<string, (leader: VirtualMember) => void>> = {
+  'a value': (leader) => flip(leader),
+  'a permission': ({ store }) => Object.assign(store.auth.roles.get('reader')?.permissions[0] ?? {}, { key: 'b' }),
+};
+
+for (const [what, damage] of Object.entries(DAMAGES)) {
+  test(`[V7] the last sound member keeps its state if the leader's snapshot contradicts it in ${what}`, () => {
+    const { cluster, last } = lastWitness(damage);
+    startAll(cluster);
+    assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
+    restart(cluster, [last]);
+    assert.equal(last.replica?.snapshots.hasFormerState, true);
+    assert.equal(last.put('key', 'more').kind, 'put');
+  });
+}
+
+test('[V7] a member keeps nothing if only later writes separate it from the snapshot', () => {
+  for (const isCompacted of [false, true]) {
+    const { cluster, last } = lastWitness(() => {});
+    const leader = cluster.theLeader;
+    leader.put('key', 'later');
+    leader.ask({ kind: 'delete', key: 'filler', rangeEnd: undefined, returnPrevious: false });
+    if (isCompacted) leader.ask({ kind: 'compact', revision: leader.store.revision });
+    startAll(cluster);
+    assert.deepEqual([copies(last, leader), ...cluster.members.map(formerState)], [1, undefined, undefined, undefined]);
+  }
+});
+
+test('[V7] a member without space for its contradicted state halts, and loses nothing', () => {
+  const { cluster, last } = lastWitness((leader) => flip(leader));
+  cluster.theLeader.ask({ kind: 'compact', revision: cluster.theLeader.store.revision });
+  const { disk } = last;
+  const write = disk.write.bind(disk);
+  disk.write = (path, offset, chunks, done) =>
+    path.startsWith(FORMER_STATE)
+      ? cluster.after(1, () => done(new DiskError('full', 'write', path, 'no space left on device')))
+      : write(path, offset, chunks, done);
+  last.start();
+  cluster.until(() => cluster.halts.length > 0 && last.replica === undefined);
+  assert.deepEqual(cluster.halts, [`${last.id} full`]);
+  restart(cluster, [last]);
+  assert.equal(storedAt(last), 'value');
+  cluster.catchUp();
+  assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
 });

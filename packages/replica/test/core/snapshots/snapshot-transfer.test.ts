@@ -73,6 +73,7 @@ class Pair {
       clock: { nowMs: () => 0 },
       took: () => {},
       send: (_to, message) => void this.toSender.push(message),
+      makeWayFor: () => [].values(),
       arrived: (snapshot) => {
         this.arrived.push(snapshot);
         snapshot.done('installed');

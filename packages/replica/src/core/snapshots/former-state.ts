@@ -1,0 +1,59 @@
+/**
+ * Saves a member's state before a snapshot that contradicts it takes its place [V7]. Nothing says which of the two is right, and the member
+ * may hold the last sound state. The file has the format of a backup, and replaces the one before.
+ */
+import type { Disk, DiskDone, Platform } from '../../seams/index.js';
+import { type DirectoryIds, SYNC_BYTES, TEMPORARY_SUFFIX } from '../../wal/snapshot-file.js';
+import { inOrder, type Step } from '../../wal/steps.js';
+import { framedState } from '../state/framed-state.js';
+import type { FrozenState } from '../state/state-machine.js';
+
+/** The file is not in `former-data`, because a repair deletes that directory. */
+export const FORMER_STATE_FILE = 'former-state.db';
+const TEMPORARY = `${FORMER_STATE_FILE}${TEMPORARY_SUFFIX}`;
+
+export interface FormerStateOptions {
+  readonly disk: Disk;
+  readonly platform: Platform;
+  readonly ids: DirectoryIds;
+}
+
+/** Releases `state` at the end. Once `isWanted` returns false, no further disk operation begins, and `done` is not called. */
+export function saveFormerState(
+  { disk, platform, ids }: FormerStateOptions,
+  state: FrozenState,
+  isWanted: () => boolean,
+  done: DiskDone,
+): void {
+  const pieces = framedState(platform, ids, state.metadata, state.chunks());
+  let offset = 0;
+  let syncedBytes = 0;
+  const whileWanted =
+    (step: Step): Step =>
+    (next) =>
+      isWanted() ? step(next) : state.release();
+  const writeRest: Step = whileWanted((next) => {
+    const { value: piece } = pieces.next();
+    if (piece === undefined) return next(undefined);
+    const at = offset;
+    const written: DiskDone = (error) => (error === undefined ? writeRest(next) : next(error));
+    offset += piece.length;
+    if (offset - syncedBytes < SYNC_BYTES) return disk.write(TEMPORARY, at, [piece], written);
+    syncedBytes = offset;
+    disk.writeSynced(TEMPORARY, at, [piece], written);
+  });
+  const steps: readonly Step[] = [
+    (next) => disk.create(TEMPORARY, 0, next),
+    writeRest,
+    (next) => disk.sync(TEMPORARY, next),
+    (next) => disk.rename(TEMPORARY, FORMER_STATE_FILE, next),
+    (next) => disk.syncDirectory('', next),
+  ];
+  inOrder(steps.map(whileWanted), (error) => {
+    state.release();
+    if (!isWanted()) return;
+    if (error === undefined) done(undefined);
+    // The partial file may have filled the disk.
+    else disk.remove(TEMPORARY, () => done(error));
+  });
+}

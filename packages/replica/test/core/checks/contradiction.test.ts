@@ -1,0 +1,49 @@
+/** Two states of one log are compared although they are at different revisions [V7]. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Command, putOf, Store } from '@quorate/store';
+import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { contradiction } from '../../../src/core/checks/contradiction.js';
+
+type Operation = Command['operation'];
+
+const put = (key: string): Operation => putOf(key, Buffer.from('value'));
+
+function storeOf(operations: readonly Operation[]): Store {
+  const store = new Store(nodePlatform);
+  for (const operation of operations) store.apply({ operation, limits: undefined });
+  return store;
+}
+
+function compared(earlier: Store, later: Store, between: () => void = () => {}): string | undefined {
+  const slices = contradiction(earlier, later, nodePlatform);
+  for (let slice = slices.next(); ; slice = slices.next()) {
+    if (slice.done === true) return slice.value;
+    between();
+  }
+}
+
+test('a key with another name, and a lost key, are differences', () => {
+  const earlier = storeOf([put('a'), put('b')]);
+  assert.equal(compared(earlier, storeOf([put('a'), put('c'), put('d')])), 'the write of revision 3 differs');
+  assert.equal(compared(earlier, storeOf([put('a'), put('a'), put('d')])), 'the write of revision 3 differs');
+  const more = storeOf([{ kind: 'txn', compares: [], success: [put('a'), put('b')], failure: [] } as Operation]);
+  assert.equal(compared(more, storeOf([put('a'), put('d')])), 'the snapshot lacks keys of revision 2');
+});
+
+test('entries that the member applies between two slices are no difference, even past the later state', () => {
+  const common = Array.from({ length: 5_000 }, (_, n) => put(`key ${n}`));
+  const rest = [
+    put('key 999'),
+    { kind: 'delete', key: 'key 2', rangeEnd: 'key 9', returnPrevious: false } as const,
+    put('key 998'),
+  ];
+  for (const applied of [rest.slice(0, 2), [...rest, put('key 997')]]) {
+    const earlier = storeOf(common);
+    const between = (): void => {
+      for (const operation of applied.splice(0)) earlier.apply({ operation, limits: undefined });
+    };
+    assert.equal(compared(earlier, storeOf([...common, ...rest]), between), undefined);
+    assert.equal(applied.length, 0);
+  }
+});
