@@ -27,10 +27,14 @@ export async function check(context: Context): Promise<void> {
   if (!isEqual) throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, reasonOf(status));
 }
 
-/** Equal hashes look like proof, or like a majority, so the operator must learn when they are neither. */
-export function copiesNote({ members, witnesses }: Pick<CheckStatus, 'members' | 'witnesses'>): string {
+/** Equal hashes look like a majority, so the operator must learn why they decide nothing. A healthy cluster is often one witness too. */
+export function copiesNote({
+  result,
+  members,
+  witnesses,
+}: Pick<CheckStatus, 'result' | 'members' | 'witnesses'>): string {
   const hashes = members.flatMap(({ hash }) => hash ?? []);
-  if (witnesses !== 1 || new Set(hashes).size === hashes.length) return '';
+  if (result !== 'different' || witnesses !== 1 || new Set(hashes).size === hashes.length) return '';
   return 'the members with equal hashes count as one witness: they may have copied one state, with any damage that it had\n';
 }
 

@@ -48,12 +48,13 @@ test('a lone member is not checked', async (t) => {
 });
 
 function noteOf(witnesses: number, ...hashes: number[]): string {
-  return copiesNote({ witnesses, members: hashes.map((hash, id) => ({ id, name: '', result: 'different', hash })) });
+  const result = new Set(hashes).size > 1 ? 'different' : 'equal';
+  return copiesNote({ result, witnesses, members: hashes.map((hash, id) => ({ id, name: '', result, hash })) });
 }
 
-test('equal hashes come with a note if they are one witness', () => {
+test('equal hashes come with a note if they are one witness against another hash', () => {
   assert.match(noteOf(1, 7, 7, 8), /count as one witness/);
-  assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8)], ['', '']);
+  assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8), noteOf(1, 7, 7, 7)], ['', '', '']);
 });
 
 test('from equal members to an alarm, and to one member that differs', async (t) => {
