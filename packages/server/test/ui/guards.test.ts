@@ -119,6 +119,24 @@ test('a stream ends when authentication is enabled or disabled, and when the mem
   assert.equal(await codeAfter(page, 'c', () => store.close()), 'stopped');
 });
 
+test('a stream ends when a check finds the member to differ, and an ended call stops listening for that', async (t) => {
+  const listeners = new Set<() => void>();
+  const onQuarantine = (listener: () => void): (() => void) => {
+    listeners.add(listener);
+    return () => listeners.delete(listener);
+  };
+  const changes: Partial<ServedDoor> = { onQuarantine };
+  const { page, store } = await serveCalls(t, CALLS, {
+    member: ({ door, cluster }) => ({ cluster, door: doorWith(directDoor(door), changes) }),
+  });
+  await store.kv.put('k', 'before');
+  const watch = await page.stream('test/watch', { key: 'k' });
+  assert.deepEqual([await watch.next(), listeners.size], ['before', 1]);
+  for (const listener of listeners) listener();
+  assert.equal((await watch.next()).error.code, 'no-leader');
+  await waitUntil(() => listeners.size === 0, 'the call has ended');
+});
+
 test('a member that has not caught up serves no keys, not even to a status call', async (t) => {
   const peek = read({}, (_, { door }: CallContext) => door.store().keyCount, { purpose: 'status' });
   let behind: ServedDoor['behind'];
