@@ -17,6 +17,12 @@ export const checks: readonly Mutant[] = [
   },
   {
     ...found,
+    name: 'a-snapshot-replaces-unseen',
+    planted: 'checks: a member does not keep the state that a snapshot contradicts',
+    edits: [inReplica('core/snapshots/snapshots', 'const reason = slice.value;', 'const reason = undefined;')],
+  },
+  {
+    ...found,
     name: 'snapshots-leave-unchecked',
     planted: 'checks: the leader sends its snapshot without being compared first',
     edits: [inReplica('core/checks/copy-gate', 'return !isHeld;', 'return true;')],

@@ -277,11 +277,12 @@ export class ClusterRules {
     this.claims.decided(index, `${kind} of ${data.length} bytes, ${checksum}, ${beginning}`);
   }
 
-  #checkPosition(id: MemberId, { state }: Replica): void {
+  #checkPosition(id: MemberId, { state, snapshots }: Replica): void {
     this.onPosition(id, state);
     const { position, store, directory } = state;
     if (directory.check?.result === 'different' && !this.mayDiffer)
       violated('equal hashes', JSON.stringify(directory.check));
+    if (snapshots.hasFormerState && !this.mayDiffer) violated('equal hashes', `a snapshot contradicts member ${id}`);
     const { index, term } = position;
     const decided = this.#decided[index];
     const known = this.#revisions.get(index) ?? store.revision;

@@ -1,8 +1,9 @@
 /**
  * Simulates an operator who does not know that one member's state is damaged. The operator replaces disks, keeps members down until they
- * need snapshots, runs checks and ends alarms, while members crash and the network splits. The run checks [V2] [V5] [V6]:
+ * need snapshots, runs checks and ends alarms, while members crash and the network splits. The run checks [V2] [V5] [V6] [V7]:
  *
  *   repair     a verdict names a member whose state was sound when it hashed, so that a repair would replace that state
+ *   copy       a snapshot has replaced a sound state with a damaged one, and the member has not kept the sound one
  *   liveness   without faults, the members become equal voters, or the alarm tells the operator why they do not
  *
  * Copies spread the damage, and a restart may heal it, so the rule looks at each member's memory and not at who was damaged first.
@@ -79,6 +80,8 @@ class RepairRun {
   readonly #membership: Membership;
   /** The highest index at which each member id has had the wrong value. */
   readonly #wrongUntil = new Map<number, number>();
+  /** The revision of the planted value at each member id that has the right value now. */
+  readonly #rightAt = new Map<number, number>();
   /** The latest check that the rule has seen. */
   #judged: { readonly index: number; readonly differing: readonly number[] } = { index: 0, differing: [] };
   #writes = 0;
@@ -125,11 +128,17 @@ class RepairRun {
     const { replica, memberId } = member;
     if (replica === undefined) return;
     const { directory, appliedIndex } = replica.state;
-    if (plantedAt(replica)?.[0] === WRONG) {
+    const planted = replica.state.store.get(KEY);
+    if (planted?.value[0] === WRONG) {
+      if (this.#rightAt.get(memberId) === planted.modRevision)
+        require(replica.snapshots.hasFormerState, 'copy', () => `${member.name} has lost its sound state`);
       const before = this.#wrongUntil.get(memberId);
       if (before === undefined && this.#wrongUntil.size > 0) this.counts.damagedCopies += 1;
       this.#wrongUntil.set(memberId, Math.max(appliedIndex, before ?? 0));
     }
+    // A restart may take a state back to before the planted write.
+    if (planted?.value[0] === RIGHT) this.#rightAt.set(memberId, planted.modRevision);
+    else this.#rightAt.delete(memberId);
     const { check } = directory;
     if (check === undefined) return;
     if (replica.hasHalted && check.stopped === memberId && !member.refused) {
@@ -193,6 +202,7 @@ class RepairRun {
       const value = plantedAt(victim?.replica);
       if (victim !== undefined && value !== undefined) {
         value[0] = WRONG;
+        this.#rightAt.delete(victim.memberId);
         world.log.note('fault', victim.name, 'has a flipped bit');
         this.#observe(victim);
         return;
