@@ -59,6 +59,8 @@ export class Coordinator {
   #wantedAfter = -1;
   /** True from the start of a snapshot transfer until a check begins that can confirm the copy. */
   #hasCopied = false;
+  /** True if a differing member awaits its repair, and the cluster has been incomplete since this member last began a check. */
+  #isRepairPostponed = false;
   #nowTick = 0;
 
   constructor(options: ReplicaOptions, owner: CoordinatorOwner) {
@@ -98,7 +100,11 @@ export class Coordinator {
     const { raft } = this.#owner;
     const state = this.#owner.state();
     const isLeader = raft.role === 'leader' && state.appliedTerm === raft.term;
-    const lastIndex = state.directory.check?.index ?? -1;
+    const { check } = state.directory;
+    const lastIndex = check?.index ?? -1;
+    // Followers take note too, because the leader may change before the cluster is complete.
+    const isWaiting = check !== undefined && check.differing.length > 0 && check.stopped === undefined;
+    this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#isComplete);
     if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
     if (!isLeader || state.store.clusterVersion < SIXTH_VERSION) return;
     if (this.#round !== undefined) this.#continue(this.#round, state);
@@ -107,7 +113,7 @@ export class Coordinator {
 
   #isDue({ directory, store }: StateMachine): boolean {
     const { clock, calendar } = this.#owner;
-    if (this.#hasCopied && this.#isComplete) return true;
+    if ((this.#hasCopied || this.#isRepairPostponed) && this.#isComplete) return true;
     return isCheckDue(directory.check, {
       intervalMs: this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS,
       dateMs: calendar.dateMs(),
@@ -132,7 +138,10 @@ export class Coordinator {
   #begin(attempt: number): void {
     const proposed = this.#owner.raft.propose(encodeCheck());
     if (!proposed.accepted) return;
-    if (this.#isComplete) this.#hasCopied = false;
+    if (this.#isComplete) {
+      this.#hasCopied = false;
+      this.#isRepairPostponed = false;
+    }
     this.#round = {
       term: proposed.term,
       index: proposed.index,

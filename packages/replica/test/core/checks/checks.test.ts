@@ -8,7 +8,7 @@ import { withinConfig } from '../../../src/core/members/check-record.js';
 import { Directory, type RecordedMember } from '../../../src/core/members/directory.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
 import { ELECTION_MS } from '../virtual-cluster.js';
-import { ask, attempt, check, clusterOf, flip, latest, pair, restart } from './support.js';
+import { ask, attempt, check, clusterOf, flip, latest, lead, pair, restart } from './support.js';
 
 /** Settings with which hashing takes several ticks. */
 const SLOW = { limits: { snapshotSliceBytes: 2 } };
@@ -113,6 +113,25 @@ test("the second of two differing members keeps voting while the first one's suc
   const { differing, stopped } = check(cluster);
   assert.deepEqual([differing, stopped], [[second.id], undefined]);
   leader.administer({ kind: 'remove', id: leader.state.config.learners[0] ?? 0 }, () => {});
+  cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
+});
+
+test('a differing member that has had to wait is stopped once the cluster is complete, also by a new leader', () => {
+  const cluster = clusterOf(5);
+  const [first, second] = pair(cluster);
+  const [, , next = assert.fail('there are four followers')] = cluster.followers;
+  flip(first, 1);
+  flip(second, 2);
+  check(cluster);
+  second.kill();
+  cluster.run(4 * ELECTION_MS);
+  cluster.theLeader.replica?.administer({ kind: 'remove', id: first.id }, () => {});
+  cluster.run(ELECTION_MS);
+  const { differing, stopped } = check(cluster);
+  assert.deepEqual([differing, stopped], [[second.id], undefined]);
+  lead(cluster, next);
+  second.onStart = () => flip(second, 2);
+  second.start();
   cluster.until(() => cluster.halts.includes(`${second.id} corrupt`));
 });
 
