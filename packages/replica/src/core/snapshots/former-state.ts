@@ -1,6 +1,6 @@
 /**
  * Saves a member's state before a snapshot that contradicts it takes its place [V7]. Nothing says which of the two is right, and the member
- * may hold the last sound state. The file has the format of a backup, and replaces the one before.
+ * may hold the last sound state. The file has the format of a snapshot, and replaces the one before.
  */
 import type { Disk, DiskDone, Platform } from '../../seams/index.js';
 import { type DirectoryIds, SYNC_BYTES, TEMPORARY_SUFFIX } from '../../wal/snapshot-file.js';

@@ -147,7 +147,11 @@ export class SnapshotReceiver {
 
   /** `chunk.bytes` may be a view that is only valid during the call. */
   chunk(from: MemberId, chunk: SnapshotChunk): void {
-    if (this.#finishing?.transfer.begin.transferId === chunk.transferId) return;
+    if (this.#finishing?.transfer.begin.transferId === chunk.transferId) {
+      // The comparison of a large state may outlast the sender's patience. The offset 0 makes the sender ask again.
+      this.#reply(from, chunk.transferId, 'receiving', 0);
+      return;
+    }
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.from !== from || transfer.begin.transferId !== chunk.transferId) {
       // This member has restarted or dropped the transfer, so it lacks the earlier chunks.

@@ -9,6 +9,7 @@ import { SnapshotSender } from '../../../src/core/snapshots/snapshot-sender.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
 import { noTrace } from '../../../src/seams/index.js';
 import { MemoryDisk } from '../../../src/virtual/memory-disk.js';
+import { listSnapshots } from '../../../src/wal/snapshot-file.js';
 import type { PeerMessage } from '../../../src/wire/index.js';
 import { Scheduler, seededRandom } from '../../wal/support.js';
 
@@ -48,6 +49,8 @@ class Pair {
   readonly sender: SnapshotSender;
   receiver: SnapshotReceiver;
   turnRequested = false;
+  /** Whether the receiver is still comparing the snapshot with its own state. */
+  isComparing = false;
 
   constructor(bytesPerTickMax = 1_000_000) {
     this.sender = new SnapshotSender({
@@ -73,7 +76,7 @@ class Pair {
       clock: { nowMs: () => 0 },
       took: () => {},
       send: (_to, message) => void this.toSender.push(message),
-      makeWayFor: () => [].values(),
+      makeWayFor: () => ({ next: () => ({ done: !this.isComparing, value: undefined }) }),
       arrived: (snapshot) => {
         this.arrived.push(snapshot);
         snapshot.done('installed');
@@ -316,6 +319,22 @@ describe('a snapshot that is being sent', () => {
       pair.receiver.tick({ term: 4, commit: KEYS, leader: RECEIVER });
       return false;
     });
+    pair.checkArrived();
+  });
+
+  it('outlasts a long comparison, during which no start would load it [V7]', () => {
+    const pair = new Pair();
+    pair.isComparing = true;
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    for (let tick = 0; tick < 2 * GIVE_UP_TICKS; tick++) {
+      pair.run();
+      pair.ticks(1);
+    }
+    assert.deepEqual(listSnapshots(pair.disk), []);
+    pair.isComparing = false;
+    pair.turnRequested = true;
+    pair.run();
+    pair.run();
     pair.checkArrived();
   });
 
