@@ -208,11 +208,11 @@ export class SnapshotReceiver {
   }
 
   *#finish(transfer: Transfer): Generator<void, void> {
-    const { clock, took, requestTurn } = this.#options;
+    const { clock, took } = this.#options;
     const { from, begin, loader, writer } = transfer;
     const done = (status: 'installed' | 'rejected'): void =>
       this.#reply(from, begin.transferId, status, transfer.writtenBytes);
-    while (loader.prepare()) yield requestTurn();
+    while (loader.prepare()) yield this.#options.requestTurn();
     let state: StateMachine;
     try {
       state = loader.finish(begin.metadata);
@@ -225,18 +225,18 @@ export class SnapshotReceiver {
     const way = this.#options.makeWayFor(state, from);
     while (way.next().done !== true) yield;
     const writtenMs = clock.nowMs();
-    let durable: SnapshotFile | undefined;
+    const durable: { file?: SnapshotFile | undefined } = {};
     writer.finish((error, file) => {
       if (this.#finishing?.transfer !== transfer) return;
       if (error !== undefined) return this.#options.failed(error);
       const nowMs = clock.nowMs();
       took('received-synced', nowMs - writtenMs);
       took('snapshot-received', nowMs - transfer.begunMs);
-      durable = file;
-      requestTurn();
+      durable.file = file;
+      this.#options.requestTurn();
     });
-    while (durable === undefined) yield;
-    this.#options.arrived({ from, term: begin.term, metadata: begin.metadata, state, file: durable, done });
+    while (durable.file === undefined) yield;
+    this.#options.arrived({ from, term: begin.term, metadata: begin.metadata, state, file: durable.file, done });
   }
 
   #refuse(transfer: Transfer, error: unknown): void {

@@ -297,16 +297,16 @@ export class Snapshots {
     const reason = slice.value;
     if (reason === undefined) return;
     const { revision } = own.store;
-    let isSaved = false;
+    const saving = { isDone: false };
     const isWanted = (): boolean => !this.#aborted;
     saveFormerState({ disk, platform, ids: this.#options }, own.freeze(), isWanted, (error) => {
       if (error !== undefined) return this.#owner.failed(error);
-      isSaved = true;
+      saving.isDone = true;
       this.hasFormerState = true;
       trace.event('snapshot-contradicts', { from, reason, revision, kept: FORMER_STATE_FILE });
       this.#owner.requestTurn();
     });
-    while (!isSaved) yield;
+    while (!saving.isDone) yield;
   }
 
   /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next iteration of the main loop. */
