@@ -9,11 +9,11 @@ import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '../../sea
 import type { SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal } from '../../wal/wal.js';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
-import { contradiction } from '../checks/contradiction.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
+import { contradiction } from './contradiction.js';
 import { FORMER_STATE_FILE, saveFormerState } from './former-state.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';

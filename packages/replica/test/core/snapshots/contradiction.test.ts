@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, putOf, Store } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
-import { contradiction } from '../../../src/core/checks/contradiction.js';
+import { contradiction } from '../../../src/core/snapshots/contradiction.js';
 
 type Operation = Command['operation'];
 
