@@ -5,7 +5,7 @@
 import { ArchiveError, asProblem } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
 import type { LogEntry } from '../format/log-file.js';
-import { parseLogName } from '../format/names.js';
+import { type LogRef, parseLogName } from '../format/names.js';
 import type { IndexRange, Run } from './runs.js';
 
 export interface Fork {
@@ -84,6 +84,19 @@ export async function findForks(archive: Archive, runs: readonly Run[], signal?:
   return forks.toSorted((one, other) => one.index - other.index);
 }
 
+async function ifKeysRead(
+  archive: Archive,
+  log: LogRef,
+  signal: AbortSignal | undefined,
+): Promise<LogFile | undefined> {
+  try {
+    return await archive.readLog(log, signal);
+  } catch (error) {
+    if (['plain', 'wrong-key'].includes(asProblem(error).kind)) return undefined;
+    throw error;
+  }
+}
+
 /** One history through a timeline's forks. */
 export interface Side {
   /** Returns the last index at which the writer's files belong to this history. */
@@ -115,8 +128,7 @@ export async function chooseSide(
       ({ writer, first, last }) => chosen.includes(writer) && first <= run.last && last >= run.first,
     );
     if (rival === undefined || chosen.includes(run.writer)) continue;
-    const problem = await archive.readLog(run.lastFile, signal).then(() => undefined, asProblem);
-    if (problem?.kind === 'plain' || problem?.kind === 'wrong-key')
+    if ((await ifKeysRead(archive, run.lastFile, signal).catch(asProblem)) === undefined)
       limit(run.writer, Math.max(run.first, rival.first) - 1);
   }
   const common = Math.min(...limits.values());
@@ -126,8 +138,10 @@ export async function chooseSide(
     if (limits.has(writer)) continue;
     let counts = first <= common || chosen.includes(writer);
     if (!counts) {
-      const previous = parseLogName((await archive.readLog(firstFile, signal)).previous?.name ?? '');
-      counts = previous !== undefined && previous.last <= limitOf(previous.writer);
+      const file = await ifKeysRead(archive, firstFile, signal);
+      const previous = parseLogName(file?.previous?.name ?? '');
+      // A writer with other keys stays, so that only a reading which gets as far as its files fails.
+      counts = file === undefined || (previous !== undefined && previous.last <= limitOf(previous.writer));
     }
     limit(writer, counts ? Infinity : common);
   }

@@ -131,32 +131,32 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   const near = replica.state.appliedIndex;
   const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
   const read = (signal: AbortSignal) => listed && orFault(archive.readLog(listed, signal));
-  const file = await attempts.repeated(async (signal) => await read(signal));
-  if (file instanceof ArchiveError) {
-    if (file.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
-    const index = listed?.last ?? 0;
-    const plain = file.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : undefined;
-    if (index > replica.state.appliedIndex || (plain !== undefined && contradicts(plain, replica)))
-      return { kind: 'fork' };
-    if (file.kind === 'wrong-key' && isAtHand(replica, index)) return { kind: 'unread', index };
-    return { kind: 'anew', gap: file.message, timeMs: 0 };
-  }
-  if (file !== undefined && contradicts(file, replica)) return { kind: 'fork' };
+  const found = await attempts.repeated(async (signal) => await read(signal));
+  const [file, unread] = found instanceof ArchiveError ? [undefined, found] : [found, undefined];
+  if (unread?.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
+  const index = listed?.last ?? 0;
+  const compared = unread?.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : file;
+  if (index > replica.state.appliedIndex || (compared !== undefined && contradicts(compared, replica)))
+    return { kind: 'fork' };
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (file !== undefined && isAtHand(replica, file.last + 1)) {
     return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
   }
   const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
   const full = newestFull(fulls)?.record;
+  if (unread !== undefined && (full?.index ?? 0) < index) {
+    const isRepeatable = unread.kind === 'wrong-key' && isAtHand(replica, index);
+    return isRepeatable ? { kind: 'unread', index } : { kind: 'anew', gap: unread.message, timeMs: 0 };
+  }
   if (full !== undefined) {
     const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;
     if (isOther || full.index > replica.state.appliedIndex) return { kind: 'fork' };
-    const logged = file?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
+    const logged = listed?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
     const gap = logged < full.index ? gapAfter(logged) : undefined;
     if (isAtHand(replica, full.index + 1))
       return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, gap };
   }
-  const last = Math.max(file?.last ?? 0, full?.index ?? 0);
+  const last = Math.max(index, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
 }
 
