@@ -157,7 +157,10 @@ export async function applyRetention(
 ): Promise<RetentionResult> {
   const deletions = new Deletions(archive, signal);
   try {
-    for (const full of plan.fulls) await deletions.full(full);
+    for (const full of plan.fulls) {
+      // The listing may have missed `done`, as when it saw a mount point without its disk.
+      if (isFinished(full) || !(await archive.bucket.has(doneName(full), signal))) await deletions.full(full);
+    }
     if (plan.logsThrough > 0) await deletions.logs(timeline, plan.logsThrough);
   } catch (error) {
     if (!(error instanceof BucketError)) throw error;

@@ -5,9 +5,11 @@ import { runOperator } from '../src/backups/operator/run.js';
 
 const RUNS = process.env['TEST_RUNS'];
 const FIRST = Number(process.env['TEST_SEED'] ?? 1);
-/** The first seeds prune, and find the mutants of mutants/recovery/backups.ts. In the last two, copies mix plain and encrypted files. */
+/** The first seeds prune, and find the mutants of mutants/recovery/backups.ts. The last three mix plain and encrypted files, or list a bare mount point. */
 const SEEDS =
-  RUNS === undefined ? [1, 2, 8, 9, 23, 28, 1104, 1123] : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
+  RUNS === undefined
+    ? [1, 2, 8, 9, 23, 28, 1104, 1123, 1810]
+    : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
 
 test('whatever an operator does, reported moments stay restorable, and no restore gives a wrong state', async (t) => {
   const sum = { given: 0, refused: 0, kept: 0, pruned: 0 };
