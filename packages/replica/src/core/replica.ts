@@ -14,6 +14,7 @@
  * Raft requires this order (see Ready). A message that promises durability is sent only after the disk has confirmed the write. A snapshot
  * transfer starts before later entries are applied, so that the state being sent matches the snapshot's index.
  */
+
 import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
 import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
@@ -31,6 +32,7 @@ import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/op
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import { ClusterTime } from './maintenance/cluster-time.js';
 import { EarlyCommands } from './maintenance/early-commands.js';
+import type { HistoryRoom } from './maintenance/history.js';
 import type { LeaderDuties } from './maintenance/leader-duties.js';
 import { LogWindow } from './maintenance/log-window.js';
 import { Publishing } from './maintenance/publishing.js';
@@ -233,6 +235,10 @@ export class Replica implements NetworkInput {
   /** The current quota in bytes, or a negative number if there is no quota. */
   get quotaBytes(): number {
     return this.#storeDuties.quotaBytes;
+  }
+
+  historyRoomOf(revision: number): HistoryRoom {
+    return this.#storeDuties.historyRoomOf(revision);
   }
 
   configure(limits: StoreLimits): void {

@@ -13,6 +13,7 @@ import {
 } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { type Failure, type Result, stopping, success } from '../core/common/failure.js';
+import type { HistoryRoom } from '../core/maintenance/history.js';
 import type { Replica } from '../core/replica.js';
 import { type Behind, behindOf } from '../core/requests/client-gate.js';
 import type { ReadDone } from '../core/requests/reads.js';
@@ -185,6 +186,10 @@ export class ReplicaDoor implements ServedDoor {
 
   quota(): { readonly bytesMax: number; readonly bytesUsed: number } {
     return { bytesMax: this.#replica.quotaBytes, bytesUsed: this.#replica.state.store.bytes };
+  }
+
+  historyRoomOf(revision: number): HistoryRoom {
+    return this.#replica.historyRoomOf(revision);
   }
 
   configure(changes: LiveOptions): void {

@@ -22,6 +22,7 @@ import {
 } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { failureToCatchUp, type Result } from '../core/common/failure.js';
+import type { HistoryRoom } from '../core/maintenance/history.js';
 import { permissionDenied } from '../core/requests/admin.js';
 import type { Behind } from '../core/requests/client-gate.js';
 import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
@@ -65,6 +66,8 @@ export interface ServedDoor extends MemberDoor {
   configure?(changes: LiveOptions): void;
   /** Like onStop(), for the moment at which a check finds the member to differ. The member's watchers get no events from then on. @internal */
   onQuarantine?(listener: () => void): () => void;
+  /** The room until `revision` may be compacted, by this member's settings. Undefined if the member never compacts by itself. @internal */
+  historyRoomOf?(revision: number): HistoryRoom | undefined;
   store(): ServedStore;
   /** `encode` selects another format than Quorate's. */
   snapshot(encode?: StateEncoder): ReturnType<MemberDoor['snapshot']>;
@@ -254,6 +257,11 @@ export class UserDoor implements ServedDoor {
 
   timeMs(): number {
     return this.#door.timeMs();
+  }
+
+  /** @internal */
+  historyRoomOf(revision: number): HistoryRoom | undefined {
+    return this.#door.historyRoomOf?.(revision);
   }
 
   quota(): ReturnType<MemberDoor['quota']> {

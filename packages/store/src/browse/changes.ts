@@ -122,26 +122,51 @@ export interface Differences {
 }
 
 export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sliced<Differences> {
-  const { versions } = view.keyspace;
-  const older = Math.min(query.left, query.right);
   const differences: Difference[] = [];
   let keyBytes = 0;
+  const next = yield* visitDifferences(view, query, {
+    takes: (difference) => {
+      if (differences.length === query.limit) return false;
+      differences.push(difference);
+      keyBytes += difference.key.length;
+      return true;
+    },
+    isOver: () => keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax),
+  });
+  return { differences, next };
+}
+
+type Comparison = Omit<DifferenceQuery, keyof Bounds>;
+
+export interface DifferenceVisitor {
+  /** Returns false to end the walk before this key. */
+  takes(difference: Difference): boolean;
+  /** Whether to end the walk after the key that it has just passed. */
+  isOver(): boolean;
+}
+
+/** Offers the differences in the order of their keys. Returns the key at which the walk has ended early, if it has. */
+export function* visitDifferences(
+  view: BrowseView,
+  query: Comparison,
+  visitor: DifferenceVisitor,
+): Sliced<Key | undefined> {
+  const { versions } = view.keyspace;
+  const older = Math.min(query.left, query.right);
   const walk = view.walk(view.shown(query.intervals, query.from), older);
   while (walk.head !== NO_VERSION) {
     if (view.spend(1 / 4)) yield;
     if (versions.modRevision(walk.head) > older) {
       const difference = yield* differenceOf(view, walk.head, query);
-      if (difference !== undefined && differences.length === query.limit) break;
-      if (difference !== undefined) differences.push(difference);
-      keyBytes += difference?.key.length ?? 0;
+      if (difference !== undefined && !visitor.takes(difference)) break;
     }
     walk.next();
-    if (keyBytes >= RESULT_KEY_BYTES_MAX || view.hasSpent(query.workMax)) break;
+    if (visitor.isOver()) break;
   }
-  return { differences, next: walk.key };
+  return walk.key;
 }
 
-function* differenceOf(view: BrowseView, head: Version, query: DifferenceQuery): Sliced<Difference | undefined> {
+function* differenceOf(view: BrowseView, head: Version, query: Comparison): Sliced<Difference | undefined> {
   const leftVersion = yield* view.versionAt(head, query.left);
   const rightVersion = yield* view.versionAt(head, query.right);
   view.work += 1;

@@ -28,6 +28,13 @@ export interface HistoryView {
   readonly isSwept: boolean;
 }
 
+/** The growth of the history that is certain to cause no compaction. */
+export interface HistoryRoom {
+  readonly bytes: number;
+  /** Number of new revisions. */
+  readonly revisions: number;
+}
+
 interface TimeSample {
   readonly atMs: number;
   readonly revision: number;
@@ -66,6 +73,16 @@ export class HistoryKeeper {
 
   limitTo(historyBytesMax: number): void {
     this.#options = { ...this.#options, historyBytesMax };
+  }
+
+  /** Returns the room until `revision` may be compacted. A compaction for the budget goes by samples, and may take any revision. */
+  roomOf(view: HistoryView, revision: number): HistoryRoom {
+    const { historyMode, historyRetentionRevisions, historyBytesMax } = this.#options;
+    const kept = historyMode === 'revision' ? historyRetentionRevisions : Number.POSITIVE_INFINITY;
+    return {
+      bytes: Math.max(0, historyBytesMax - view.historyBytes),
+      revisions: Math.max(0, revision + kept - view.revision),
+    };
   }
 
   /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */

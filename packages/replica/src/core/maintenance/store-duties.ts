@@ -28,7 +28,7 @@ import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
 import { DateEntries } from './date-entries.js';
 import { DateMarks } from './date-marks.js';
-import { HistoryKeeper } from './history.js';
+import { HistoryKeeper, type HistoryRoom } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { Maintenance } from './maintenance.js';
 import { OverdueKeys } from './overdue-keys.js';
@@ -137,6 +137,13 @@ export class StoreDuties {
     this.#quota.configure(limits, this.#owner.store());
     this.#history.limitTo(limits.historyBytesMax);
     this.#authLimits.limitLeasesTo(limits.userLeasesMax);
+  }
+
+  historyRoomOf(revision: number): HistoryRoom {
+    const store = this.#owner.store();
+    const room = this.#history.roomOf(store, revision);
+    // Deletions from a full store use up its reserve, and the leader then compacts all history.
+    return this.quotaBytes >= 0 && store.bytes > this.quotaBytes ? { ...room, bytes: 0 } : room;
   }
 
   /** Call this before the messages of the new role are sent. */

@@ -2,6 +2,7 @@
  * The door of a member that is replaced within its process (lasting-member.ts). During the repair, requests wait and watches pause, as they
  * do while a cluster elects a leader.
  */
+
 import {
   type Command,
   decodeCommand,
@@ -16,6 +17,7 @@ import {
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { forget, later } from '../../adapters/system/timers.js';
 import { type Failure, failure, type Result, stopping } from '../../core/common/failure.js';
+import type { HistoryRoom } from '../../core/maintenance/history.js';
 import type { Behind } from '../../core/requests/client-gate.js';
 import type { LongListener } from '../../core/requests/requests.js';
 import type { LiveOptions } from '../arguments/live-options.js';
@@ -167,6 +169,10 @@ export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'a
 
   timeMs(): number {
     return this.#door.timeMs();
+  }
+
+  historyRoomOf(revision: number): HistoryRoom | undefined {
+    return this.#door.historyRoomOf?.(revision);
   }
 
   quota(): ReturnType<ServedDoor['quota']> {

@@ -3,38 +3,31 @@
  *
  * A restore works out the same differences as its preview, from the revision that the preview saw, and compares each key with that
  * revision. So it never overwrites a change that the visitor has not seen. Differences that do not fit into one transaction take several
- * steps, each with a call of its own.
+ * steps, each with a call of its own (restore-steps.ts).
  */
 import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
-import { compareRevisions, type Difference } from '@quorate/store/browse/changes';
+import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
 import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { isBelowRecipes, reasonToLeave } from '../../common/put-back.js';
 import { checks } from '../common/arguments.js';
 import { read, type Table, write } from '../common/call.js';
-import { from, intervalsOf, KEYS_MAX, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
-import { browse, readable } from './browsing.js';
+import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
+import { browse, readable, WORK_MAX } from './browsing.js';
+import { Steps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, isAt, transact } from './writes.js';
 
-/** Bytes of keys and values in one transaction, unless it has a single key. A command may have 1.5 MiB. */
-const STEP_BYTES_MAX = 1024 * 1024;
-/** Number of steps after which a preview stops counting. */
-const COUNTED_STEPS_MAX = 100;
+/** Number of steps, and work, after which a survey stops counting. */
+const SURVEY_STEPS_MAX = 100;
+const SURVEY_WORK_MAX = 5 * WORK_MAX;
 
 const RESTORE = { ...SCOPE, revision, dropsLeases: checks.optional(checks.flag) };
 
 interface Restore extends Scope {
   readonly revision: number;
+  readonly seenRevision?: number | undefined;
   readonly dropsLeases?: boolean | undefined;
-}
-
-/** One transaction. In each difference, `left` is the state that the visitor saw, and `right` the state to put back. */
-interface Step {
-  /** All differences, including those that the step leaves out. */
-  readonly differences: readonly Difference[];
-  readonly changes: readonly Difference[];
-  readonly next: Key | undefined;
 }
 
 /** Whether a key stays as it is. With `dropsLeases`, a past lease does not count: the key comes back without it, and so has no owner. */
@@ -50,23 +43,30 @@ function isLeft({ prefix, dropsLeases }: Restore, { key, left, right }: Differen
   return reason !== undefined;
 }
 
-function* nextStep(view: BrowseView, restore: Restore, seenRevision: number, first: Key): Sliced<Step> {
-  const found = yield* compareRevisions(view, {
-    intervals: intervalsOf(restore),
-    right: readable(view, restore.revision),
-    left: readable(view, seenRevision),
-    from: first,
-    limit: KEYS_MAX,
-    workMax: Number.POSITIVE_INFINITY,
+/** In each difference, `left` is the state that the visitor saw, and `right` the state to put back. */
+function visit(view: BrowseView, restore: Restore, first: Key, visitor: DifferenceVisitor): Sliced<Key | undefined> {
+  const sides = { right: readable(view, restore.revision), left: readable(view, restore.seenRevision) };
+  return visitDifferences(view, { ...sides, intervals: intervalsOf(restore), from: first }, visitor);
+}
+
+/** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. */
+function* survey(
+  view: BrowseView,
+  restore: Restore,
+  first: Key,
+  steps: Steps,
+  seen?: (one: Difference) => void,
+): Sliced<boolean> {
+  const workMax = view.work + SURVEY_WORK_MAX;
+  const next = yield* visit(view, restore, first, {
+    takes: (one) => {
+      if (!isLeft(restore, one)) steps.add(one);
+      seen?.(one);
+      return true;
+    },
+    isOver: () => steps.count > SURVEY_STEPS_MAX || view.work >= workMax,
   });
-  let bytes = 0;
-  const cut = found.differences.findIndex(({ key, right }, at) => {
-    bytes += 2 * key.length + (right?.value.length ?? 0);
-    return at > 0 && bytes > STEP_BYTES_MAX;
-  });
-  const differences = cut < 0 ? found.differences : found.differences.slice(0, cut);
-  const changes = differences.filter((one) => !isLeft(restore, one));
-  return { differences, changes, next: found.differences[cut]?.key ?? found.next };
+  return next !== undefined;
 }
 
 function operationOf({ key, left, right }: Difference): Operation {
@@ -81,38 +81,52 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
         const counts = { created: 0, changed: 0, deleted: 0 };
         const shown: Difference[] = [];
         const withChoice = { ...given, dropsLeases: true };
-        let [leaseGone, leftAlone, steps, keyBytes] = [0, 0, 0, 0];
-        let next: Key | undefined = '';
-        for (let counted = 0; next !== undefined && counted < COUNTED_STEPS_MAX; counted++) {
-          const step: Step = yield* nextStep(view, given, given.seenRevision ?? view.revision, next);
-          for (const { left, right } of step.changes)
-            counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
-          const possible = step.differences.filter((one) => !isLeft(withChoice, one));
-          leftAlone += step.differences.length - possible.length;
-          leaseGone += possible.filter((one) => isLeft({ ...given, dropsLeases: false }, one)).length;
-          for (const one of possible) {
-            if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
-            keyBytes += one.key.length;
+        const withoutChoice = { ...given, dropsLeases: false };
+        const steps = new Steps();
+        let [leaseGone, leftAlone, keyBytes] = [0, 0, 0];
+        const isMore = yield* survey(view, given, '', steps, (one) => {
+          if (isLeft(withChoice, one)) {
+            leftAlone++;
+            return;
           }
-          if (step.changes.length > 0) steps++;
-          next = step.next;
-        }
-        return {
-          differences: yield* rowsOf(view, shown, differenceRow),
-          counts,
-          leaseGone,
-          leftAlone,
-          steps,
-          isMore: next !== undefined,
-        };
+          const { key, left, right } = one;
+          if (!isLeft(given, one))
+            counts[left === undefined ? 'created' : right === undefined ? 'deleted' : 'changed']++;
+          if (isLeft(withoutChoice, one)) leaseGone++;
+          if (shown.length < LIMIT_DEFAULT && keyBytes < RESULT_KEY_BYTES_MAX) shown.push(one);
+          keyBytes += key.length;
+        });
+        steps.requireRoom(context, given.revision);
+        const differences = yield* rowsOf(view, shown, differenceRow);
+        return { differences, counts, leaseGone, leftAlone, steps: steps.count, isMore };
       }),
     { isSlow: true },
   ),
 
   'keys/restore': write(shape({ ...RESTORE, seenRevision: revision, from }), async (given, context) => {
-    const { differences, changes, next, operations, latest } = await browse(context, function* (view) {
-      const step = yield* nextStep(view, given, given.seenRevision, given.from);
-      return { ...step, operations: step.changes.map(operationOf) };
+    const { changes, skipped, next, operations, latest } = await browse(context, function* (view) {
+      const steps = new Steps();
+      const step = { changes: [] as Difference[], skipped: 0 };
+      // The walk ends at the first change of the next step, so `next` is set only if there is such a step.
+      const following = yield* visit(view, given, given.from, {
+        takes: (one) => {
+          if (isLeft(given, one)) step.skipped++;
+          else {
+            steps.add(one);
+            if (steps.count === 1) step.changes.push(one);
+          }
+          return steps.count <= 1;
+        },
+        isOver: () => false,
+      });
+      // The first step answers for all, so that a refusal comes before any write. Each later step answers for its own write.
+      if (given.from === '' && following !== undefined) {
+        const all = new Steps();
+        yield* survey(view, given, '', all);
+        all.requireRoom(context, given.revision);
+      }
+      steps.requireRoom(context, given.revision);
+      return { ...step, next: following, operations: step.changes.map(operationOf) };
     });
     const compares = changes.map(({ key, left }) => isAt(key, left?.modRevision ?? 0));
     const otherwise = 'a key has changed since, and that change would be lost';
@@ -120,7 +134,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
     return {
       revision: done,
       restored: changes.length,
-      skipped: differences.length - changes.length,
+      skipped,
       next: optionalKey(next),
     };
   }),

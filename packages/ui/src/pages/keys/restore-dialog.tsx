@@ -22,17 +22,24 @@ function sentenceOf({ counts, isMore }: RestorePreview): string {
   const verbs = { created: 'brings back', changed: 'changes', deleted: 'deletes' };
   const parts = (['created', 'changed', 'deleted'] as const).filter((kind) => counts[kind] > 0);
   const texts = parts.map((kind) => `${verbs[kind]} ${isMore ? 'at least ' : ''}${formatCount(counts[kind], 'key')}`);
-  return parts.length === 0
-    ? 'This changes no key.'
-    : `This ${new Intl.ListFormat('en').format(texts)}. The history stays as it is.`;
+  if (parts.length === 0) return isMore ? 'This changes none of the keys that were compared.' : 'This changes no key.';
+  return `This ${new Intl.ListFormat('en').format(texts)}. The history stays as it is.`;
 }
 
 function Steps({ steps, isMore }: RestorePreview): VNode {
   return (
     <Notice tone="warn" title="This is too large for one transaction.">
-      It takes {isMore ? 'more than ' : ''}
+      It takes {isMore ? 'at least ' : ''}
       {formatNumber(steps)} transactions, and clients see the keys come back step by step. Keep this tab open. If a step
       fails or you cancel, the earlier steps stay.
+    </Notice>
+  );
+}
+
+function Unfinished(): VNode {
+  return (
+    <Notice tone="warn" title="This preview has compared only the first keys.">
+      The later keys are put back too. <code>quorate undo --dry-run</code> lists every difference.
     </Notice>
   );
 }
@@ -107,19 +114,20 @@ export function RestoreDialog(props: Restore & { readonly onClose: () => void })
       wide
       title={titleOf(props)}
       action={total > 0 ? action : 'Put back'}
-      disabled={total === 0 || resource.isLoading}
+      disabled={(total === 0 && preview?.isMore !== true) || resource.isLoading}
       onAction={run}
       onClose={onClose}
     >
       <Loaded resource={resource}>
         {(data) =>
-          data.differences.length + data.leftAlone === 0 ? (
+          data.differences.length + data.leftAlone === 0 && !data.isMore ? (
             <AllDone title="Nothing differs">Everything here is as it was at {atRevision(revision)}.</AllDone>
           ) : (
             <>
               <p role="status">
                 {progress === undefined ? sentenceOf(data) : `${formatCount(progress, 'key')} put back so far.`}
               </p>
+              {data.isMore && <Unfinished />}
               {data.steps > 1 && <Steps {...data} />}
               {data.leftAlone > 0 && <LeftAlone count={data.leftAlone} />}
               {data.leaseGone > 0 && (

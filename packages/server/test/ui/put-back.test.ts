@@ -1,0 +1,109 @@
+/** Put back at a member that compacts its history, and the work of its preview. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { type ClusterOptions, type MemberStore, open } from '@quorate/replica';
+import { BrowseView } from '@quorate/store/browse/view';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';
+import type { AnyJson } from '@quorate/testkit/servers/server';
+import { createLog, parseConfig, startServer } from '../../src/index.js';
+
+/** Bytes of a value that needs a step of its own. */
+const LARGE = 600_000;
+
+async function started(t: TestContext, limits: Omit<ClusterOptions, 'dir'>) {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-put-back-'));
+  const env = {
+    SERVER_ADDRESS: '127.0.0.1:0',
+    SERVICE_RAFT_ADDR: `127.0.0.1:${(await freePorts(1))[0]}`,
+    SERVICE_RAFT_NODE_ID: 'one',
+    SERVICE_RAFT_LEADER: 'true',
+    SERVICE_RAFT_STORE_DIR: dir,
+  };
+  const parsed = parseConfig({ flags: {}, readFile: () => undefined, env });
+  assert.ok(parsed.ok, JSON.stringify(parsed));
+  const server = await startServer(parsed.config, {
+    log: createLog({ level: 'silent', format: 'json' }),
+    openMember: () => open({ ...limits, dir }),
+    openStandalone: () => assert.fail('SERVICE_DEBUG is not set'),
+  });
+  t.after(async () => {
+    await server.close();
+    rmSync(dir, { recursive: true, force: true });
+  });
+  return { store: server.member as MemberStore, page: new PageClient(`http://${server.address}/ui/`) };
+}
+
+/** Gives the keys a/0, a/1 and so on a value of one letter. Returns the revision. */
+async function fill(store: MemberStore, count: number, letter: string, bytes = LARGE): Promise<number> {
+  for (let at = 0; at < count; at++) await store.kv.put(`a/${at}`, letter.repeat(bytes));
+  return store.door.header.revision;
+}
+
+/** Makes all steps, and returns the number of keys in each. */
+async function restore(page: PageClient, request: object): Promise<number[]> {
+  const restored: number[] = [];
+  for (let from: AnyJson = ''; from !== undefined; ) {
+    const step = await page.call('keys/restore', { ...request, from });
+    restored.push(step.restored);
+    from = step.next;
+  }
+  return restored;
+}
+
+test('Put back makes no write that could compact the values that it has yet to restore', async (t) => {
+  const { page, store } = await started(t, { historyBytesMax: 4.5 * LARGE });
+  const revision = await fill(store, 3, 'g');
+  const seenRevision = await fill(store, 3, 'b');
+  const request = { prefix: 'a/', revision, seenRevision };
+  for (const name of ['keys/restore-preview', 'keys/restore']) {
+    const { status, body } = await page.send(name, request);
+    assert.equal(status, 409, name);
+    assert.match(body.error.message, new RegExp(`quorate undo .* --revision ${revision}`));
+  }
+  assert.equal(store.door.header.revision, seenRevision);
+
+  // The history has room for one step, and the last step needs none.
+  const two = { keys: ['a/0', 'a/1'], revision, seenRevision };
+  assert.equal((await page.call('keys/restore-preview', two)).steps, 2);
+  assert.equal((await page.call('keys/restore', two)).next.text, 'a/1');
+  assert.equal(await page.outcome('keys/restore', { ...request, from: 'a/1' }), '409 history-full');
+  assert.deepEqual(await restore(page, { keys: ['a/1'], revision, seenRevision }), [1]);
+});
+
+test('deleted keys come back in steps although the history is nearly full', async (t) => {
+  const { page, store } = await started(t, { historyBytesMax: 3.1 * LARGE });
+  const revision = await fill(store, 3, 'g');
+  const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
+  assert.deepEqual(await restore(page, { prefix: 'a/', revision, seenRevision }), [1, 1, 1]);
+});
+
+test('Put back counts its own revisions if the history keeps a number of revisions', async (t) => {
+  const { page, store } = await started(t, { historyMode: 'revision', historyRetentionRevisions: 2 });
+  const revision = await fill(store, 3, 'g');
+  const { revision: seenRevision } = await store.kv.deleteRange({ prefix: 'a/' });
+  assert.equal(await page.outcome('keys/restore', { prefix: 'a/', revision, seenRevision }), '409 history-full');
+  assert.deepEqual(await restore(page, { keys: ['a/0', 'a/1'], revision, seenRevision }), [1, 1]);
+});
+
+test('a preview compares each key once and stops after bounded work, and a restore reaches the later keys', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, 6, 'g');
+  const seenRevision = await fill(store, 6, 'b');
+  const request = { prefix: 'a/', revision, seenRevision };
+  const reads = t.mock.method(BrowseView.prototype, 'versionAt');
+  assert.equal((await page.call('keys/restore-preview', request)).steps, 6);
+  assert.equal(reads.mock.callCount(), 2 * 6);
+
+  // Every key now costs as much as a million.
+  const { spend } = BrowseView.prototype;
+  t.mock.method(BrowseView.prototype, 'spend', function (this: BrowseView, work: number) {
+    return spend.call(this, 1_000_000 * work);
+  });
+  const { isMore, steps } = await page.call('keys/restore-preview', request);
+  assert.ok(isMore && steps < 6);
+  assert.deepEqual(await restore(page, request), [1, 1, 1, 1, 1, 1]);
+});
