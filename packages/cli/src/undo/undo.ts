@@ -13,7 +13,8 @@ import { BeforeHistory, revisionOf, wholeSecond } from '../keys/past.js';
 import type { PastOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
 import { type Difference, isWrite, type Keys, type Kind, Plan } from './plan.js';
-import { write } from './writing.js';
+import { save } from './saving.js';
+import { Unwritten, write } from './writing.js';
 
 export interface UndoOptions extends ClientOptions, PastOptions {
   readonly prefix: string;
@@ -25,8 +26,10 @@ export interface UndoOptions extends ClientOptions, PastOptions {
 
 /** Number of keys of each kind that are shown before the question. */
 const SHOWN_MAX = 20;
-/** Milliseconds between attempts to write to a full store. */
+/** Milliseconds between attempts to write to a store that is full or away. */
 const RETRY_MS = 500;
+/** Milliseconds for which the command waits to learn whether the past is still there. */
+const PROBE_MS = 3000;
 const FULL = 'the store has reached its quota: raise QUORATE_QUOTA_BYTES';
 
 interface Run {
@@ -157,82 +160,125 @@ async function confirm(io: CliIo, plan: Plan): Promise<void> {
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
 }
 
+/** Whether another run could read the past. `unknown` means that the cluster does not say. */
+type Past = 'readable' | 'compacted' | 'unknown';
+
+async function pastOf({ store, prefix }: Run, { source, revision }: Comparison): Promise<Past> {
+  if (source === 'backup') return 'readable';
+  try {
+    await store.kv.range({ prefix, revision, limit: 1, keysOnly: true, deadlineMs: PROBE_MS });
+    return 'readable';
+  } catch (error) {
+    return error instanceof StoreError && error.code === 'compacted' ? 'compacted' : 'unknown';
+  }
+}
+
 /**
- * Returns the `mayRetry` of an undo. A full store compacts its history, and the undo's own writes add to that history, so the plan may be the
- * last copy of the old values. The command then waits for room. It ends only if another run is as good: nothing is written, and the past is there.
+ * Returns the `mayRetry` of an undo. The undo's own writes add to the history, so the plan may be the last copy of the old values. The
+ * command therefore waits through every failure that can pass, unless another run is as good: nothing is written, and the past is there.
  */
-function waitingForRoom({ context, store, prefix }: Run, { source, revision }: Comparison, written: () => number) {
-  let isWaiting = false;
-  const isReadable = (): Promise<boolean> =>
-    store.kv.range({ prefix, revision, limit: 1, keysOnly: true }).then(
-      () => true,
-      () => false,
-    );
+function waiting(run: Run, comparison: Comparison, hasWritten: () => boolean) {
+  let said: string | undefined;
   return async (error: unknown): Promise<boolean> => {
-    if (!(error instanceof StoreError) || source !== 'history') return false;
-    // Raising the quota may take a restart of the members.
-    const isRestart = isWaiting && (error.kind === 'unavailable' || error.kind === 'outcome-unknown');
-    if (error.code !== 'no-space' && !isRestart) return false;
-    if (!isWaiting) {
-      if (written() === 0 && (await isReadable())) return false;
-      isWaiting = true;
-      context.io.err(
-        `quorate: ${FULL}; waiting for room, because this command may have the last copy of the old values\n`,
-      );
+    if (!(error instanceof StoreError)) return false;
+    const isFull = error.code === 'no-space';
+    if (isFull ? comparison.source === 'backup' : error.kind !== 'unavailable' && error.kind !== 'outcome-unknown')
+      return false;
+    const hasBegun = said !== undefined || hasWritten() || error.kind === 'outcome-unknown';
+    if (!hasBegun) {
+      const past = await pastOf(run, comparison);
+      if (past === 'readable' || (past === 'unknown' && !isFull)) return false;
+    }
+    const awaited = isFull ? 'room' : 'the cluster';
+    if (said !== awaited) {
+      said = awaited;
+      const reason =
+        comparison.source === 'history' ? ', because this command may have the last copy of the old values' : '';
+      run.context.io.err(`quorate: ${isFull ? FULL : error.message}; waiting for ${awaited}${reason}\n`);
     }
     await sleep(RETRY_MS);
     return true;
   };
 }
 
+/** Says how to get the rest. A time such as `10m ago` would name another state at the next run. */
+function adviceOf(past: Past, isSaved: boolean, revision: number): string {
+  if (past === 'compacted')
+    return `revision ${revision} has been compacted, so the rest is only in what was saved above`;
+  const again = `for the rest, run this command again with --revision ${revision}`;
+  return isSaved ? `${again}, or use what was saved above if that revision has been compacted` : again;
+}
+
+function failureOf(cause: StoreError, rest: string): CliFailure {
+  const { exitCode, message } = storeFailure(cause);
+  // The usual advice for a full store is a compaction, which would discard the state that the rest needs.
+  const reason = cause.code === 'no-space' ? `${FULL}, and do not compact` : message;
+  // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost its response.
+  return new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest}`, { cause });
+}
+
 async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const { context, options, store } = run;
   const { io } = context;
   const { plan, ...revisions } = comparison;
-  let [written, conflicts, tooLarge, isStopped] = [0, 0, 0, false];
-  const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], () => {
+  const { source, revision } = revisions;
+  const unwritten = new Unwritten(plan);
+  const [conflicts, tooLarge]: [Difference[], Difference[]] = [[], []];
+  let [written, isStopped] = [0, false];
+  const saveRest = (): void => {
+    save(io, revision, 'were not put back', unwritten.drain());
+    save(io, revision, 'are too large', tooLarge);
+    save(io, revision, 'were changed meanwhile', conflicts);
+  };
+  const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], () => {
     isStopped = true;
   });
-  // A time such as `10m ago` would name another state at the next run.
-  const rest = (): string =>
-    `${written} of ${plan.writes} keys were put back; for the rest, run this command again with --revision ${revisions.revision}`;
+  // A second signal ends the process at once.
+  if (source === 'history') process.once('exit', saveRest);
+  let failure: { readonly cause: unknown } | undefined;
+  await withProgress(io, { label: 'writing', unit: 'keys', total: plan.writes }, (progress) =>
+    write(store, unwritten, {
+      isStopped: () => isStopped,
+      wrote: (count, changed) => {
+        written += count;
+        conflicts.push(...changed);
+        progress.add(count + changed.length);
+        for (const { key } of changed) io.err(`! ${keyText(key)}  skipped: changed meanwhile\n`);
+      },
+      tooLarge: (one) => {
+        tooLarge.push(one);
+        io.err(`! ${keyText(one.key)}  skipped: too large for a transaction\n`);
+      },
+      mayRetry: waiting(run, comparison, () => written > 0),
+    }),
+  ).catch((cause: unknown) => {
+    failure = { cause };
+  });
+  const isUnfinished = written + conflicts.length + tooLarge.length < plan.writes;
+  const past = written < plan.writes ? await pastOf(run, comparison) : 'readable';
+  // The compaction that the undo's writes cause may come a moment later, so a past that is still readable proves little.
+  const isAtRisk = source === 'history' && (written > 0 || isStopped);
+  const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length > 0));
+  process.off('exit', saveRest);
   try {
-    await withProgress(io, { label: 'writing', unit: 'keys', total: plan.writes }, (progress) =>
-      write(store, plan, {
-        isStopped: () => isStopped,
-        wrote: (count, changed) => {
-          written += count;
-          conflicts += changed.length;
-          progress.add(count + changed.length);
-          for (const { key } of changed) io.err(`! ${keyText(key)}  skipped: changed meanwhile\n`);
-        },
-        tooLarge: ({ key }) => {
-          tooLarge += 1;
-          io.err(`! ${keyText(key)}  skipped: too large for a transaction\n`);
-        },
-        mayRetry: waitingForRoom(run, comparison, () => written),
-      }),
-    );
-  } catch (cause) {
-    if (!(cause instanceof StoreError)) throw cause;
-    const { exitCode, message } = storeFailure(cause);
-    // The usual advice for a full store is a compaction, which would discard the state that the rest needs.
-    const reason = cause.code === 'no-space' ? `${FULL}, and do not compact` : message;
-    // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost its response.
-    throw new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest()}`, { cause });
+    if (isSaved) saveRest();
   } finally {
     removeHandlers();
   }
-  if (written + conflicts + tooLarge < plan.writes) throw new CliFailure(EXIT.failed, `interrupted. ${rest()}`);
+  const rest = `${written} of ${plan.writes} keys were put back; ${adviceOf(past, isSaved, revision)}`;
+  if (failure !== undefined) throw failure.cause instanceof StoreError ? failureOf(failure.cause, rest) : failure.cause;
+  if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
   const text = `put back ${written} keys; the state before this undo is revision ${revisions.presentRevision}\n`;
-  print(io, options, { ...revisions, ...plan.counts, written, conflicts }, text);
-  if (tooLarge > 0) {
-    const values = `--revision ${revisions.revision} --dry-run --json lists their values`;
+  print(io, options, { ...revisions, ...plan.counts, written, conflicts: conflicts.length }, text);
+  if (tooLarge.length > 0) {
+    const values = isSaved
+      ? `their values of --revision ${revision} were saved above`
+      : `--revision ${revision} --dry-run --json lists their values`;
     throw new CliFailure(
       EXIT.failed,
-      `${tooLarge} keys are too large for a transaction, and need a plain put; ${values}`,
+      `${tooLarge.length} keys are too large for a transaction, and need a plain put; ${values}`,
     );
   }
-  if (conflicts > 0)
-    throw new CliFailure(EXIT.failed, `${conflicts} keys were changed meanwhile, and keep that change`);
+  if (conflicts.length > 0)
+    throw new CliFailure(EXIT.failed, `${conflicts.length} keys were changed meanwhile, and keep that change`);
 }

@@ -16,28 +16,64 @@ export interface WritingListener {
   mayRetry(error: unknown): Promise<boolean>;
 }
 
+type Batch = readonly Difference[];
+
+/** The writes of a plan that are not known to be done. */
+export class Unwritten {
+  readonly #batches: Iterator<Batch, undefined>;
+  readonly #returned: Batch[] = [];
+  readonly #taken = new Set<Batch>();
+
+  constructor(plan: Plan) {
+    this.#batches = plan.batches();
+  }
+
+  take(): Batch | undefined {
+    const batch = this.#returned.pop() ?? this.#batches.next().value?.filter(isWrite);
+    if (batch !== undefined) this.#taken.add(batch);
+    return batch;
+  }
+
+  /** Ends a batch that was taken. The parts in `rest` are still to be written. */
+  settle(batch: Batch, ...rest: readonly Batch[]): void {
+    this.#taken.delete(batch);
+    this.#returned.push(...rest);
+  }
+
+  /** Yields all writes, including those in progress, and leaves none. */
+  *drain(): Generator<Difference> {
+    for (const batch of [...this.#taken]) this.settle(batch, batch);
+    for (let batch = this.take(); batch !== undefined; batch = this.take()) {
+      this.settle(batch);
+      yield* batch;
+    }
+  }
+}
+
 /** Settles when no transaction is in progress any more. */
-export async function write(store: ClientStore, plan: Plan, listener: WritingListener): Promise<void> {
-  const batches = plan.batches();
-  const returned: (readonly Difference[])[] = [];
+export async function write(store: ClientStore, unwritten: Unwritten, listener: WritingListener): Promise<void> {
   const errors: unknown[] = [];
   const writeBatch = async (changes: readonly Difference[]): Promise<void> => {
     const refused = await unmet(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
     // An attempt whose response was lost may have written the key.
     const conflicts = await unmet(store, refused, (one) => op.txn([isDone(one)], []));
+    unwritten.settle(changes);
     listener.wrote(changes.length - conflicts.length, conflicts);
   };
   const failed = (changes: readonly Difference[], error: unknown): void => {
     const half = changes.length >> 1;
     if (!exceedsLimit(error)) {
-      returned.push(changes);
+      unwritten.settle(changes, changes);
       errors.push(error);
-    } else if (half > 0) returned.push(changes.slice(half), changes.slice(0, half));
-    else for (const one of changes) listener.tooLarge(one);
+    } else if (half > 0) unwritten.settle(changes, changes.slice(half), changes.slice(0, half));
+    else {
+      unwritten.settle(changes);
+      for (const one of changes) listener.tooLarge(one);
+    }
   };
   const work = async (): Promise<void> => {
     while (errors.length === 0 && !listener.isStopped()) {
-      const changes = returned.pop() ?? batches.next().value?.filter(isWrite);
+      const changes = unwritten.take();
       if (changes === undefined) return;
       await writeBatch(changes).catch((error: unknown) => failed(changes, error));
     }

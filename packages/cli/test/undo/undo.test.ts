@@ -1,13 +1,29 @@
 /** Tests `quorate undo` with the cluster's own history. */
 import assert from 'node:assert/strict';
-import { type TestContext, test } from 'node:test';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, type TestContext, test } from 'node:test';
 import { type ClientStore, connect, op, StoreError } from '@quorate/client';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type EtcdOptions, runEtcd } from '@quorate/testkit/servers/server';
 import type { CliIo } from '../../src/common/io.js';
 import { Plan } from '../../src/undo/plan.js';
-import { write } from '../../src/undo/writing.js';
+import { Unwritten, write } from '../../src/undo/writing.js';
+
+// An undo saves what it has not written in the current directory.
+const directory = mkdtempSync(path.join(tmpdir(), 'quorate-undo-'));
+process.chdir(directory);
+after(() => {
+  process.chdir(tmpdir());
+  rmSync(directory, { recursive: true });
+});
+
+/** The files that the messages name. */
+function savedIn(err: string): string[] {
+  return [...err.matchAll(/ are in (.+?\.jsonl)/g)].map(([, file]) => file as string);
+}
 
 async function started(t: TestContext, options: EtcdOptions = {}) {
   const running = await runEtcd(t, options);
@@ -90,11 +106,22 @@ test('a write during the question is kept, and a compaction then takes nothing f
   };
   const { code, out, err } = await undo(revision, [], { ask });
   assert.match(out, /^\+ a\/0019 .*\n- a\/new .*\nand 230 more, .*\n.*\nput back 249 keys/m);
-  assert.deepEqual(err.split('\n').toSorted().slice(1), [
-    '! a/0007  skipped: changed meanwhile',
-    '! a/new  skipped: changed meanwhile',
-    'quorate: 2 keys were changed meanwhile, and keep that change',
-  ]);
+  assert.deepEqual(
+    savedIn(err).map((file) => readFileSync(file, 'utf8')),
+    ['{"key":"a/0007","value":"v7"}\n', '{"key":"a/new"}\n'],
+  );
+  assert.deepEqual(
+    err
+      .split('\n')
+      .filter((line) => !line.includes('.jsonl'))
+      .toSorted()
+      .slice(1),
+    [
+      '! a/0007  skipped: changed meanwhile',
+      '! a/new  skipped: changed meanwhile',
+      'quorate: 2 keys were changed meanwhile, and keep that change',
+    ],
+  );
   assert.deepEqual([code, await contents(store)], [1, { ...many(250), ...concurrent }]);
 });
 
@@ -172,6 +199,61 @@ test('an undo that has the only copy of the old values waits for room in a full 
   assert.match(out, /put back 250 keys/);
 });
 
+/** Starts an undo of 250 deleted keys and a new one, whose past is compacted. `fail` takes the place of each transaction after the first. */
+async function failingHalfWay(
+  t: TestContext,
+  fail: () => Promise<never>,
+  heard: (text: string, mend: () => void) => void,
+) {
+  const { store, undo, address } = await started(t);
+  const revision = await fill(store, many(250));
+  await store.kv.deleteRange({ prefix: 'a/' });
+  const latest = await fill(store, { 'a/new': '' });
+  const transactions = Object.getPrototypeOf(store.txn()) as { commit(): Promise<unknown> };
+  const { commit } = transactions;
+  const mend = (): void => t.mock.restoreAll();
+  const ask = async (): Promise<string> => {
+    await store.kv.compact(latest);
+    let count = 0;
+    t.mock.method(transactions, 'commit', function (this: unknown) {
+      return count++ === 0 ? commit.call(this) : fail();
+    });
+    return 'yes';
+  };
+  let err = '';
+  const listen = (text: string): void => {
+    err += text;
+    heard(text, mend);
+  };
+  const { code } = await undo(revision, [], { ask, err: listen });
+  mend();
+  return { code, err, store, address };
+}
+
+test('an undo that has written something waits while the cluster is away', async (t) => {
+  const { code, err, store } = await failingHalfWay(t, down, (_, mend) => mend());
+  assert.match(err, /^quorate: .*; waiting for the cluster, because .*\n$/);
+  assert.deepEqual([code, await contents(store)], [0, many(250)]);
+});
+
+test('an undo that is interrupted or refused half-way saves the rest, and does not advise another run', async (t) => {
+  const denied = (): Promise<never> => Promise.reject(new StoreError('permission-denied', 'rejected', 'denied'));
+  for (const fail of [down, denied]) {
+    const { code, err, store, address } = await failingHalfWay(t, fail, (text) => {
+      // The test runner has a handler of its own.
+      if (text.includes('waiting')) process.listeners('SIGINT').at(-1)?.('SIGINT');
+    });
+    assert.equal(code, 1);
+    assert.match(err, /100 of 251 keys were put back; revision \d+ has been compacted/);
+    assert.doesNotMatch(err, /again/);
+    const [values = '', deletions = ''] = savedIn(err);
+    assert.equal(readFileSync(deletions, 'utf8'), '{"key":"a/new"}\n');
+    if (process.platform !== 'win32') assert.equal(statSync(values).mode & 0o077, 0);
+    assert.equal((await quorate(['import', values, '-e', address])).code, 0);
+    assert.deepEqual(await contents(store), { ...many(250), 'a/new': '' });
+  }
+});
+
 test("an undo keeps to the server's limits, and a key that fits no transaction holds up no other", async (t) => {
   const { store, undo, address } = await started(t, { requestBytesMax: 4_000, txnOperationsMax: 20 });
   const values = { ...many(30), 'a/0003': 'x'.repeat(3_000), 'a/0004': 'x'.repeat(3_000) };
@@ -184,7 +266,8 @@ test("an undo keeps to the server's limits, and a key that fits no transaction h
   const { code, out, err } = await undo(revision, ['--yes']);
   assert.deepEqual([code, await contents(store)], [1, values]);
   assert.match(out, /put back 30 keys/);
-  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.* 1 keys .* --revision ${revision}`));
+  assert.match(err, new RegExp(`^! ${large}  skipped: too large.*\\n.*\\n.* 1 keys .* --revision ${revision}`));
+  assert.equal(JSON.parse(readFileSync(savedIn(err)[0] as string, 'utf8')).key, large);
 });
 
 test('an interrupted undo finishes its transactions, and a lost response is no conflict', async (t) => {
@@ -215,7 +298,7 @@ test('an interrupted undo finishes its transactions, and a lost response is no c
   let written = 0;
   const wrote = (count: number): void => void (written += count);
   const listener = { isStopped: () => written > 0, wrote, tooLarge: () => {}, mayRetry: async () => false };
-  await write(losing as ClientStore, plan, listener);
+  await write(losing as ClientStore, new Unwritten(plan), listener);
   assert.deepEqual([written, await contents(store)], [800, many(800)]);
   assert.match((await undo(revision, ['--yes'])).out, /put back 200 keys/);
 });

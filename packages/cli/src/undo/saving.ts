@@ -1,0 +1,63 @@
+/**
+ * Saves the part of a plan that was not written, because the plan may be the last copy of the old values.
+ *
+ * The writing is synchronous, so that it also works while the process exits.
+ */
+import { randomBytes } from 'node:crypto';
+import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import type { CliIo } from '../common/io.js';
+import { named } from '../keys/keys.js';
+import type { Difference } from './plan.js';
+
+/** Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Says where they are. */
+export function save(io: CliIo, revision: number, what: string, differences: Iterable<Difference>): void {
+  const [values, deletions]: [Difference[], Difference[]] = [[], []];
+  for (const one of differences) (one.kind === 'delete' ? deletions : values).push(one);
+  const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
+  if (values.length > 0) {
+    const place = store(io, `${name}.jsonl`, values);
+    const use = '`quorate import` writes them, also over later changes';
+    io.err(`quorate: the old values of ${values.length} keys that ${what} are in ${place}; ${use}\n`);
+  }
+  if (deletions.length > 0) {
+    const place = store(io, `${name}-to-delete.jsonl`, deletions);
+    io.err(
+      `quorate: ${deletions.length} keys that ${what} did not exist at revision ${revision}; their names are in ${place}\n`,
+    );
+  }
+}
+
+function lineOf({ kind, key, value }: Difference): string {
+  return `${JSON.stringify({ ...named('key', key), ...(kind !== 'delete' && named('value', value)) })}\n`;
+}
+
+/** Returns the place that has taken the lines. A container may have no directory that can be written. */
+function store(io: CliIo, name: string, differences: readonly Difference[]): string {
+  for (const directory of ['.', tmpdir()]) {
+    try {
+      const file = path.resolve(directory, name);
+      writeNew(file, differences);
+      return file;
+    } catch (error) {
+      io.err(`quorate: warning: cannot write to ${directory}: ${(error as Error).message}\n`);
+    }
+  }
+  for (const one of differences) io.out(lineOf(one));
+  return 'the standard output';
+}
+
+function writeNew(file: string, differences: readonly Difference[]): void {
+  // The values may be secrets.
+  const descriptor = openSync(file, 'wx', 0o600);
+  let isWhole = false;
+  try {
+    for (const one of differences) writeFileSync(descriptor, lineOf(one));
+    fsyncSync(descriptor);
+    isWhole = true;
+  } finally {
+    closeSync(descriptor);
+    if (!isWhole) rmSync(file);
+  }
+}
