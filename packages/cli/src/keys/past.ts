@@ -7,7 +7,11 @@ import type { PastOptions } from './past-options.js';
 /** The time lies before the cluster's history. */
 export class BeforeHistory extends CliFailure {}
 
+/** The member has evidence that a wrong clock has spoilt the time. */
+export class WrongClock extends CliFailure {}
+
 interface Response {
+  readonly error?: unknown;
   readonly revision?: unknown;
   readonly earliestMs?: unknown;
 }
@@ -23,7 +27,7 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
   const moment = momentOf(wholeSecond(at));
   const { messageOf, request } = await import('../connection/http.js');
   const response = await request(context, { method: 'GET', path: `/cluster/revision?at=${at}` });
-  const { revision: found, earliestMs } = fieldsOf(response.body);
+  const { revision: found, earliestMs, error } = fieldsOf(response.body);
   if (response.status === 200 && typeof found === 'number') {
     context.io.err(`at ${moment}: revision ${found}\n`);
     return found;
@@ -35,7 +39,8 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
   const reason = [200, 403, 404].includes(response.status)
     ? `--at needs Quorate 0.6.0 or later, and this server tells no times (${response.status === 403 ? messageOf(response) : `HTTP ${response.status}`})`
     : messageOf(response);
-  throw new CliFailure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);
+  const Failure = error === 'wrong-clock' ? WrongClock : CliFailure;
+  throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);
 }
 
 function fieldsOf(body: string): Response {

@@ -74,7 +74,7 @@ export async function readBackup(
 }
 
 /** Returns undefined for a server that is not Quorate. */
-async function statusOf(context: Context): Promise<MemberStatus | undefined> {
+export async function statusOf(context: Context): Promise<MemberStatus | undefined> {
   const { status, body } = await request(context, { method: 'GET', path: '/cluster/status' });
   return status === 200 ? (JSON.parse(body) as MemberStatus) : undefined;
 }

@@ -99,6 +99,10 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
   let shortfall: string;
   try {
     revision = (await revisionOf(context, options)) as number;
+    if (options.at !== undefined) {
+      const { requireSoundClock } = await import('./clock-notes.js');
+      await requireSoundClock(context, { envFile: options.envFile }, wholeSecond(options.at), revision);
+    }
     return await against('history', revision, store.kv.scan({ prefix, revision }));
   } catch (error) {
     if (error instanceof BeforeHistory) shortfall = error.message;

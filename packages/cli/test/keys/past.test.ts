@@ -70,3 +70,16 @@ test('a time has no revision without dates, or if the changes after it are dated
   dates.note(Math.floor(Date.now() / 1000) + 86_400, { revision: 5, compactRevision: 0 });
   assert.deepEqual([500, 5_000, 20_000].map(errorAt), ['compacted', undefined, 'wrong-clock']);
 });
+
+test('a time has no revision if the next change has the date of a clock that was corrected later', () => {
+  const dates = new RevisionDates();
+  const at = (second: number): unknown => Object.values(momentAt({ dates, revision: 9 }, 1000 * second))[0];
+  // The clock jumps from 20 to 90, and is corrected at 30. The leader at 100 is only a little behind the one before.
+  for (const [revision, second] of [1, 10, 90, 30, 31, 95, 101, 100].entries()) {
+    dates.note(second, { revision: revision + 1, compactRevision: 0 });
+  }
+  assert.deepEqual([10, 11, 31, 90, 91, 101].map(at), [2, 'wrong-clock', 'wrong-clock', 'wrong-clock', 6, 7]);
+  dates.note(40, { revision: 9, compactRevision: 9 });
+  dates.note(50, { revision: 9, compactRevision: 9 });
+  assert.equal(dates.doubtOf(50_000), undefined, 'dates that begin again are sound');
+});

@@ -1,13 +1,14 @@
 /** Tests an undo that goes further back than the history, with members that back up into directories. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { open } from '@quorate/replica';
 import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { createLog, parseConfig, startServer } from '@quorate/server';
+import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
@@ -96,4 +97,34 @@ test('an undo takes no time from a backup that a wrong clock has dated', async (
   const refusal =
     /^the history .* reading the backup\n.*clock (?:is or was wrong; use --revision, 1 or later|was wrong, .*\(revision 1\).*choose a revision)/;
   assert.match(err, refusal);
+});
+
+test('an undo takes no time from the history that a wrong clock has dated, by the memory of the member or the notes of the backup', async (t) => {
+  const { address, backup } = await backedUp(t);
+  const run = (env: Record<string, string>, ...argv: readonly string[]): Promise<Ran> =>
+    quorate([...argv, '-e', address], env);
+  const undoAt = (dateMs: number, env: Record<string, string>): Promise<Ran> =>
+    run(env, 'undo', '--prefix', 'a/', '--at', new Date(dateMs).toISOString(), '--dry-run');
+  const soundMs = await nextSecond();
+  await run({}, 'put', 'a/first', '');
+  const ahead = t.mock.method(systemCalendar, 'dateMs', () => Date.now() + 3_600_000);
+  await run({}, 'put', 'a/good', '');
+  ahead.mock.restore();
+  const checks = t.mock.method(RevisionDates.prototype, 'clockShows');
+  const files = (): string => readdirSync(fileURLToPath(backup.QUORATE_BACKUP_URL), { recursive: true }).join();
+  await waitUntil(() => checks.mock.callCount() > 0 && files().includes('clock-'));
+  const spoiltMs = await nextSecond();
+  // The wrong date has passed, and nothing has been written meanwhile.
+  const { now } = Date;
+  t.mock.method(Date, 'now', () => now() + 7_200_000);
+  const refusal = /clock is or was wrong: it showed .*; use --revision/;
+  assert.match((await undoAt(spoiltMs, {})).err, refusal);
+  assert.equal((await undoAt(soundMs, backup)).code, 0);
+  // A member that has loaded a snapshot has no doubts.
+  t.mock.method(RevisionDates.prototype, 'doubtOf', () => undefined);
+  assert.match((await undoAt(spoiltMs, backup)).err, refusal);
+  const missing = await undoAt(soundMs, { QUORATE_BACKUP_URL: `${backup.QUORATE_BACKUP_URL}-missing` });
+  assert.match(missing.err, /warning: the backup's notes of wrong clocks were not read/);
+  for (const { code, out } of [missing, await undoAt(soundMs, backup)])
+    assert.deepEqual([code, out.includes('2 to delete')], [0, true]);
 });

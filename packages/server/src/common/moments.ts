@@ -1,8 +1,8 @@
 /** Finds the revision of a time, for the HTTP API and the web page. */
+import { AHEAD_MS_MAX } from '@quorate/replica/core/maintenance/date-entries';
 import type { Dates } from '@quorate/store/write/revision-dates';
 
-/** Milliseconds by which the leader's clock may be ahead of this member's. */
-export const AHEAD_MS_MAX = 60_000;
+export { AHEAD_MS_MAX };
 
 export type Moment =
   | { readonly revision: number }
@@ -28,6 +28,13 @@ export function momentAt(
   const nextMs = revision === undefined ? earliestMs : revision < latest ? dates.dateOf(revision + 1) : undefined;
   if (nextMs !== undefined && nextMs > Date.now() + AHEAD_MS_MAX) {
     const message = `changes are dated ${new Date(nextMs).toISOString()}, which is in the future, so a member's clock is or was wrong`;
+    return { error: 'wrong-clock', message };
+  }
+  // The next change may then be older than its date, and so belong to the time before `dateMs`.
+  const doubt = revision === undefined || nextMs === undefined ? undefined : dates.doubtOf(nextMs);
+  if (doubt !== undefined) {
+    const [from, until] = [doubt.from, doubt.until].map((second) => new Date(1000 * second).toISOString());
+    const message = `a member's clock is or was wrong: it showed ${from} when changes were already dated ${until}, so that time names no certain revision`;
     return { error: 'wrong-clock', message };
   }
   if (revision !== undefined) return { revision };

@@ -25,11 +25,19 @@ export interface DateEntries {
 export const NO_DATE_ENTRIES: DateEntries = { revisions: [], seconds: [] };
 
 /** The part of RevisionDates that changes nothing. */
-export type Dates = Pick<RevisionDates, 'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs'>;
+export type Dates = Pick<RevisionDates, 'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs' | 'doubtOf'>;
+
+/** A clock showed the second `from` when revisions were already dated `until`. Revisions with a date between the two may be older. */
+export interface Doubt {
+  readonly from: number;
+  readonly until: number;
+}
 
 export class RevisionDates {
   readonly #revisions: number[];
   readonly #seconds: number[];
+  /** Ascending. The doubts are this member's own memory, and no part of the replicated state or of a snapshot. */
+  #doubts: Doubt[] = [];
 
   constructor({ revisions, seconds }: DateEntries = NO_DATE_ENTRIES) {
     this.#revisions = [...revisions];
@@ -63,6 +71,7 @@ export class RevisionDates {
     if (second === latest || second > SECOND_MAX) return;
     if (second < latest) {
       // A clock that was once far ahead would otherwise decide all dates for good. Its date ends when a compaction has passed it.
+      this.clockShows(second);
       if ((revisions.at(-1) as number) >= compactRevision) return;
       this.clear();
     } else if (revisions.length > 1 && revisions.at(-1) === revision) {
@@ -73,6 +82,20 @@ export class RevisionDates {
     }
     revisions.push(revision);
     seconds.push(second);
+  }
+
+  /** Remembers a clock that is behind the latest date. A single second is no evidence, because clocks do not tick together. */
+  clockShows(second: number): void {
+    const until = this.#seconds.at(-1) ?? -1;
+    if (second >= until - 1) return;
+    let from = second;
+    while ((this.#doubts.at(-1)?.until ?? -1) >= from) from = Math.min(from, (this.#doubts.pop() as Doubt).from);
+    this.#doubts.push({ from, until });
+  }
+
+  /** Returns the reason to doubt a revision's date, if this member has seen one. */
+  doubtOf(dateMs: number): Doubt | undefined {
+    return this.#doubts.find(({ from, until }) => 1000 * from < dateMs && dateMs <= 1000 * until);
   }
 
   /** Drops the dates of the revisions before `compactRevision`. */
@@ -108,6 +131,7 @@ export class RevisionDates {
   #dropOldest(count: number): void {
     this.#revisions.splice(0, count);
     this.#seconds.splice(0, count);
+    this.#doubts = this.#doubts.filter(({ until }) => until >= (this.#seconds[0] ?? Number.POSITIVE_INFINITY));
   }
 }
 

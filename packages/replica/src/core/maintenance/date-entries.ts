@@ -9,10 +9,13 @@ import { SIXTH_VERSION, type Store } from '@quorate/store';
 import type { Calendar } from '../../seams/index.js';
 import { encodeDate, raisedTo } from '../state/command-version.js';
 
+/** Milliseconds by which the leader's clock may be ahead of another member's. */
+export const AHEAD_MS_MAX = 60_000;
+
 export interface DateEntriesOwner {
   readonly raft: Raft;
   readonly calendar: Calendar;
-  store(): Pick<Store, 'clusterVersion'>;
+  store(): Pick<Store, 'clusterVersion' | 'dates'>;
 }
 
 export class DateEntries {
@@ -37,6 +40,13 @@ export class DateEntries {
     if (!result.accepted) return result;
     this.#second = second;
     return undefined;
+  }
+
+  /** Compares the dates with this member's clock, because an idle cluster writes no entry that shows a clock's correction. Call it at each tick. */
+  checkClock(): void {
+    const { raft, calendar } = this.#owner;
+    const dateMs = calendar.dateMs() + (raft.role === 'leader' ? 0 : AHEAD_MS_MAX);
+    this.#owner.store().dates.clockShows(Math.max(0, Math.floor(dateMs / 1000)));
   }
 
   /** Call this after proposing a cluster version. Dates begin with the next entry, so that the time before the first write is known. */

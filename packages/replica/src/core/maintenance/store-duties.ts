@@ -183,6 +183,7 @@ export class StoreDuties {
     this.#leaderTerm = term;
     const store = this.#owner.store();
     this.#history.sample(store, this.#owner.clock.nowMs());
+    this.dateEntries.checkClock();
     if (term !== undefined && this.#hasKeysWithTtl) {
       this.dates.ask();
       this.dates.mark(term);
