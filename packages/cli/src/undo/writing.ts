@@ -42,7 +42,7 @@ export class Unwritten {
 
   /** Yields all writes, including those in progress, and leaves none. */
   *drain(): Generator<Difference> {
-    for (const batch of [...this.#taken]) this.settle(batch, batch);
+    for (const batch of this.#taken) this.settle(batch, batch);
     for (let batch = this.take(); batch !== undefined; batch = this.take()) {
       this.settle(batch);
       yield* batch;

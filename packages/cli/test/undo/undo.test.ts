@@ -178,6 +178,7 @@ test('a full store stops an undo with advice that keeps the history, and the nex
   assert.deepEqual(await contents(store), many(3));
 });
 
+const denied = (): Promise<never> => Promise.reject(new StoreError('permission-denied', 'rejected', 'denied'));
 const down = (): Promise<never> => Promise.reject(new StoreError('no-leader', 'rejected', 'the member restarts'));
 
 test('an undo that has the only copy of the old values waits for room in a full store, also across a restart', async (t) => {
@@ -209,7 +210,7 @@ async function failingHalfWay(
   const revision = await fill(store, many(250));
   await store.kv.deleteRange({ prefix: 'a/' });
   const latest = await fill(store, { 'a/new': '' });
-  const transactions = Object.getPrototypeOf(store.txn()) as { commit(): Promise<unknown> };
+  const transactions = Object.getPrototypeOf(store.txn()) as { commit: () => Promise<unknown> };
   const { commit } = transactions;
   const mend = (): void => t.mock.restoreAll();
   const ask = async (): Promise<string> => {
@@ -237,7 +238,6 @@ test('an undo that has written something waits while the cluster is away', async
 });
 
 test('an undo that is interrupted or refused half-way saves the rest, and does not advise another run', async (t) => {
-  const denied = (): Promise<never> => Promise.reject(new StoreError('permission-denied', 'rejected', 'denied'));
   for (const fail of [down, denied]) {
     const { code, err, store, address } = await failingHalfWay(t, fail, (text) => {
       // The test runner has a handler of its own.

@@ -237,9 +237,7 @@ export class Replica implements NetworkInput {
     return this.#storeDuties.quotaBytes;
   }
 
-  historyRoomOf(revision: number): HistoryRoom {
-    return this.#storeDuties.historyRoomOf(revision);
-  }
+  readonly historyRoomOf = (revision: number): HistoryRoom => this.#storeDuties.historyRoomOf(revision);
 
   configure(limits: StoreLimits): void {
     this.#storeDuties.configure(limits);

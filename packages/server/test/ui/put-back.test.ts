@@ -99,7 +99,7 @@ test('a preview compares each key once and stops after bounded work, and a resto
   assert.equal(reads.mock.callCount(), 2 * 6);
 
   // Every key now costs as much as a million.
-  const { spend } = BrowseView.prototype;
+  const spend = Reflect.get(BrowseView.prototype, 'spend');
   t.mock.method(BrowseView.prototype, 'spend', function (this: BrowseView, work: number) {
     return spend.call(this, 1_000_000 * work);
   });
