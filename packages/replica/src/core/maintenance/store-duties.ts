@@ -28,7 +28,7 @@ import type { ClusterTime } from './cluster-time.js';
 import { ClusterVersion, type ClusterVersionOptions } from './cluster-version.js';
 import { DateEntries } from './date-entries.js';
 import { DateMarks } from './date-marks.js';
-import { HistoryKeeper } from './history.js';
+import { HistoryKeeper, type HistoryRoom } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { Maintenance } from './maintenance.js';
 import { OverdueKeys } from './overdue-keys.js';
@@ -139,6 +139,13 @@ export class StoreDuties {
     this.#authLimits.limitLeasesTo(limits.userLeasesMax);
   }
 
+  historyRoomOf(revision: number): HistoryRoom {
+    const store = this.#owner.store();
+    const room = this.#history.roomOf(store, revision);
+    // Deletions from a full store use up its reserve, and the leader then compacts all history.
+    return this.quotaBytes >= 0 && store.bytes > this.quotaBytes ? { ...room, bytes: 0 } : room;
+  }
+
   /** Call this before the messages of the new role are sent. */
   roleChanged(): void {
     if (this.#owner.raft.role !== 'candidate') return;
@@ -176,6 +183,7 @@ export class StoreDuties {
     this.#leaderTerm = term;
     const store = this.#owner.store();
     this.#history.sample(store, this.#owner.clock.nowMs());
+    this.dateEntries.checkClock();
     if (term !== undefined && this.#hasKeysWithTtl) {
       this.dates.ask();
       this.dates.mark(term);
