@@ -1,14 +1,24 @@
 /** Isolates the member from exceptions thrown by the application's trace callback. */
 
-import { noTrace, type Trace, type Tracer } from '../seams/index.js';
+import type { Trace, TraceEvents, Tracer } from '../seams/index.js';
 import { faultsTo } from './door.js';
+
+/** An application without a trace must still learn that its data may be wrong. */
+const WARNING_TRACE: Tracer = {
+  event: (name, data) => {
+    if (name !== 'snapshot-contradicts') return;
+    const { reason, kept } = data as unknown as TraceEvents['snapshot-contradicts'];
+    const problem = `the leader's data contradicts this member's, which is now in ${kept}: ${reason}`;
+    process.emitWarning(`${problem}; see docs/operating/emergencies/member-differs.md`, 'QuorateWarning');
+  },
+};
 
 /**
  * Catches exceptions from the trace callback, because a logging failure must not stop the member. They are passed to `onFault`. If
  * there is no such handler, the first exception is reported as a process warning.
  */
 export function guardedTrace(trace: Trace | undefined, onFault: ((error: unknown) => void) | undefined): Tracer {
-  if (trace === undefined) return noTrace;
+  if (trace === undefined) return WARNING_TRACE;
   const faulted = onFault === undefined ? warnOnce() : faultsTo(onFault);
   return {
     event: (name, data) => {

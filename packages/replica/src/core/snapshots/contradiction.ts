@@ -9,15 +9,23 @@ import type { Platform } from '../../seams/index.js';
 const SLICE_WORK = 2_048;
 const VALUE_BYTES_PER_WORK = 512;
 
-/** Yields after each slice, and returns a description of the first difference, if any. `earlier` may apply entries between slices. */
-export function* contradiction(earlier: Store, later: Store, platform: Platform): Generator<void, string | undefined> {
-  while (earlier.revision <= later.revision) {
+interface State {
+  readonly store: Store;
+  readonly appliedIndex: number;
+}
+
+/** Yields after each slice, and returns a description of the first difference, if any. `own` may apply entries between slices. */
+export function* contradiction(own: State, offered: State, platform: Platform): Generator<void, string | undefined> {
+  const [earlier, later] = [own.store, offered.store];
+  while (own.appliedIndex <= offered.appliedIndex) {
     const { revision } = earlier;
+    if (revision > later.revision) return `the snapshot ends at revision ${later.revision}`;
     const slices = keyContradiction(earlier, later, platform);
     while (earlier.revision === revision) {
       const { done, value } = slices.next();
       if (done === true) return value ?? authContradiction(earlier.auth, later.auth);
       yield;
+      if (own.appliedIndex > offered.appliedIndex) return undefined;
     }
   }
   return undefined;
@@ -58,7 +66,8 @@ function isSame(ours: KeyValue | undefined, theirs: KeyValue, platform: Platform
 }
 
 function authContradiction(earlier: AuthState, later: AuthState): string | undefined {
-  const differs = earlier.revision === later.revision && textOf(earlier) !== textOf(later);
+  const differs =
+    earlier.revision === later.revision ? textOf(earlier) !== textOf(later) : earlier.revision > later.revision;
   return differs ? 'the users or roles differ' : undefined;
 }
 

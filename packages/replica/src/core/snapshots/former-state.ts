@@ -1,6 +1,6 @@
 /**
  * Saves a member's state before a snapshot that contradicts it takes its place [V7]. Nothing says which of the two is right, and the member
- * may hold the last sound state. The file has the format of a snapshot, and replaces the one before.
+ * may hold the last sound state. The file has the format of a snapshot. It replaces no earlier one, whose right values the member has lost since.
  */
 import type { Disk, DiskDone, Platform } from '../../seams/index.js';
 import { type DirectoryIds, SYNC_BYTES, TEMPORARY_SUFFIX } from '../../wal/snapshot-file.js';
@@ -8,19 +8,37 @@ import { inOrder, type Step } from '../../wal/steps.js';
 import { framedState } from '../state/framed-state.js';
 import type { FrozenState } from '../state/state-machine.js';
 
-/** The file is not in `former-data`, because a repair deletes that directory. */
-export const FORMER_STATE_FILE = 'former-state.db';
-const TEMPORARY = `${FORMER_STATE_FILE}${TEMPORARY_SUFFIX}`;
+const TEMPORARY = `former-state.db${TEMPORARY_SUFFIX}`;
+
+/** The files are not in `former-data`, because a repair deletes that directory. */
+export function isFormerState(name: string): boolean {
+  return /^former-state(?:-\d+)?\.db$/.test(name);
+}
+
+export function freeFormerName(disk: Disk): string {
+  const names = disk.list('');
+  let name = 'former-state.db';
+  for (let number = 2; names.includes(name); number += 1) name = `former-state-${number}.db`;
+  return name;
+}
+
+/** Removes the part of a state that a crash has left. A failure is harmless, because the next start tries again. */
+export function removeUnfinished(disk: Disk): void {
+  if (disk.list('').includes(TEMPORARY)) disk.remove(TEMPORARY, () => {});
+}
 
 export interface FormerStateOptions {
   readonly disk: Disk;
   readonly platform: Platform;
   readonly ids: DirectoryIds;
+  readonly name: string;
+  /** Called whenever the disk has taken a piece. */
+  readonly progressed: () => void;
 }
 
 /** Releases `state` at the end. Once `isWanted` returns false, no further disk operation begins, and `done` is not called. */
 export function saveFormerState(
-  { disk, platform, ids }: FormerStateOptions,
+  { disk, platform, ids, name, progressed }: FormerStateOptions,
   state: FrozenState,
   isWanted: () => boolean,
   done: DiskDone,
@@ -33,6 +51,7 @@ export function saveFormerState(
     (next) =>
       isWanted() ? step(next) : state.release();
   const writeRest: Step = whileWanted((next) => {
+    progressed();
     const { value: piece } = pieces.next();
     if (piece === undefined) return next(undefined);
     const at = offset;
@@ -46,7 +65,7 @@ export function saveFormerState(
     (next) => disk.create(TEMPORARY, 0, next),
     writeRest,
     (next) => disk.sync(TEMPORARY, next),
-    (next) => disk.rename(TEMPORARY, FORMER_STATE_FILE, next),
+    (next) => disk.rename(TEMPORARY, name, next),
     (next) => disk.syncDirectory('', next),
   ];
   inOrder(steps.map(whileWanted), (error) => {

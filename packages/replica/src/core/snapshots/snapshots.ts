@@ -14,7 +14,7 @@ import type { ReplicaOptions } from '../common/options.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 import { contradiction } from './contradiction.js';
-import { FORMER_STATE_FILE, saveFormerState } from './former-state.js';
+import { freeFormerName, isFormerState, removeUnfinished, saveFormerState } from './former-state.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotTaker } from './snapshot-taker.js';
@@ -84,7 +84,8 @@ export class Snapshots {
     this.#owner = owner;
     this.#newest = newest;
     const { disk, platform, trace, clock, took } = owner;
-    this.hasFormerState = disk.list('').includes(FORMER_STATE_FILE);
+    this.hasFormerState = disk.list('').some(isFormerState);
+    removeUnfinished(disk);
     const { electionTicks, tickMs, snapshotBytesPerSecondMax } = options;
     const send = (to: MemberId, message: PeerMessage): void => owner.sendPeer(to, message);
     const requestTurn = (): void => owner.requestTurn();
@@ -109,7 +110,7 @@ export class Snapshots {
     });
     const arrived = (snapshot: ArrivedSnapshot): void => this.#offer(snapshot);
     const ends = { arrived, failed, requestTurn, clock, took };
-    const makeWayFor = (state: StateMachine, from: MemberId): Iterator<void, void> => this.#makeWayFor(state, from);
+    const makeWayFor = this.#makeWayFor.bind(this);
     this.#receiver = new SnapshotReceiver({
       disk,
       platform,
@@ -287,23 +288,27 @@ export class Snapshots {
   }
 
   /** Saves this member's state if `later` contradicts it, unless a majority has already found this member to differ. */
-  *#makeWayFor(later: StateMachine, from: MemberId): Generator<void, void> {
+  *#makeWayFor(later: StateMachine, from: MemberId, progressed: () => void): Generator<void, void> {
     const { disk, platform, trace } = this.#owner;
     const own = this.#owner.state();
     if (own.directory.differs(this.#options.memberId) || this.#owner.isOtherHistory(later)) return;
-    const slices = contradiction(own.store, later.store, platform);
+    const slices = contradiction(own, later, platform);
     let slice = slices.next();
-    for (; slice.done !== true; slice = slices.next()) yield this.#owner.requestTurn();
+    for (; slice.done !== true; slice = slices.next()) {
+      progressed();
+      yield this.#owner.requestTurn();
+    }
     const reason = slice.value;
     if (reason === undefined) return;
     const { revision } = own.store;
     const saving = { isDone: false };
     const isWanted = (): boolean => !this.#aborted;
-    saveFormerState({ disk, platform, ids: this.#options }, own.freeze(), isWanted, (error) => {
+    const name = freeFormerName(disk);
+    saveFormerState({ disk, platform, ids: this.#options, name, progressed }, own.freeze(), isWanted, (error) => {
       if (error !== undefined) return this.#owner.failed(error);
       saving.isDone = true;
       this.hasFormerState = true;
-      trace.event('snapshot-contradicts', { from, reason, revision, kept: FORMER_STATE_FILE });
+      trace.event('snapshot-contradicts', { from, reason, revision, kept: name });
       this.#owner.requestTurn();
     });
     while (!saving.isDone) yield;

@@ -5,12 +5,12 @@
  * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the current one is
  * damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged segments.
  */
-import { access } from 'node:fs';
+import { readdir } from 'node:fs';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { systemCalendar } from '../../adapters/system/system.js';
 import { forget, later } from '../../adapters/system/timers.js';
 import type { Replica } from '../../core/replica.js';
-import { FORMER_STATE_FILE } from '../../core/snapshots/former-state.js';
+import { isFormerState } from '../../core/snapshots/former-state.js';
 import { type Disk, DiskError, type Tracer } from '../../seams/index.js';
 import { WalError } from '../../wal/format/errors.js';
 import { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
@@ -83,9 +83,9 @@ export class FileCheck {
   #lookForFormerState(): void {
     if (this.#isLooking) return;
     this.#isLooking = true;
-    access(`${absolute(this.#options.dir)}/${FORMER_STATE_FILE}`, (error) => {
+    readdir(absolute(this.#options.dir), (error, names) => {
       this.#isLooking = false;
-      if (error?.code === 'ENOENT') this.#replica.snapshots.hasFormerState = false;
+      if (error === null && !names.some(isFormerState)) this.#replica.snapshots.hasFormerState = false;
     });
   }
 

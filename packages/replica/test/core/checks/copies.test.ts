@@ -354,3 +354,28 @@ test('[V7] a member without space for its contradicted state halts, and loses no
   cluster.catchUp();
   assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
 });
+
+test('[V7] a second contradiction keeps the first file, and a start removes an unfinished one', () => {
+  const { cluster, last } = lastWitness((leader) => flip(leader));
+  startAll(cluster);
+  last.disk.create(`${FORMER_STATE}.tmp`, 0, () => {});
+  cluster.run(100);
+  outrun(cluster, last);
+  for (const member of cluster.members) if (member !== last) flip(member);
+  startAll(cluster);
+  const files = last.disk.list('').filter((name) => name.startsWith('former-state'));
+  assert.deepEqual(files.toSorted(), ['former-state-2.db', FORMER_STATE]);
+  assert.equal(storedAt(formerState(last) ?? assert.fail('the state is kept')), 'value');
+});
+
+test('a transfer to a member whose disk hangs fails, so that the leader can drop its log', () => {
+  for (const place of [FORMER_STATE, 'snapshots/']) {
+    const { cluster, last } = lastWitness((leader) => flip(leader));
+    const write = last.disk.write.bind(last.disk);
+    last.disk.write = (path, ...rest) => (path.startsWith(place) ? undefined : write(path, ...rest));
+    last.start();
+    const { snapshots } = cluster.theLeader.replica ?? assert.fail('the leader runs');
+    cluster.run(30_000);
+    assert.ok(snapshots.exchangedWith(last.id).sendFailures > 0);
+  }
+});

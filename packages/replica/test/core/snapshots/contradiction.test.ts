@@ -9,13 +9,23 @@ type Operation = Command['operation'];
 
 const put = (key: string): Operation => putOf(key, Buffer.from('value'));
 
-function storeOf(operations: readonly Operation[]): Store {
-  const store = new Store(nodePlatform);
-  for (const operation of operations) store.apply({ operation, limits: undefined });
-  return store;
+class State {
+  readonly store = new Store(nodePlatform);
+  appliedIndex = 0;
+
+  apply(operation: Operation): void {
+    this.store.apply({ operation, limits: undefined });
+    this.appliedIndex += 1;
+  }
 }
 
-function compared(earlier: Store, later: Store, between: () => void = () => {}): string | undefined {
+function storeOf(operations: readonly Operation[]): State {
+  const state = new State();
+  for (const operation of operations) state.apply(operation);
+  return state;
+}
+
+function compared(earlier: State, later: State, between: () => void = () => {}): string | undefined {
   const slices = contradiction(earlier, later, nodePlatform);
   for (let slice = slices.next(); ; slice = slices.next()) {
     if (slice.done === true) return slice.value;
@@ -41,9 +51,20 @@ test('entries that the member applies between two slices are no difference, even
   for (const applied of [rest.slice(0, 2), [...rest, put('key 997')]]) {
     const earlier = storeOf(common);
     const between = (): void => {
-      for (const operation of applied.splice(0)) earlier.apply({ operation, limits: undefined });
+      for (const operation of applied.splice(0)) earlier.apply(operation);
     };
     assert.equal(compared(earlier, storeOf([...common, ...rest]), between), undefined);
     assert.equal(applied.length, 0);
   }
+});
+
+test('a later state with a lower revision is a difference', () => {
+  const nothing = { kind: 'delete', key: 'none', rangeEnd: undefined, returnPrevious: false } as const;
+  const later = storeOf([put('a'), nothing, nothing]);
+  assert.equal(compared(storeOf([put('a'), put('b')]), later), 'the snapshot ends at revision 2');
+  assert.equal(
+    compared(storeOf([put('a'), { kind: 'auth', change: 'add-role', role: 'r' }]), later),
+    'the users or roles differ',
+  );
+  assert.equal(compared(storeOf([put('a'), nothing, nothing, put('b')]), later), undefined);
 });

@@ -76,7 +76,7 @@ class Pair {
       clock: { nowMs: () => 0 },
       took: () => {},
       send: (_to, message) => void this.toSender.push(message),
-      makeWayFor: () => ({ next: () => ({ done: !this.isComparing, value: undefined }) }),
+      makeWayFor: (_state, _from, progressed) => ({ next: () => ({ done: !this.isComparing, value: progressed() }) }),
       arrived: (snapshot) => {
         this.arrived.push(snapshot);
         snapshot.done('installed');
