@@ -21,6 +21,7 @@ export {
   partName,
 } from './format/names.js';
 export {
+  type ClockNote,
   deleteBad,
   deleteEnd,
   type EndNote,

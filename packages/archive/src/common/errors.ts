@@ -64,7 +64,7 @@ export class ArchiveError extends Error {
   readonly file: string | undefined;
   /** The latest moment before the fault that can be restored. */
   readonly lastGood: Moment | undefined;
-  /** The writers of a `fork`, or the timelines of an `ambiguous` prefix. */
+  /** The writers of a `fork`, the timelines of an `ambiguous` prefix, or the fulls whose state may be `damaged`. */
   readonly choices: readonly string[];
   readonly #problem: string;
 

@@ -27,6 +27,11 @@ export interface ClockNote {
   readonly untilMs: number;
 }
 
+/** A clock that showed a date before the timeline's start was itself wrong, and says nothing about the log's dates. */
+export function isEvidence({ fromMs }: ClockNote, timelineStartMs: number): boolean {
+  return fromMs >= timelineStartMs;
+}
+
 export interface Notes {
   /** In the order of their indexes. */
   readonly ends: readonly EndNote[];
@@ -96,7 +101,7 @@ export function noteBranch(
   return archive.bucket.put(`${notesFolder(parent)}branch-${child}-${lastIndex}`, CONTENT, signal);
 }
 
-/** States that a check has found the full's member to differ. The note lies among the full's files, and is deleted with them. */
+/** States that the full's state may be wrong. The note lies among the full's files, and is deleted with them. */
 export function noteDoubt(archive: Archive, full: FullRef, signal?: AbortSignal): Promise<void> {
   return archive.bucket.put(doubtName(full), CONTENT, signal);
 }

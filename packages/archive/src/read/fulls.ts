@@ -30,7 +30,7 @@ export function isFinished(full: Full): boolean {
   return full.record !== undefined || full.problem !== undefined;
 }
 
-/** True if a check has found the full's member to differ. The files are sound then, but the state in them may be wrong. */
+/** True if a check has found the full's member to differ, or a rehearsal its state. The files are sound then, but the state in them may be wrong. */
 export function isDoubted(full: Full): boolean {
   const doubt = doubtName(full);
   return full.files.some(({ name }) => name === doubt);

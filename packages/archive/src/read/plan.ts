@@ -173,7 +173,7 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
 
 function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
   if (isDoubted(start))
-    yield `${start.name} comes from a member that a check then found to differ, so the restored data may be wrong`;
+    yield `${start.name} is in doubt after a check of the members or a rehearsal, so the restored data may be wrong`;
   for (const { message } of timeline.problems) yield message;
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, side.limitOf(writer) + 1);

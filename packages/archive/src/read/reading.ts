@@ -10,6 +10,7 @@ import { prefetch } from '../common/prefetch.js';
 import type { Archive, StoredFullRecord } from '../format/archive.js';
 import { ENVELOPE_BYTES } from '../format/envelope.js';
 import { type LogRef, logFolder, logName, parseLogName, partName } from '../format/names.js';
+import { isEvidence } from '../format/notes.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { isAfter, type Plan, type PlannedLog, planRead, type ReadOptions, type Target, withoutFull } from './plan.js';
 import { type Batch, Splice } from './splice.js';
@@ -120,9 +121,8 @@ export class Reading {
 
   /** Throws if `next`, the first mark after `timeMs`, may owe its date to a clock that was ahead. Its writes may then be older. */
   #requireSoundDates(timeMs: number, next: Moment): void {
-    // A clock that showed a date before the timeline's start was itself wrong.
     const note = this.timeline.notes.clocks.find(
-      ({ fromMs, untilMs }) => fromMs >= this.full.timeline.timeMs && next.timeMs > fromMs && timeMs < untilMs,
+      (one) => isEvidence(one, this.full.timeline.timeMs) && next.timeMs > one.fromMs && timeMs < one.untilMs,
     );
     if (note === undefined) return;
     const span = `after ${describeMoment(this.reached)} and until ${describeTime(note.untilMs)}`;

@@ -1,6 +1,6 @@
 /** Checks a time of the history against the backup's notes of wrong clocks. A member forgets a wrong clock when it loads a snapshot. */
 import { openArchive } from '@quorate/archive';
-import { type ClockNote, readNotes } from '@quorate/archive/format/notes';
+import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
 import { backupOptions } from '@quorate/server/config/backup-settings';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -46,7 +46,12 @@ async function notesOf(context: Context, flags: BucketFlags): Promise<readonly C
     const timeline = options && (await statusOf(context))?.backup?.timeline;
     if (options === undefined || timeline === undefined) return [];
     const archive = await openArchive(options, { mustExist: true, env: io.env });
-    return (await readNotes(archive, timeline, AbortSignal.timeout(LISTING_MS_MAX))).clocks;
+    const signal = AbortSignal.timeout(LISTING_MS_MAX);
+    const [{ clocks }, record] = await Promise.all([
+      readNotes(archive, timeline, signal),
+      archive.readTimeline(timeline, signal),
+    ]);
+    return clocks.filter((note) => isEvidence(note, record?.timeMs ?? 0));
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks were not read: ${(error as Error).message}`]);
     return [];

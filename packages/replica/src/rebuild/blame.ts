@@ -35,7 +35,7 @@ function from(name: string): string {
   return `comes from the member ${name}, which a check then found to differ`;
 }
 
-/** Returns undefined if the fulls agree, and one of them at least is beyond suspicion. */
+/** Returns undefined if the fulls agree, and one of them at least is beyond suspicion. The error's `choices` are the suspects. */
 export async function blame(evidence: Evidence): Promise<ArchiveError | undefined> {
   const { fulls, unmatched } = evidence;
   const agreeing = fulls.slice(0, unmatched && fulls.indexOf(unmatched));
@@ -48,18 +48,25 @@ export async function blame(evidence: Evidence): Promise<ArchiveError | undefine
     if (suspect === undefined || suspects.includes(undefined)) return undefined;
     return new ArchiveError('damaged', `${last.name} ${from(suspect)}, and no other full confirms it`, {
       file: last.name,
+      choices: [last.name],
     });
   }
   const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
   const other = await suspectOf(unmatched, evidence);
   if (suspect !== undefined && other === undefined) {
     const problem = `${last.name} ${from(suspect)}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
-    return new ArchiveError('damaged', problem, { file: last.name });
+    return new ArchiveError('damaged', problem, { file: last.name, choices: [last.name] });
   }
   if (other !== undefined && suspect === undefined) {
     // The replay has only loaded the first full, and has compared it with nothing.
     const lastGood = last === first ? undefined : last;
-    return new ArchiveError('damaged', `${difference}, and ${from(other)}`, { file: unmatched.name, lastGood });
+    return new ArchiveError('damaged', `${difference}, and ${from(other)}`, {
+      file: unmatched.name,
+      lastGood,
+      choices: [unmatched.name],
+    });
   }
-  return new ArchiveError('damaged', `${difference}: one of the two is wrong, and no check of the members says which`);
+  return new ArchiveError('damaged', `${difference}: one of the two is wrong, and no check of the members says which`, {
+    choices: [last.name, unmatched.name],
+  });
 }

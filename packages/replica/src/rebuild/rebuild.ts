@@ -125,7 +125,9 @@ function leftBehind(catalog: Catalog, own: string | undefined, { full }: Reading
   const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
   const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
   if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
-  if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP) return undefined;
+  // The bump of a restored file counts from that file's revision, which may be far below the moment's.
+  if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2)
+    return undefined;
   return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
 }
 

@@ -15,6 +15,7 @@ import {
   deleteBad,
   type Moment,
   noteBad,
+  noteDoubt,
   Reading,
   readCatalog,
   restorable,
@@ -50,13 +51,29 @@ export async function verify(archive: Archive, options: VerifyOptions = {}): Pro
   // Somebody may have mended the files since the last rehearsal.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
   const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
-    const file = error instanceof ArchiveError && ['damaged', 'foreign'].includes(error.kind) ? (error.file ?? '') : '';
-    if (/^\w+\/(?:full|log)\/./.test(file)) await ifWritable(noteBad(archive, file));
+    if (error instanceof ArchiveError) await ifWritable(noteFailure(archive, catalog, options, error));
     throw error;
   });
   for (const file of catalog.timelines.find(({ id }) => id === verified.timeline)?.notes.bad ?? [])
     await ifWritable(deleteBad(archive, file));
   return verified;
+}
+
+/** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */
+async function noteFailure(
+  archive: Archive,
+  catalog: Catalog,
+  options: VerifyOptions,
+  error: ArchiveError,
+): Promise<void> {
+  if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
+  for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
+    if (error.choices.includes(full.name)) await noteDoubt(archive, full);
+  const { problem } = await restorable(archive, catalog, { ...options, evidence: 'read' });
+  for (const { kind, file = '', choices } of problem === undefined ? [error] : [error, problem]) {
+    const isBad = (kind === 'damaged' || kind === 'foreign') && choices.length === 0;
+    if (isBad && /^\w+\/(?:full|log)\/./.test(file)) await noteBad(archive, file);
+  }
 }
 
 async function ifWritable(writing: Promise<void>): Promise<void> {

@@ -31,7 +31,7 @@ export interface Start {
   /** The applied index, which is where a copy of the data directory has most likely left the timeline. */
   readonly index: number;
   readonly timeline: string | undefined;
-  /** The date at which the member found no trace of that timeline in the prefix. */
+  /** The date at which the member found no trace of the cluster's timeline in the prefix. */
   missedMs?: number | undefined;
 }
 

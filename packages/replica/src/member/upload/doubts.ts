@@ -21,7 +21,7 @@ export class Doubts {
     const { check } = this.#context.replica.state.directory;
     if (check?.result !== 'different') return;
     this.hasSeenDifference = true;
-    if (check.index !== this.#verdict?.index && check.differing.length > 0) this.#verdict = check;
+    if (check.index !== this.#verdict?.index) this.#verdict = check;
   }
 
   get isDue(): boolean {
@@ -31,7 +31,9 @@ export class Doubts {
   /** A full from before the last equal check is beyond doubt. */
   async note(timeline: string): Promise<void> {
     const { archive, attempts } = this.#context;
-    const { index = 0, equalDateMs = 0, differing = [] } = this.#verdict ?? {};
+    const { index = 0, equalDateMs = 0, members = [] } = this.#verdict ?? {};
+    // Without a majority, every member that was compared is in doubt.
+    const differing = members.filter(({ result }) => result === 'different').map(({ id }) => id);
     const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
     for (const full of fulls.filter(isUsable).toReversed()) {
       if (full.record.timeMs < equalDateMs || isDoubted(full)) continue;

@@ -8,6 +8,8 @@ import type { LeaderContext } from './context.js';
 const SLICE_BYTES = 1024 * 1024;
 /** Number of entries at the end of a file that are compared with this member's log. */
 const COMPARED_MAX = 1_000;
+/** Number of entries that a leader uploads again for a reader to compare. */
+const REPEATED_MAX = 10_000;
 
 /** The end of the log in the bucket. */
 export interface LogEnd extends Pick<Moment, 'index' | 'timeMs'> {
@@ -95,8 +97,8 @@ export class LogUpload {
 }
 
 /**
- * Uploads the entries in memory again, at least up to `index`, and returns the log that continues them. If the bucket's entries are those of
- * a copied cluster, the overlap shows a reader the fork. Returns undefined if the entries have left memory meanwhile.
+ * Uploads the last entries up to `index` again, and returns the log that continues them. If the bucket's entries are those of a copied
+ * cluster, the overlap shows a reader the fork. Returns undefined if the entries have left memory meanwhile.
  */
 export async function repeatedLog(
   context: LeaderContext,
@@ -104,12 +106,15 @@ export async function repeatedLog(
   writer: string,
   index: number,
 ): Promise<LogUpload | undefined> {
-  const log = new LogUpload(context, timeline, writer, {
-    index: context.replica.raft.core.log.firstIndex - 1,
-    timeMs: 0,
-  });
-  while (log.end.index < index) if (!(await log.upload(context.backlog.mark()))) return undefined;
-  return log;
+  const { replica, backlog, limits } = context;
+  const { log: entries } = replica.raft.core;
+  let start = index;
+  for (let bytes = 0; isAtHand(replica, start) && bytes < limits.fileBytes && index - start < REPEATED_MAX; start -= 1)
+    bytes += entries.entry(start).data.length;
+  // The file must end after `index`, or a reader with only the old key would meet it before the old files.
+  backlog.dropMarks(index);
+  const log = new LogUpload(context, timeline, writer, { index: start, timeMs: 0 });
+  return (await log.upload(backlog.mark())) ? log : undefined;
 }
 
 /** Whether the entries from `index` on are in the member's memory. */

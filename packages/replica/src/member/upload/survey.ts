@@ -5,6 +5,7 @@
 import {
   type Archive,
   ArchiveError,
+  type ClockNote,
   type Full,
   isFinished,
   kinOf,
@@ -81,12 +82,14 @@ export function bytesAfter(runs: readonly Run[], index: number): number {
   return runs.reduce((sum, run) => sum + run.bytes * share(run), 0);
 }
 
-/** The warnings of a child timeline. */
+/** The findings of a child timeline. */
 export interface Family {
   /** The reason why a restore that names no timeline would stop to ask. */
   readonly choice: string | undefined;
   /** Set if the cluster was restored with one key, and has been started with another. */
   readonly key: string | undefined;
+  /** Set if the timeline began before its parent's last write, and no note says so yet. The cluster's clock was behind then. */
+  readonly clock: ClockNote | undefined;
 }
 
 export async function surveyFamily(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Family> {
@@ -95,7 +98,11 @@ export async function surveyFamily(archive: Archive, own: TimelineRecord, signal
   const advice =
     'an empty start cannot restore until `quorate backup prune --timeline` has deleted the unwanted timeline';
   const parent = catalog.timelines.find(({ id }) => id === own.parent?.timeline);
+  const [fromMs, untilMs] = [own.timeMs, parent?.latest?.timeMs ?? 0];
+  const hasParentEnded = (parent?.lastIndex ?? 0) <= (own.parent?.lastIndex ?? 0);
+  const isNoted = catalog.timelines.some(({ notes }) => notes.clocks.some((note) => note.fromMs === fromMs));
   return {
+    clock: hasParentEnded && !isNoted && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
     choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,
     key: otherKey(parent?.fulls.filter(isFinished).slice(-1) ?? []),
   };

@@ -25,7 +25,7 @@ export type Claim =
   | { readonly kind: 'proposed' };
 
 /** Makes sure that the bucket has the record of the cluster's timeline, unless the prefix belongs to another cluster. */
-export async function claimTimeline(context: LeaderContext): Promise<Claim> {
+export async function claimTimeline(context: LeaderContext, hasHadUploads: boolean): Promise<Claim> {
   const { replica, archive, attempts, ids } = context;
   const { directory, appliedIndex } = replica.state;
   const { timeline } = directory;
@@ -56,7 +56,8 @@ export async function claimTimeline(context: LeaderContext): Promise<Claim> {
     ?.timeline;
   const notes = branch && (await attempts.repeated((signal) => readNotes(archive, branch.id, signal)));
   const record = copy ?? recordWith(notes?.branches.get(timeline.id) ?? branch?.index ?? 0);
-  const isMissed = stored === undefined && copy === undefined && timeline.id === context.start.timeline;
+  const isMissed =
+    stored === undefined && copy === undefined && (hasHadUploads || timeline.id === context.start.timeline);
   if (isMissed) context.start.missedMs ??= Math.floor(context.calendar.dateMs());
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'owned', record };

@@ -17,7 +17,9 @@ import {
   applyRetention,
   type Full,
   type FullRecord,
+  isDoubted,
   isFinished,
+  isUsable,
   type Moment,
   noteClock,
   noteUnchosen,
@@ -74,7 +76,8 @@ export class Uploader {
   #fullMs: number;
   /** The result of the last listing, which saves reading the fulls' records again. */
   #fulls: readonly Full[] = [];
-  #isKeyNew = false;
+  /** True if the newest full has another key, or is in doubt. */
+  #isFullOutdated = false;
   readonly #doubts: Doubts;
   #begunFullIndex = 0;
   /** Bytes of log after the newest full, minus `#log.bytes`. */
@@ -143,7 +146,7 @@ export class Uploader {
       return;
     }
     if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
-    if (this.#doubts.isDue) this.#start('doubt', () => this.#doubts.note(record.id));
+    if (this.#doubts.isDue) this.#start('doubt', () => this.#noteDoubts(record));
     const log = this.#log;
     if (log !== undefined && log.end.index < this.#lastIndex && (this.#isHurried || log.isDue)) {
       this.#start('log', () => this.#uploadLog(log));
@@ -165,6 +168,11 @@ export class Uploader {
     const note = { fromMs: Math.max(0, Math.floor(calendar.dateMs())), untilMs };
     await attempts.repeated((signal) => noteClock(archive, id, note, signal));
     this.#futureMs = untilMs;
+  }
+
+  async #noteDoubts({ id }: TimelineRecord): Promise<void> {
+    await this.#doubts.note(id);
+    this.#surveyDueMs = Number.NEGATIVE_INFINITY;
   }
 
   get #isNoteDue(): boolean {
@@ -256,7 +264,7 @@ export class Uploader {
     const context = this.#context;
     const { attempts, limits } = context;
     if (this.#forked !== undefined) return await this.#branch(this.#forked);
-    const claim = await claimTimeline(context);
+    const claim = await claimTimeline(context, this.#uploadedIndex > 0);
     if (claim.kind === 'refused') return await this.#refuse(claim.problem);
     if (claim.kind === 'proposed') {
       this.#refusal = undefined;
@@ -375,7 +383,7 @@ export class Uploader {
     const full = this.#newestFull;
     const { store, appliedIndex } = replica.state;
     if (full === undefined || this.#isHurried) return false;
-    if (this.#isKeyNew || (this.#doubts.hasSeenDifference && !this.#writers.includes(full.writer))) return true;
+    if (this.#isFullOutdated || (this.#doubts.hasSeenDifference && !this.#writers.includes(full.writer))) return true;
     const logBytes = this.#logBytesBefore + (this.#log?.bytes ?? 0);
     const isHeavy = logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
     const isOld = Math.max(calendar.dateMs() - full.timeMs, clock.nowMs() - this.#fullMs) >= limits.fullMs;
@@ -404,7 +412,7 @@ export class Uploader {
     trace.event('backup-full', { timeline: timeline.id, index: full.index, revision: full.revision });
     this.#newestFull = full;
     this.#fullMs = clock.nowMs();
-    this.#isKeyNew = false;
+    this.#isFullOutdated = false;
     this.#logBytesBefore = -bytes;
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs, earliestMs: this.#dates.earliestMs ?? full.timeMs };
     // A full counts for nothing if the bucket has lost files meanwhile.
@@ -442,11 +450,14 @@ export class Uploader {
   }
 
   async #checkChoice(record: TimelineRecord): Promise<void> {
-    const { archive, attempts } = this.#context;
+    const { archive, attempts, calendar } = this.#context;
     this.#isChoiceDue = false;
-    const { choice, key } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
+    const { choice, key, clock } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
     this.#warn('choice', choice);
     this.#warn('parent-key', key);
+    // While the parent's dates lie in the future, its clock may be the wrong one.
+    if (clock !== undefined && clock.untilMs < calendar.dateMs())
+      await attempts.repeated((signal) => noteClock(archive, record.id, clock, signal));
   }
 
   /** Checks that a restore of the latest moment reaches as far as this uploader believes. */
@@ -482,7 +493,7 @@ export class Uploader {
     this.#base = 'present';
     if (known?.index !== full.index) this.#logBytesBefore = bytesAfter(runs, full.index) - log.bytes;
     this.#newestFull = full;
-    this.#isKeyNew = full.keyId !== archive.keyId;
+    this.#isFullOutdated = full.keyId !== archive.keyId || fulls.filter(isUsable).slice(-1).some(isDoubted);
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs };
     return timeline;
   }

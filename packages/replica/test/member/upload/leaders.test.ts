@@ -6,6 +6,7 @@ import { BackupKey, BucketError, type Interceptor, listFulls, MemoryBucket, plan
 import { encodeCommand, rangeOf, SYSTEM } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
+import { verify } from '../../../src/rebuild/verify.js';
 import type { VirtualMember } from '../../core/virtual-cluster.js';
 import { BackedUpCluster } from './support.js';
 
@@ -216,7 +217,7 @@ test('a full of a leader that is later found to differ is followed by a sound on
   // No check has been equal, so the first full is in doubt too. Its state is right, as if another member had led then.
   const [first = '', wrong = ''] = backed.names('/doubt');
   assert.equal(backed.names('/doubt').length, 2);
-  assert.match((await rebuild(backed.archive, target)).warnings.join(), /a check then found to differ/);
+  assert.match((await rebuild(backed.archive, target)).warnings.join(), /is in doubt after a check/);
   backed.bucket.files.delete(first);
   const { state, warnings } = await rebuild(backed.archive, target);
   assert.deepEqual([state.store.range(rangeOf('key', '')), warnings], [sound, []]);
@@ -296,3 +297,36 @@ for (const reason of ['begins a child timeline', 'finds the last log file damage
     await backed.uploaded();
   });
 }
+
+test('a check without a majority puts the fulls in doubt', async () => {
+  const backed = await BackedUpCluster.started({ size: 2 });
+  backed.leader.put('key', 'value');
+  await backed.uploaded();
+  flip(backed.leader, 'key');
+  backed.leader.replica?.checks.request(() => {});
+  await backed.until(() => backed.names('/doubt').length === 1);
+  assert.match((await rebuild(backed.archive, { kind: 'latest' })).warnings.join(), /is in doubt/);
+});
+
+test('two fulls that disagree are in doubt after a rehearsal, and the leader takes a third', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 20_000, surveyMs: 3_000 } });
+  const { leader } = backed;
+  leader.put('key', 'value');
+  flip(leader, 'key');
+  await backed.until(() => backed.fulls === 2);
+  flip(leader, 'key');
+  await assert.rejects(verify(backed.archive), /one of the two is wrong/);
+  assert.equal(backed.names('/doubt').length, 2);
+  await backed.run(10_000);
+  assert.equal(backed.fulls, 3);
+  await backed.assertRestores();
+});
+
+test('a member that has never restarted warns if it leads and finds a bare mount point', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  await backed.write(2, 1_500);
+  backed.leader.kill();
+  backed.bucket.files.clear();
+  await backed.run(8_000);
+  assert.match(backed.status().warning ?? '', /mount the backup's disk/);
+});

@@ -536,3 +536,41 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
     assert.equal(backed.status().verifiedMs, expected);
   }
 });
+
+test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 12_000, surveyMs: 3_000 } });
+  await backed.write(1);
+  await backed.until(() => backed.fulls === 2);
+  for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000')))
+    backed.bucket.files.get(name)?.fill(0, 62);
+  await assert.rejects(verify(backed.archive), { kind: 'damaged' });
+  await backed.run(4_000);
+  await backed.assertRestores();
+});
+
+test('the entries that a leader with a wrong key uploads again leave the old moments to the old key', async () => {
+  const backed = new BackedUpCluster({ limits: { fileBytes: 512 } });
+  backed.configure(backed.leader, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  await backed.write(8, 1_200, 'v'.repeat(200));
+  const target = { kind: 'revision', revision: backed.leader.store.revision } as const;
+  restartWith(backed, keyOf(2));
+  await backed.write(2, 1_500);
+  const archive = new Archive({ bucket: backed.bucket, keys: [keyOf(1)] });
+  assert.equal((await rebuild(archive, target)).moment.revision, target.revision);
+});
+
+test('a child whose clock was behind at its start notes the times that it shares with its parent', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 3_000 } });
+  const { leader } = backed;
+  await backed.write(2, 1_500);
+  leader.dateErrorMs = -3_600_000;
+  force(backed, leader);
+  await backed.write(1, 2_000);
+  leader.dateErrorMs = 0;
+  await backed.write(3, 2_000);
+  const { timelines } = await readCatalog(backed.archive);
+  const [child, parent] = timelines;
+  const notes = child?.notes.clocks.filter(({ fromMs }) => fromMs === child.record?.timeMs);
+  assert.deepEqual(notes, [{ fromMs: child?.record?.timeMs, untilMs: parent?.latest?.timeMs }]);
+});
