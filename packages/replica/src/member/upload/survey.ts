@@ -100,7 +100,9 @@ export async function surveyFamily(archive: Archive, own: TimelineRecord, signal
   const parent = catalog.timelines.find(({ id }) => id === own.parent?.timeline);
   const [fromMs, untilMs] = [own.timeMs, parent?.latest?.timeMs ?? 0];
   const hasParentEnded = (parent?.lastIndex ?? 0) <= (own.parent?.lastIndex ?? 0);
-  const isNoted = catalog.timelines.some(({ notes }) => notes.clocks.some((note) => note.fromMs === fromMs));
+  const isNoted = catalog.timelines.some(({ notes }) =>
+    notes.clocks.some((note) => note.fromMs === fromMs && note.untilMs >= untilMs),
+  );
   return {
     clock: hasParentEnded && !isNoted && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
     choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,

@@ -571,6 +571,6 @@ test('a child whose clock was behind at its start notes the times that it shares
   await backed.write(3, 2_000);
   const { timelines } = await readCatalog(backed.archive);
   const [child, parent] = timelines;
-  const notes = child?.notes.clocks.filter(({ fromMs }) => fromMs === child.record?.timeMs);
-  assert.deepEqual(notes, [{ fromMs: child?.record?.timeMs, untilMs: parent?.latest?.timeMs }]);
+  const longest = child?.notes.clocks.findLast(({ fromMs }) => fromMs === child.record?.timeMs);
+  assert.deepEqual(longest, { fromMs: child?.record?.timeMs, untilMs: parent?.latest?.timeMs });
 });
