@@ -29,8 +29,8 @@ export {
   noteBad,
   noteBranch,
   noteClock,
-  noteDoubt,
   noteEnd,
+  noteSuspicion,
   noteUnchosen,
   readNotes,
 } from './format/notes.js';
@@ -45,7 +45,7 @@ export {
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, type Recent, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
-export { type Full, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
+export { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, type Kin, kinOf } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';

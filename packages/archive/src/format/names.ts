@@ -15,7 +15,7 @@ const ID = /^[0-9a-f]{16}$/;
 const TIMELINE = /^timelines\/([0-9a-f]{16})\.json$/;
 const LOG = /^([0-9a-f]{16})\/log\/(\d{16})-(\d{16})-([0-9a-f]{16})$/;
 const REHEARSAL = /^[0-9a-f]{16}\/verified\/\d{16}$/;
-const FULL = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done|doubt)$/;
+const FULL = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done|doubt|dispute)$/;
 
 export interface LogRef {
   readonly timeline: string;
@@ -82,8 +82,11 @@ export function doneName(full: FullRef): string {
   return `${fullName(full)}/done`;
 }
 
-export function doubtName(full: FullRef): string {
-  return `${fullName(full)}/doubt`;
+/** `doubt`: sound members have contradicted the full's member. `dispute`: two states differ, and nothing says which is right. */
+export type Suspicion = 'doubt' | 'dispute';
+
+export function suspicionName(full: FullRef, suspicion: Suspicion): string {
+  return `${fullName(full)}/${suspicion}`;
 }
 
 export function rehearsalsFolder(timeline: string): string {

@@ -3,7 +3,7 @@
  * can stop a restore or a deletion, but cannot cause one.
  */
 import type { Archive } from './archive.js';
-import { doubtName, type FullRef } from './names.js';
+import { type FullRef, type Suspicion, suspicionName } from './names.js';
 
 const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
 const LEFT = /\/left-([0-9a-f]{16})$/;
@@ -102,8 +102,13 @@ export function noteBranch(
 }
 
 /** States that the full's state may be wrong. The note lies among the full's files, and is deleted with them. */
-export function noteDoubt(archive: Archive, full: FullRef, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(doubtName(full), CONTENT, signal);
+export function noteSuspicion(
+  archive: Archive,
+  full: FullRef,
+  suspicion: Suspicion,
+  signal?: AbortSignal,
+): Promise<void> {
+  return archive.bucket.put(suspicionName(full, suspicion), CONTENT, signal);
 }
 
 /** `file` is the name of a log file, a full, or a file of a full. */

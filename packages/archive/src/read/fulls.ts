@@ -3,7 +3,15 @@ import type { ListedFile } from '../bucket/bucket.js';
 import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { mapInParallel } from '../common/prefetch.js';
 import type { Archive, StoredFullRecord } from '../format/archive.js';
-import { doneName, doubtName, type FullRef, fullName, fullsFolder, parseFullName, partName } from '../format/names.js';
+import {
+  doneName,
+  type FullRef,
+  fullName,
+  fullsFolder,
+  parseFullName,
+  partName,
+  suspicionName,
+} from '../format/names.js';
 
 /** A full with neither `record` nor `problem` lacks `done`: its upload is in progress, or was given up. */
 export interface Full extends FullRef {
@@ -30,10 +38,14 @@ export function isFinished(full: Full): boolean {
   return full.record !== undefined || full.problem !== undefined;
 }
 
-/** True if a check has found the full's member to differ, or a rehearsal its state. The files are sound then, but the state in them may be wrong. */
+/** True if a check has found the full's member to differ. The files are sound then, but the state in them may be wrong. */
 export function isDoubted(full: Full): boolean {
-  const doubt = doubtName(full);
-  return full.files.some(({ name }) => name === doubt);
+  return full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
+}
+
+/** True if the full's state differs from another, and no check has settled that. The cluster's later states may then be wrong as well. */
+export function isDisputed(full: Full): boolean {
+  return full.files.some(({ name }) => name === suspicionName(full, 'dispute')) && !isDoubted(full);
 }
 
 async function examined(

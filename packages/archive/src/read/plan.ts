@@ -5,7 +5,7 @@ import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { type Full, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
@@ -171,9 +171,21 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   return proofs;
 }
 
-function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
+function* suspicionsOf({ fulls }: Timeline, target: Target, start: Full): Generator<string> {
+  const disputed = fulls.filter(isDisputed);
+  if (disputed.some(({ index }) => index <= start.index)) {
+    const names = disputed.map(({ name }) => name).join(' and ');
+    yield `a check or a rehearsal has found a difference at ${names}, so the restored data may be wrong: compare it with a restore from an older full`;
+  }
+  const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
   if (isDoubted(start))
-    yield `${start.name} is in doubt after a check of the members or a rehearsal, so the restored data may be wrong`;
+    yield `${start.name} is in doubt after a check of the members, so the restored data may be wrong`;
+  else if (newest !== undefined && isDoubted(newest))
+    yield `${newest.name} is in doubt after a check of the members, so this restore starts from ${start.name}`;
+}
+
+function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
+  yield* suspicionsOf(timeline, target, start);
   for (const { message } of timeline.problems) yield message;
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, side.limitOf(writer) + 1);

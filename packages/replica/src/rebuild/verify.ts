@@ -15,7 +15,7 @@ import {
   deleteBad,
   type Moment,
   noteBad,
-  noteDoubt,
+  noteSuspicion,
   Reading,
   readCatalog,
   restorable,
@@ -68,7 +68,8 @@ async function noteFailure(
 ): Promise<void> {
   if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
-    if (error.choices.includes(full.name)) await noteDoubt(archive, full);
+    if (error.choices.includes(full.name))
+      await noteSuspicion(archive, full, error.choices.length > 1 ? 'dispute' : 'doubt');
   const { problem } = await restorable(archive, catalog, { ...options, evidence: 'read' });
   for (const { kind, file = '', choices } of problem === undefined ? [error] : [error, problem]) {
     const isBad = (kind === 'damaged' || kind === 'foreign') && choices.length === 0;

@@ -68,7 +68,11 @@ function isSame(ours: KeyValue | undefined, theirs: KeyValue, platform: Platform
 function authContradiction(earlier: AuthState, later: AuthState): string | undefined {
   const differs =
     earlier.revision === later.revision ? textOf(earlier) !== textOf(later) : earlier.revision > later.revision;
-  return differs ? 'the users or roles differ' : undefined;
+  const hasOtherHash = [...earlier.users.values()].some(({ name, passwordRevision, passwordHash }) => {
+    const theirs = later.users.get(name);
+    return theirs?.passwordRevision === passwordRevision && theirs.passwordHash !== passwordHash;
+  });
+  return differs || hasOtherHash ? 'the users or roles differ' : undefined;
 }
 
 function textOf({ users, roles }: AuthState): string {

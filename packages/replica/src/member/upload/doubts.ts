@@ -1,9 +1,24 @@
 /** Marks the fulls of members that a check has found to differ, so that restores and retention prefer other fulls. */
-import { ArchiveError, type Full, isDoubted, isUsable, listFulls, noteDoubt, partName } from '@quorate/archive';
+import {
+  ArchiveError,
+  type Full,
+  isDisputed,
+  isDoubted,
+  isUsable,
+  listFulls,
+  noteSuspicion,
+  partName,
+} from '@quorate/archive';
 import type { CheckRecord } from '../../core/members/check-record.js';
 import { readSnapshotHeader, snapshotHeaderBytes } from '../../wal/format/snapshot-header.js';
 import type { LeaderContext } from './context.js';
 import { orFault } from './survey.js';
+
+export function disputeWarning(disputed: readonly Full[]): string | undefined {
+  if (disputed.length === 0) return undefined;
+  const names = disputed.map(({ name }) => name).join(' and ');
+  return `a check or a rehearsal has found a difference at ${names}, so the cluster's data may be wrong: see docs/operating/continuous-backup.md#verify`;
+}
 
 export class Doubts {
   /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
@@ -32,16 +47,35 @@ export class Doubts {
   async note(timeline: string): Promise<void> {
     const { archive, attempts } = this.#context;
     const { index = 0, equalDateMs = 0, members = [] } = this.#verdict ?? {};
-    // Without a majority, every member that was compared is in doubt.
+    // Without a majority, every member that was compared counts as different.
+    const suspicion = members.some(({ result }) => result === 'equal') ? 'doubt' : 'dispute';
     const differing = members.filter(({ result }) => result === 'different').map(({ id }) => id);
     const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
     for (const full of fulls.filter(isUsable).toReversed()) {
       if (full.record.timeMs < equalDateMs || isDoubted(full)) continue;
       const member = await attempts.repeated((signal) => orFault(this.#memberOf(full, signal)));
       if (member instanceof ArchiveError || !differing.includes(member)) continue;
-      await attempts.repeated((signal) => noteDoubt(archive, full, signal));
+      await attempts.repeated((signal) => noteSuspicion(archive, full, suspicion, signal));
     }
     this.#notedIndex = index;
+  }
+
+  /**
+   * Ends the disputes that two independent members have outlived with equal states, and returns the fulls that stay disputed. Until then
+   * a new full would only repeat a state that may be the wrong one.
+   */
+  async settle(fulls: readonly Full[]): Promise<readonly Full[]> {
+    const { archive, attempts, replica } = this.#context;
+    const disputed = fulls.filter(isDisputed);
+    const { result, witnesses = 0, index = 0 } = replica.state.directory.check ?? {};
+    if (result !== 'equal' || witnesses < 2 || disputed.some((full) => full.index >= index)) return disputed;
+    // The fulls since the dispute may have inherited the wrong state. The disputed ones come last, so that a new leader completes this.
+    const since = fulls.filter(
+      (full) => isUsable(full) && full.index >= (disputed[0]?.index ?? index) && full.index < index,
+    );
+    for (const full of since.toReversed())
+      await attempts.repeated((signal) => noteSuspicion(archive, full, 'doubt', signal));
+    return [];
   }
 
   async #memberOf(full: Full, signal: AbortSignal): Promise<number> {

@@ -103,8 +103,10 @@ export async function surveyFamily(archive: Archive, own: TimelineRecord, signal
   const isNoted = catalog.timelines.some(({ notes }) =>
     notes.clocks.some((note) => note.fromMs === fromMs && note.untilMs >= untilMs),
   );
+  const wasParentAhead = parent?.notes.clocks.some((note) => note.untilMs >= untilMs) === true;
   return {
-    clock: hasParentEnded && !isNoted && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
+    clock:
+      hasParentEnded && !isNoted && !wasParentAhead && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
     choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,
     key: otherKey(parent?.fulls.filter(isFinished).slice(-1) ?? []),
   };

@@ -15,6 +15,7 @@
 import {
   ArchiveError,
   applyRetention,
+  type ClockNote,
   type Full,
   type FullRecord,
   isDoubted,
@@ -31,7 +32,7 @@ import {
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
-import { Doubts } from './doubts.js';
+import { Doubts, disputeWarning } from './doubts.js';
 import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { LogUpload, repeatedLog } from './log-upload.js';
@@ -50,7 +51,17 @@ import {
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
 type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock' | 'doubt';
-type Subject = 'gap' | 'rehearsal' | 'key' | 'parent-key' | 'place' | 'choice' | 'neighbours' | 'prune' | 'clock';
+type Subject =
+  | 'gap'
+  | 'rehearsal'
+  | 'key'
+  | 'parent-key'
+  | 'place'
+  | 'dispute'
+  | 'choice'
+  | 'neighbours'
+  | 'prune'
+  | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
@@ -102,6 +113,8 @@ export class Uploader {
   #provenIndex: number | undefined;
   /** The date in the future that has been noted in the bucket. */
   #futureMs = 0;
+  /** The times that this timeline shares with its parent, until they are noted in the bucket. */
+  #sharedTimes: ClockNote | undefined;
   #isHurried = false;
   /** The last entry of this leadership, once it is over. */
   #last: Moment | undefined;
@@ -157,6 +170,10 @@ export class Uploader {
     if (this.#isNoteDue)
       this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
     if (this.#isChoiceDue && this.#base === 'present') this.#start('choice', () => this.#checkChoice(record));
+    // While the parent's dates lie in the future, its clock may be the wrong one.
+    const shared = this.#sharedTimes;
+    if (shared !== undefined && shared.untilMs < this.#context.calendar.dateMs())
+      this.#start('clock', () => this.#noteShared(record, shared));
     const endMs = log?.end.timeMs ?? 0;
     if (endMs > this.#futureMs && isInFuture(endMs, this.#context.calendar.dateMs()))
       this.#start('clock', () => this.#noteClock(record, endMs));
@@ -168,6 +185,12 @@ export class Uploader {
     const note = { fromMs: Math.max(0, Math.floor(calendar.dateMs())), untilMs };
     await attempts.repeated((signal) => noteClock(archive, id, note, signal));
     this.#futureMs = untilMs;
+  }
+
+  async #noteShared({ id }: TimelineRecord, note: ClockNote): Promise<void> {
+    const { archive, attempts } = this.#context;
+    await attempts.repeated((signal) => noteClock(archive, id, note, signal));
+    this.#sharedTimes = undefined;
   }
 
   async #noteDoubts({ id }: TimelineRecord): Promise<void> {
@@ -431,6 +454,7 @@ export class Uploader {
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));
+    this.#warn('dispute', disputeWarning(await this.#doubts.settle(timeline.fulls)));
     this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;
@@ -450,14 +474,12 @@ export class Uploader {
   }
 
   async #checkChoice(record: TimelineRecord): Promise<void> {
-    const { archive, attempts, calendar } = this.#context;
+    const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
     const { choice, key, clock } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
     this.#warn('choice', choice);
     this.#warn('parent-key', key);
-    // While the parent's dates lie in the future, its clock may be the wrong one.
-    if (clock !== undefined && clock.untilMs < calendar.dateMs())
-      await attempts.repeated((signal) => noteClock(archive, record.id, clock, signal));
+    this.#sharedTimes = clock;
   }
 
   /** Checks that a restore of the latest moment reaches as far as this uploader believes. */

@@ -68,3 +68,10 @@ test('a later state with a lower revision is a difference', () => {
   );
   assert.equal(compared(storeOf([put('a'), nothing, nothing, put('b')]), later), undefined);
 });
+
+test('a password that nobody has changed is compared although a role was added since', () => {
+  const user = (passwordHash: string): Operation => ({ kind: 'auth', change: 'add-user', user: 'anna', passwordHash });
+  const later = storeOf([user('one'), { kind: 'auth', change: 'add-role', role: 'r' }]);
+  assert.equal(compared(storeOf([user('one')]), later), undefined);
+  assert.equal(compared(storeOf([user('onf')]), later), 'the users or roles differ');
+});

@@ -220,7 +220,8 @@ test('a full of a leader that is later found to differ is followed by a sound on
   assert.match((await rebuild(backed.archive, target)).warnings.join(), /is in doubt after a check/);
   backed.bucket.files.delete(first);
   const { state, warnings } = await rebuild(backed.archive, target);
-  assert.deepEqual([state.store.range(rangeOf('key', '')), warnings], [sound, []]);
+  assert.deepEqual(state.store.range(rangeOf('key', '')), sound);
+  assert.match(warnings.join(), /so this restore starts from/);
   const fulls = await listFulls(backed.archive, wrong.slice(0, 16));
   const plan = planRetention(fulls, { nowMs: fulls[1]?.record?.timeMs ?? 0, keepMs: 0 });
   assert.deepEqual(plan.fulls, []);
@@ -298,29 +299,37 @@ for (const reason of ['begins a child timeline', 'finds the last log file damage
   });
 }
 
-test('a check without a majority puts the fulls in doubt', async () => {
+test('a check without a majority disputes the fulls', async () => {
   const backed = await BackedUpCluster.started({ size: 2 });
   backed.leader.put('key', 'value');
   await backed.uploaded();
   flip(backed.leader, 'key');
   backed.leader.replica?.checks.request(() => {});
-  await backed.until(() => backed.names('/doubt').length === 1);
-  assert.match((await rebuild(backed.archive, { kind: 'latest' })).warnings.join(), /is in doubt/);
+  await backed.until(() => backed.names('/dispute').length === 1);
+  assert.match((await rebuild(backed.archive, { kind: 'latest' })).warnings.join(), /may be wrong/);
 });
 
-test('two fulls that disagree are in doubt after a rehearsal, and the leader takes a third', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 20_000, surveyMs: 3_000 } });
-  const { leader } = backed;
-  leader.put('key', 'value');
-  flip(leader, 'key');
-  await backed.until(() => backed.fulls === 2);
-  flip(leader, 'key');
-  await assert.rejects(verify(backed.archive), /one of the two is wrong/);
-  assert.equal(backed.names('/doubt').length, 2);
-  await backed.run(10_000);
-  assert.equal(backed.fulls, 3);
-  await backed.assertRestores();
-});
+for (const size of [1, 3]) {
+  test(`two fulls that disagree stay disputed until independent members are equal, with ${size} members`, async () => {
+    const backed = await BackedUpCluster.started({ size, limits: { fullMs: 20_000, surveyMs: 3_000 } });
+    const { leader } = backed;
+    leader.put('key', 'value');
+    await backed.uploaded();
+    flip(leader, 'key');
+    await backed.until(() => backed.fulls === 2);
+    await assert.rejects(verify(backed.archive), /one of the two is wrong/);
+    await backed.write(1, 4_000);
+    assert.equal(backed.fulls, 2);
+    await backed.until(() => backed.fulls === 3);
+    for (const said of [backed.status().warning, (await verify(backed.archive)).warnings.join()])
+      assert.match(said ?? '', /has found a difference.*may be wrong/);
+    flip(leader, 'key');
+    leader.replica?.checks.request(() => {});
+    await backed.run(10_000);
+    assert.equal(backed.status().warning === undefined, size === 3);
+    if (size === 3) await backed.assertRestores();
+  });
+}
 
 test('a member that has never restarted warns if it leads and finds a bare mount point', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
