@@ -8,6 +8,7 @@ import { contradiction } from '../../../src/core/snapshots/contradiction.js';
 type Operation = Command['operation'];
 
 const put = (key: string): Operation => putOf(key, Buffer.from('value'));
+const user = (passwordHash: string): Operation => ({ kind: 'auth', change: 'add-user', user: 'anna', passwordHash });
 
 class State {
   readonly store = new Store(nodePlatform);
@@ -70,7 +71,6 @@ test('a later state with a lower revision is a difference', () => {
 });
 
 test('a password that nobody has changed is compared although a role was added since', () => {
-  const user = (passwordHash: string): Operation => ({ kind: 'auth', change: 'add-user', user: 'anna', passwordHash });
   const later = storeOf([user('one'), { kind: 'auth', change: 'add-role', role: 'r' }]);
   assert.equal(compared(storeOf([user('one')]), later), undefined);
   assert.equal(compared(storeOf([user('onf')]), later), 'the users or roles differ');
