@@ -45,7 +45,11 @@ export function isDoubted(full: Full): boolean {
 
 /** True if the full's state differs from another, and no check has settled that. The cluster's later states may then be wrong as well. */
 export function isDisputed(full: Full): boolean {
-  return full.files.some(({ name }) => name === suspicionName(full, 'dispute')) && !isDoubted(full);
+  return wasDisputed(full) && !isDoubted(full);
+}
+
+export function wasDisputed(full: Full): boolean {
+  return full.files.some(({ name }) => name === suspicionName(full, 'dispute'));
 }
 
 async function examined(

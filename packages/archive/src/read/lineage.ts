@@ -4,7 +4,7 @@ import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { isFinished } from './fulls.js';
+import { type Full, isDisputed, isFinished } from './fulls.js';
 
 export interface Kin {
   /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
@@ -36,6 +36,18 @@ export function ancestorsOf(catalog: Catalog, timeline: Timeline): Timeline[] {
   const line = new Set([timeline]);
   for (const one of line) line.add(catalog.timelines.find(({ id }) => id === one.record?.parent?.timeline) ?? one);
   return [...line].slice(1);
+}
+
+/** Returns the disputed fulls of earlier timelines from which the timeline's first state descends. */
+export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
+  const parent = catalog.timelines.find(({ id }) => id === record?.parent?.timeline);
+  const line = parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
+  const records = [record, ...line.map((one) => one.record)];
+  return line.flatMap(({ fulls }, at) => {
+    // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
+    const index = records[at - 1]?.parent?.index === 0 ? Infinity : (records[at]?.parent?.index ?? 0);
+    return fulls.filter((full) => isDisputed(full) && full.index <= index);
+  });
 }
 
 /** False for a timeline whose cluster stopped before it had uploaded a full or a log file. */

@@ -5,11 +5,12 @@ import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull, wasDisputed } from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
   hasData,
+  inheritedDisputes,
   leftEntries,
   noFullError,
   requireSoleClaim,
@@ -114,7 +115,8 @@ function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, nam
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
-  if (!isDoubted(full)) return full;
+  // Nobody has compared the fulls before a dispute, so they are no better.
+  if (!isDoubted(full) || wasDisputed(full)) return full;
   // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
   const older = usable.findLast((one) => one.index < full.index && !isDoubted(one));
   const isJoined =
@@ -171,9 +173,15 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   return proofs;
 }
 
-function* suspicionsOf({ fulls }: Timeline, target: Target, start: Full): Generator<string> {
-  const disputed = fulls.filter(isDisputed);
-  if (disputed.some(({ index }) => index <= start.index)) {
+function* suspicionsOf(
+  catalog: Catalog,
+  { fulls, record: own }: Timeline,
+  target: Target,
+  start: Full,
+): Generator<string> {
+  const inherited = inheritedDisputes(catalog, own);
+  const disputed = [...inherited, ...fulls.filter(isDisputed)];
+  if (inherited.length > 0 || disputed.some(({ index }) => index <= start.index)) {
     const names = disputed.map(({ name }) => name).join(' and ');
     yield `a check or a rehearsal has found a difference at ${names}, so the restored data may be wrong: compare it with a restore from an older full`;
   }
@@ -185,7 +193,7 @@ function* suspicionsOf({ fulls }: Timeline, target: Target, start: Full): Genera
 }
 
 function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
-  yield* suspicionsOf(timeline, target, start);
+  yield* suspicionsOf(catalog, timeline, target, start);
   for (const { message } of timeline.problems) yield message;
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, side.limitOf(writer) + 1);

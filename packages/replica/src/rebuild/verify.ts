@@ -13,6 +13,8 @@ import {
   BucketError,
   type Catalog,
   deleteBad,
+  isDoubted,
+  isUsable,
   type Moment,
   noteBad,
   noteSuspicion,
@@ -20,6 +22,7 @@ import {
   readCatalog,
   restorable,
   type Timeline,
+  wasDisputed,
 } from '@quorate/archive';
 import type { CheckRecord } from '../core/members/check-record.js';
 import type { StateMachine } from '../core/state/state-machine.js';
@@ -70,7 +73,14 @@ async function noteFailure(
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
     if (error.choices.includes(full.name))
       await noteSuspicion(archive, full, error.choices.length > 1 ? 'dispute' : 'doubt');
-  const { problem } = await restorable(archive, catalog, { ...options, evidence: 'read' });
+  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read' });
+  if (error.file === undefined && error.lastGood !== undefined) {
+    // Sound files have derailed the replay, so the cluster's state differed from that of the last full before.
+    const { index } = error.lastGood;
+    const full = reading?.timeline.fulls.findLast((one) => isUsable(one) && one.index <= index);
+    if (full !== undefined) await noteSuspicion(archive, full, 'dispute');
+    if (full !== undefined && full.name === reading?.full.name) await noteBad(archive, full.name);
+  }
   for (const { kind, file = '', choices } of problem === undefined ? [error] : [error, problem]) {
     const isBad = (kind === 'damaged' || kind === 'foreign') && choices.length === 0;
     if (isBad && /^\w+\/(?:full|log)\/./.test(file)) await noteBad(archive, file);
@@ -95,7 +105,11 @@ async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptio
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
   const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
   if (problem !== undefined) throw problem;
-  const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
+  // The fulls of a settled dispute would only begin another one with their replacement.
+  const trusted = timeline.fulls.filter((full) => isUsable(full) && !(wasDisputed(full) && isDoubted(full)));
+  const usable = (trusted.length > 0 ? trusted : timeline.fulls).flatMap(({ name, record }) =>
+    record === undefined ? [] : [{ ...record, name }],
+  );
   const warnings: string[] = [];
   const fulls = await afterOutages(archive, timeline, usable.slice(options.isWhole === true ? 0 : -2), warnings);
   const [first, ...later] = fulls as [NamedFull, ...NamedFull[]];

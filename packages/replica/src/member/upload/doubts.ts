@@ -73,8 +73,10 @@ export class Doubts {
     const since = fulls.filter(
       (full) => isUsable(full) && full.index >= (disputed[0]?.index ?? index) && full.index < index,
     );
-    for (const full of since.toReversed())
-      await attempts.repeated((signal) => noteSuspicion(archive, full, 'doubt', signal));
+    for (const full of since.toReversed()) {
+      for (const suspicion of ['dispute', 'doubt'] as const)
+        await attempts.repeated((signal) => noteSuspicion(archive, full, suspicion, signal));
+    }
     return [];
   }
 

@@ -7,6 +7,7 @@ import {
   ArchiveError,
   type ClockNote,
   type Full,
+  inheritedDisputes,
   isFinished,
   kinOf,
   type ListedLog,
@@ -90,6 +91,7 @@ export interface Family {
   readonly key: string | undefined;
   /** Set if the timeline began before its parent's last write, and no note says so yet. The cluster's clock was behind then. */
   readonly clock: ClockNote | undefined;
+  readonly disputed: readonly Full[];
 }
 
 export async function surveyFamily(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Family> {
@@ -103,10 +105,9 @@ export async function surveyFamily(archive: Archive, own: TimelineRecord, signal
   const isNoted = catalog.timelines.some(({ notes }) =>
     notes.clocks.some((note) => note.fromMs === fromMs && note.untilMs >= untilMs),
   );
-  const wasParentAhead = parent?.notes.clocks.some((note) => note.untilMs >= untilMs) === true;
   return {
-    clock:
-      hasParentEnded && !isNoted && !wasParentAhead && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
+    clock: hasParentEnded && !isNoted && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
+    disputed: inheritedDisputes(catalog, own),
     choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,
     key: otherKey(parent?.fulls.filter(isFinished).slice(-1) ?? []),
   };

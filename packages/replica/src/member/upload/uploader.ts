@@ -58,6 +58,7 @@ type Subject =
   | 'parent-key'
   | 'place'
   | 'dispute'
+  | 'parent-dispute'
   | 'choice'
   | 'neighbours'
   | 'prune'
@@ -476,9 +477,10 @@ export class Uploader {
   async #checkChoice(record: TimelineRecord): Promise<void> {
     const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
-    const { choice, key, clock } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
+    const { choice, key, clock, disputed } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
     this.#warn('choice', choice);
     this.#warn('parent-key', key);
+    this.#warn('parent-dispute', disputeWarning(disputed));
     this.#sharedTimes = clock;
   }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { BackupKey, BucketError, type Interceptor, listFulls, MemoryBucket, planRetention } from '@quorate/archive';
-import { encodeCommand, rangeOf, SYSTEM } from '@quorate/store';
+import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { verify } from '../../../src/rebuild/verify.js';
@@ -327,7 +327,12 @@ for (const size of [1, 3]) {
     leader.replica?.checks.request(() => {});
     await backed.run(10_000);
     assert.equal(backed.status().warning === undefined, size === 3);
-    if (size === 3) await backed.assertRestores();
+    if (size === 1) return;
+    await backed.assertRestores();
+    await verify(backed.archive);
+    const [, wrong] = await listFulls(backed.archive, backed.status().timeline ?? '');
+    const { warnings } = await rebuild(backed.archive, { kind: 'time', timeMs: wrong?.record?.timeMs ?? 0 });
+    assert.match(warnings.join(), /may be wrong/);
   });
 }
 
@@ -338,4 +343,33 @@ test('a member that has never restarted warns if it leads and finds a bare mount
   backed.bucket.files.clear();
   await backed.run(8_000);
   assert.match(backed.status().warning ?? '', /mount the backup's disk/);
+});
+
+test('a difference that derails the replay is a dispute too, and a child timeline inherits it', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 3_000 } });
+  const { leader, cluster } = backed;
+  leader.put('key', 'value');
+  await backed.uploaded();
+  for (const member of cluster.members) flip(member, 'key');
+  const compare = {
+    key: 'key',
+    rangeEnd: undefined,
+    target: 'value',
+    result: 'equal',
+    operand: Buffer.from('value'),
+  } as const;
+  leader.ask({ kind: 'txn', compares: [compare], success: [putOf('done', Buffer.from('1'))], failure: [] });
+  await backed.write(1, 1_500);
+  await assert.rejects(verify(backed.archive), /gives revision/);
+  for (const isChild of [false, true]) {
+    if (isChild) {
+      for (const member of cluster.members) member.kill();
+      leader.isForced = true;
+      leader.start();
+    }
+    await backed.write(2, 2_500);
+    const { warnings } = await rebuild(backed.archive, { kind: 'latest' });
+    for (const said of [backed.status().warning, warnings.join()]) assert.match(said ?? '', /may be wrong/);
+  }
+  assert.equal(backed.names('timelines/').length, 2);
 });
