@@ -45,7 +45,7 @@ export {
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, type Recent, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
-export { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls, wasDisputed } from './read/fulls.js';
+export { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, inheritedDisputes, type Kin, kinOf } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';

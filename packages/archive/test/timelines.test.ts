@@ -6,7 +6,9 @@ import {
   BucketError,
   deleteTimeline,
   kinOf,
+  listFulls,
   noteEnd,
+  noteSuspicion,
   noteUnchosen,
   planPrune,
   readCatalog,
@@ -230,4 +232,15 @@ test('a chosen writer is followed past the files of a rival that has no key', as
   await rival.log(2, 4);
   await assert.rejects(restore(archive), { kind: 'plain' });
   assert.deepEqual((await restore(archive, LATEST, { writers: [own.id] })).span, [1, 6]);
+});
+
+test('a child of a timeline whose only full is in doubt inherits the warning', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, childOf('1', '2', 30, 20));
+  assert.deepEqual((await restore(archive)).reading.warnings, []);
+  const [full] = await listFulls(archive, id('1'));
+  assert.ok(full);
+  await noteSuspicion(archive, full, 'doubt');
+  assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
 });

@@ -43,12 +43,8 @@ export function isDoubted(full: Full): boolean {
   return full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
 }
 
-/** True if the full's state differs from another, and no check has settled that. The cluster's later states may then be wrong as well. */
+/** True if the full's state differs from another, and nothing has said which is right. The cluster's later states may then be wrong as well. */
 export function isDisputed(full: Full): boolean {
-  return wasDisputed(full) && !isDoubted(full);
-}
-
-export function wasDisputed(full: Full): boolean {
   return full.files.some(({ name }) => name === suspicionName(full, 'dispute'));
 }
 

@@ -4,7 +4,7 @@ import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { type Full, isDisputed, isFinished } from './fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable } from './fulls.js';
 
 export interface Kin {
   /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
@@ -38,7 +38,7 @@ export function ancestorsOf(catalog: Catalog, timeline: Timeline): Timeline[] {
   return [...line].slice(1);
 }
 
-/** Returns the disputed fulls of earlier timelines from which the timeline's first state descends. */
+/** Returns the suspect fulls of earlier timelines from which the timeline's first state descends. */
 export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
   const parent = catalog.timelines.find(({ id }) => id === record?.parent?.timeline);
   const line = parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
@@ -46,7 +46,10 @@ export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | und
   return line.flatMap(({ fulls }, at) => {
     // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
     const index = records[at - 1]?.parent?.index === 0 ? Infinity : (records[at]?.parent?.index ?? 0);
-    return fulls.filter((full) => isDisputed(full) && full.index <= index);
+    const before = fulls.filter((full) => full.index <= index);
+    const usable = before.filter(isUsable);
+    // A restore starts from a doubted full if there is no other.
+    return [...new Set([...before.filter(isDisputed), ...(usable.every(isDoubted) ? usable.slice(-1) : [])])];
   });
 }
 

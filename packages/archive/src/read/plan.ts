@@ -5,7 +5,7 @@ import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull, wasDisputed } from './fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
@@ -115,8 +115,7 @@ function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, nam
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
-  // Nobody has compared the fulls before a dispute, so they are no better.
-  if (!isDoubted(full) || wasDisputed(full)) return full;
+  if (!isDoubted(full)) return full;
   // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
   const older = usable.findLast((one) => one.index < full.index && !isDoubted(one));
   const isJoined =

@@ -13,7 +13,6 @@ import {
   BucketError,
   type Catalog,
   deleteBad,
-  isDoubted,
   isUsable,
   type Moment,
   noteBad,
@@ -22,7 +21,6 @@ import {
   readCatalog,
   restorable,
   type Timeline,
-  wasDisputed,
 } from '@quorate/archive';
 import type { CheckRecord } from '../core/members/check-record.js';
 import type { StateMachine } from '../core/state/state-machine.js';
@@ -105,11 +103,7 @@ async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptio
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
   const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
   if (problem !== undefined) throw problem;
-  // The fulls of a settled dispute would only begin another one with their replacement.
-  const trusted = timeline.fulls.filter((full) => isUsable(full) && !(wasDisputed(full) && isDoubted(full)));
-  const usable = (trusted.length > 0 ? trusted : timeline.fulls).flatMap(({ name, record }) =>
-    record === undefined ? [] : [{ ...record, name }],
-  );
+  const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const warnings: string[] = [];
   const fulls = await afterOutages(archive, timeline, usable.slice(options.isWhole === true ? 0 : -2), warnings);
   const [first, ...later] = fulls as [NamedFull, ...NamedFull[]];

@@ -1,19 +1,11 @@
 /** Marks the fulls of members that a check has found to differ, so that restores and retention prefer other fulls. */
-import {
-  ArchiveError,
-  type Full,
-  isDisputed,
-  isDoubted,
-  isUsable,
-  listFulls,
-  noteSuspicion,
-  partName,
-} from '@quorate/archive';
+import { ArchiveError, type Full, isDoubted, isUsable, listFulls, noteSuspicion, partName } from '@quorate/archive';
 import type { CheckRecord } from '../../core/members/check-record.js';
 import { readSnapshotHeader, snapshotHeaderBytes } from '../../wal/format/snapshot-header.js';
 import type { LeaderContext } from './context.js';
 import { orFault } from './survey.js';
 
+/** No later check ends a dispute: equal members may share the wrong state, or have been equal only before it arose. */
 export function disputeWarning(disputed: readonly Full[]): string | undefined {
   if (disputed.length === 0) return undefined;
   const names = disputed.map(({ name }) => name).join(' and ');
@@ -58,26 +50,6 @@ export class Doubts {
       await attempts.repeated((signal) => noteSuspicion(archive, full, suspicion, signal));
     }
     this.#notedIndex = index;
-  }
-
-  /**
-   * Ends the disputes that two independent members have outlived with equal states, and returns the fulls that stay disputed. Until then
-   * a new full would only repeat a state that may be the wrong one.
-   */
-  async settle(fulls: readonly Full[]): Promise<readonly Full[]> {
-    const { archive, attempts, replica } = this.#context;
-    const disputed = fulls.filter(isDisputed);
-    const { result, witnesses = 0, index = 0 } = replica.state.directory.check ?? {};
-    if (result !== 'equal' || witnesses < 2 || disputed.some((full) => full.index >= index)) return disputed;
-    // The fulls since the dispute may have inherited the wrong state. The disputed ones come last, so that a new leader completes this.
-    const since = fulls.filter(
-      (full) => isUsable(full) && full.index >= (disputed[0]?.index ?? index) && full.index < index,
-    );
-    for (const full of since.toReversed()) {
-      for (const suspicion of ['dispute', 'doubt'] as const)
-        await attempts.repeated((signal) => noteSuspicion(archive, full, suspicion, signal));
-    }
-    return [];
   }
 
   async #memberOf(full: Full, signal: AbortSignal): Promise<number> {

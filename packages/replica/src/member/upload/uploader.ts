@@ -18,6 +18,7 @@ import {
   type ClockNote,
   type Full,
   type FullRecord,
+  isDisputed,
   isDoubted,
   isFinished,
   isUsable,
@@ -455,7 +456,7 @@ export class Uploader {
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));
-    this.#warn('dispute', disputeWarning(await this.#doubts.settle(timeline.fulls)));
+    this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed)));
     this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;

@@ -309,32 +309,23 @@ test('a check without a majority disputes the fulls', async () => {
   assert.match((await rebuild(backed.archive, { kind: 'latest' })).warnings.join(), /may be wrong/);
 });
 
-for (const size of [1, 3]) {
-  test(`two fulls that disagree stay disputed until independent members are equal, with ${size} members`, async () => {
-    const backed = await BackedUpCluster.started({ size, limits: { fullMs: 20_000, surveyMs: 3_000 } });
-    const { leader } = backed;
-    leader.put('key', 'value');
-    await backed.uploaded();
-    flip(leader, 'key');
-    await backed.until(() => backed.fulls === 2);
-    await assert.rejects(verify(backed.archive), /one of the two is wrong/);
-    await backed.write(1, 4_000);
-    assert.equal(backed.fulls, 2);
-    await backed.until(() => backed.fulls === 3);
-    for (const said of [backed.status().warning, (await verify(backed.archive)).warnings.join()])
-      assert.match(said ?? '', /has found a difference.*may be wrong/);
-    flip(leader, 'key');
-    leader.replica?.checks.request(() => {});
-    await backed.run(10_000);
-    assert.equal(backed.status().warning === undefined, size === 3);
-    if (size === 1) return;
-    await backed.assertRestores();
-    await verify(backed.archive);
-    const [, wrong] = await listFulls(backed.archive, backed.status().timeline ?? '');
-    const { warnings } = await rebuild(backed.archive, { kind: 'time', timeMs: wrong?.record?.timeMs ?? 0 });
-    assert.match(warnings.join(), /may be wrong/);
-  });
-}
+test('two fulls that disagree stay disputed, whatever later fulls and checks say', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 20_000, surveyMs: 3_000 } });
+  const { leader, cluster } = backed;
+  leader.put('key', 'value');
+  await backed.uploaded();
+  for (const member of cluster.members) flip(member, 'key');
+  await backed.until(() => backed.fulls === 2);
+  await assert.rejects(verify(backed.archive), /one of the two is wrong/);
+  leader.replica?.checks.request(() => {});
+  await backed.write(1, 4_000);
+  assert.deepEqual([backed.fulls, leader.replica?.state.directory.check?.result], [2, 'equal']);
+  await backed.until(() => backed.fulls === 3);
+  for (const said of [backed.status().warning, (await verify(backed.archive)).warnings.join()])
+    assert.match(said ?? '', /has found a difference.*may be wrong/);
+  for (const name of backed.names('/dispute')) backed.bucket.files.delete(name);
+  await backed.until(() => backed.status().warning === undefined, 4_000);
+});
 
 test('a member that has never restarted warns if it leads and finds a bare mount point', async () => {
   const backed = await BackedUpCluster.started({ size: 3 });
