@@ -8,6 +8,7 @@ import { type FullRef, type Suspicion, suspicionName } from './names.js';
 const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
 const LEFT = /\/left-([0-9a-f]{16})$/;
 const BRANCH = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
+const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})$/;
 const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
 const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
 /** Some services take an empty file for a folder. */
@@ -39,6 +40,8 @@ export interface Notes {
   readonly unchosen: readonly string[];
   /** For each proposed child, this timeline's last index in the bucket at that time. */
   readonly branches: ReadonlyMap<string, number>;
+  /** For the id of each cluster that was restored from this timeline's latest moment, the revision of that moment. */
+  readonly restores: ReadonlyMap<number, number>;
   readonly clocks: readonly ClockNote[];
   /** Names of the log files and fulls that a rehearsal has found damaged. */
   readonly bad: readonly string[];
@@ -57,6 +60,7 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
   const ends: EndNote[] = [];
   const unchosen: string[] = [];
   const branches = new Map<string, number>();
+  const restores = new Map<number, number>();
   const clocks: ClockNote[] = [];
   const bad: string[] = [];
   for await (const page of archive.bucket.list(notesFolder(timeline), '', signal)) {
@@ -66,13 +70,15 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       unchosen.push(...(LEFT.exec(name)?.slice(1) ?? []));
       const [, child, lastIndex] = BRANCH.exec(name) ?? [];
       if (child !== undefined) branches.set(child, Number(lastIndex));
+      const [, cluster, revision] = (RESTORED.exec(name) ?? []).map(Number);
+      if (cluster !== undefined) restores.set(cluster, Math.max(revision ?? 0, restores.get(cluster) ?? 0));
       const [, file] = BAD.exec(name) ?? [];
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
       if (untilMs !== undefined) clocks.push({ fromMs: Number(fromMs), untilMs: Number(untilMs) });
     }
   }
-  return { ends: ends.toSorted((one, other) => one.index - other.index), unchosen, branches, clocks, bad };
+  return { ends: ends.toSorted((one, other) => one.index - other.index), unchosen, branches, restores, clocks, bad };
 }
 
 export function longestKeepMs(ends: readonly EndNote[]): number {
@@ -99,6 +105,16 @@ export function noteBranch(
   signal?: AbortSignal,
 ): Promise<void> {
   return archive.bucket.put(`${notesFolder(parent)}branch-${child}-${lastIndex}`, CONTENT, signal);
+}
+
+export function noteRestored(
+  archive: Archive,
+  timeline: string,
+  clusterId: number,
+  revision: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  return archive.bucket.put(`${notesFolder(timeline)}restored-${clusterId}-${revision}`, CONTENT, signal);
 }
 
 /** States that the full's state may be wrong. The note lies among the full's files, and is deleted with them. */

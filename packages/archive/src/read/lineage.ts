@@ -47,9 +47,7 @@ export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | und
     // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
     const index = records[at - 1]?.parent?.index === 0 ? Infinity : (records[at]?.parent?.index ?? 0);
     const before = fulls.filter((full) => full.index <= index);
-    const usable = before.filter(isUsable);
-    // A restore starts from a doubted full if there is no other.
-    return [...new Set([...before.filter(isDisputed), ...(usable.every(isDoubted) ? usable.slice(-1) : [])])];
+    return [...new Set([...before.filter(isDisputed), ...before.filter(isUsable).slice(-1).filter(isDoubted)])];
   });
 }
 
@@ -109,6 +107,15 @@ export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: n
   if (rival !== undefined) throw ambiguous(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
 }
 
+/** Returns a sentence if the cluster was restored from its parent's latest moment, and the parent has taken writes since. */
+export function missedWrites(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
+  const parent = catalog.timelines.find(({ id }) => id === record?.parent?.timeline);
+  const revision = record && parent?.notes.restores.get(record.clusterId);
+  if (parent === undefined || revision === undefined || parent.highestRevision <= revision) return undefined;
+  const writes = `revisions ${revision + 1} to ${parent.highestRevision} of timeline ${parent.id}`;
+  return `timeline ${record?.id} lacks ${writes}, which the old cluster wrote after the restore; \`quorate backup prune --timeline\` gives them up`;
+}
+
 /**
  * Returns a sentence for each timeline of the line that has left entries of its own cluster behind. Release 0.6.0 writes no note when a
  * copy of the disks does that, and such a child looks like a forced new cluster, which an operator has chosen.
@@ -117,6 +124,8 @@ export function* leftEntries(catalog: Catalog, timeline: Timeline): Generator<{ 
   const line = [timeline, ...ancestorsOf(catalog, timeline)];
   for (const [at, { id, record }] of line.entries()) {
     const branch = record?.parent;
+    const missed = missedWrites(catalog, record);
+    if (branch !== undefined && missed !== undefined) yield { parent: branch.timeline, problem: missed };
     if (branch === undefined || branch.index >= branch.lastIndex) continue;
     if (line[at + 1]?.record?.clusterId !== record?.clusterId) continue;
     const entries = `entries ${branch.index + 1} to ${branch.lastIndex} of ${branch.timeline}`;

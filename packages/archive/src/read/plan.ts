@@ -178,11 +178,11 @@ function* suspicionsOf(
   target: Target,
   start: Full,
 ): Generator<string> {
-  const inherited = inheritedDisputes(catalog, own);
-  const disputed = [...inherited, ...fulls.filter(isDisputed)];
-  if (inherited.length > 0 || disputed.some(({ index }) => index <= start.index)) {
+  // Earlier fulls may have the same wrong state.
+  const disputed = [...inheritedDisputes(catalog, own), ...fulls.filter(isDisputed)];
+  if (disputed.length > 0) {
     const names = disputed.map(({ name }) => name).join(' and ');
-    yield `a check or a rehearsal has found a difference at ${names}, so the restored data may be wrong: compare it with a restore from an older full`;
+    yield `a check or a rehearsal has found a difference at ${names}, so the restored data may be wrong: see docs/operating/continuous-backup.md#verify`;
   }
   const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
   if (isDoubted(start))

@@ -1,5 +1,5 @@
 /** `quorate backup restore`: rebuilds a moment of the continuous backup, and writes it as the data directory of a new cluster's first member. */
-import { readCatalog, type Target } from '@quorate/archive';
+import { type Archive, noteRestored, readCatalog, type Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions } from '@quorate/replica';
 import { checkRestore, restoreState } from '@quorate/replica/member/start/restore';
 import { isGrowing } from '@quorate/replica/rebuild/growth';
@@ -28,6 +28,7 @@ export interface RestoreFlags extends BucketFlags {
 
 type Destination = RestoreOptions & { readonly name: string };
 
+const NOTE_MS_MAX = 5_000;
 const ALIVE =
   'the cluster that writes this backup is still running, and the restored data lacks its later writes: to move that cluster, stop it and ' +
   'restore again';
@@ -48,15 +49,12 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         progress: (done, total) => progress.set(done, total),
       });
       if (target.kind === 'time') requireSoundDates(catalog, read);
-      return {
-        rebuilt: read,
-        report: await renew(read),
-        ids: destination && (await write(read, destination, progress)),
-        isAlive:
-          destination !== undefined &&
-          target.kind === 'latest' &&
-          (await isGrowing(archive, read, config.backupIntervalMs)),
-      };
+      const renewed = await renew(read);
+      const made = destination && (await write(read, destination, progress));
+      const isMove = made !== undefined && target.kind === 'latest';
+      if (isMove) await noteLatest(archive, read, made.clusterId);
+      const isWritten = isMove && (await isGrowing(archive, read, config.backupIntervalMs));
+      return { rebuilt: read, report: renewed, ids: made, isAlive: isWritten };
     }),
   );
   const { moment, state, isPastEnd, warnings } = rebuilt;
@@ -84,6 +82,11 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
       : `restored into ${place.dataDir}: member ${place.name} of the new cluster ${memberIdText(place.clusterId)}`;
   print(io, flags, { ...facts, ...counts, ...place }, `${head}\n${rows}`);
   warn(io, [advice]);
+}
+
+/** The note lets the new cluster notice writes that the old one takes later. A restore must also work with credentials that may only read. */
+async function noteLatest(archive: Archive, { timeline, moment }: Rebuilt, clusterId: number): Promise<void> {
+  await noteRestored(archive, timeline, clusterId, moment.revision, AbortSignal.timeout(NOTE_MS_MAX)).catch(() => {});
 }
 
 function targetOf({ at, revision, latest }: RestoreFlags): Target {

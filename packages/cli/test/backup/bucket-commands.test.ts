@@ -312,3 +312,15 @@ it('warns of a restore of the latest moment while the cluster writes on', async 
   });
   assert.deepEqual([code, /still running.*lacks its later writes/.test(err)], [0, true]);
 });
+
+it('tells of writes that the old cluster took between a restore of the latest moment and the new start', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  assert.equal((await site.run('restore --latest')).code, 0);
+  await site.member('old', ({ kv }) => kv.put('late', 'write'));
+  const lacks = /lacks revisions 5 to 5 of timeline/;
+  await site.member('new', ({ cluster }) =>
+    waitUntil(() => lacks.test(cluster.status().backup?.warning ?? ''), 'the warning'),
+  );
+  assert.match((await site.run('restore --latest --dry-run')).err, lacks);
+});

@@ -12,6 +12,7 @@ import {
   kinOf,
   type ListedLog,
   listFulls,
+  missedWrites,
   type Reading,
   type Recent,
   type Run,
@@ -91,6 +92,7 @@ export interface Family {
   readonly key: string | undefined;
   /** Set if the timeline began before its parent's last write, and no note says so yet. The cluster's clock was behind then. */
   readonly clock: ClockNote | undefined;
+  readonly missed: string | undefined;
   readonly disputed: readonly Full[];
 }
 
@@ -107,6 +109,7 @@ export async function surveyFamily(archive: Archive, own: TimelineRecord, signal
   );
   return {
     clock: hasParentEnded && !isNoted && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
+    missed: missedWrites(catalog, own),
     disputed: inheritedDisputes(catalog, own),
     choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,
     key: otherKey(parent?.fulls.filter(isFinished).slice(-1) ?? []),

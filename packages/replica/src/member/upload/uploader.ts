@@ -478,8 +478,10 @@ export class Uploader {
   async #checkChoice(record: TimelineRecord): Promise<void> {
     const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
-    const { choice, key, clock, disputed } = await attempts.repeated((signal) => surveyFamily(archive, record, signal));
-    this.#warn('choice', choice);
+    const { choice, key, clock, disputed, missed } = await attempts.repeated((signal) =>
+      surveyFamily(archive, record, signal),
+    );
+    this.#warn('choice', choice ?? missed);
     this.#warn('parent-key', key);
     this.#warn('parent-dispute', disputeWarning(disputed));
     this.#sharedTimes = clock;
