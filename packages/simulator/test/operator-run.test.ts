@@ -5,11 +5,9 @@ import { runOperator } from '../src/backups/operator/run.js';
 
 const RUNS = process.env['TEST_RUNS'];
 const FIRST = Number(process.env['TEST_SEED'] ?? 1);
-/** The first seeds prune, and find the mutants of mutants/recovery/backups.ts. The last three mix plain and encrypted files, or list a bare mount point. */
-const SEEDS =
-  RUNS === undefined
-    ? [1, 2, 8, 9, 23, 28, 1104, 1123, 1810]
-    : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
+/** These seeds prune, and find the mutants of mutants/recovery/backups.ts. The totals of fewer seeds would depend on luck. */
+const USUAL = [...Array.from({ length: 20 }, (_, at) => at + 1), 23, 28];
+const SEEDS = RUNS === undefined ? USUAL : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
 
 test('whatever an operator does, reported moments stay restorable, and no restore gives a wrong state', async (t) => {
   const sum = { given: 0, refused: 0, kept: 0, pruned: 0 };
@@ -26,4 +24,9 @@ test('whatever an operator does, reported moments stay restorable, and no restor
 
 test('a seed gives the same run again', async () => {
   assert.equal((await runOperator(1)).hash, (await runOperator(1)).hash);
+});
+
+// Most restores of these runs are rightly refused, so they do not count for the totals above.
+test('the rules also hold where plain and encrypted files mix, or a listing sees a bare mount point', async () => {
+  for (const seed of [1104, 1123, 1810]) assert.equal((await runOperator(seed, 0)).failure?.message, undefined);
 });
