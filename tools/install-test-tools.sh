@@ -163,7 +163,7 @@ build_etcd() {
   folder=$tools/$1
   shift
   export GOPATH="$tools/cache/go" GOMODCACHE="$tools/cache/go/modules" GOCACHE="$tools/cache/go/build" CGO_ENABLED=0
-  # The compiler spends a third of its time collecting garbage otherwise.
+  # The compiler then collects garbage less often, which trades memory for CPU time.
   export GOGC=400
   # Go never gives up on a stalled download. macOS has no `timeout`.
   limit=

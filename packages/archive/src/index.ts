@@ -46,7 +46,7 @@ export {
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, type Recent, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
-export { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
+export { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, inheritedDisputes, type Kin, kinOf, missedWrites } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';

@@ -48,6 +48,13 @@ export function isDisputed(full: Full): boolean {
   return full.files.some(({ name }) => name === suspicionName(full, 'dispute'));
 }
 
+/** No later check ends a dispute: equal members may share the wrong state, or have been equal only before it arose. */
+export function disputeWarning(disputed: readonly Full[], data: string): string | undefined {
+  if (disputed.length === 0) return undefined;
+  const names = disputed.map(({ name }) => name).join(' and ');
+  return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong: see docs/operating/continuous-backup.md#verify`;
+}
+
 async function examined(
   archive: Archive,
   full: Full,

@@ -5,7 +5,7 @@ import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
+import { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
@@ -180,10 +180,8 @@ function* suspicionsOf(
 ): Generator<string> {
   // Earlier fulls may have the same wrong state.
   const disputed = [...inheritedDisputes(catalog, own), ...fulls.filter(isDisputed)];
-  if (disputed.length > 0) {
-    const names = disputed.map(({ name }) => name).join(' and ');
-    yield `a check or a rehearsal has found a difference at ${names}, so the restored data may be wrong: see docs/operating/continuous-backup.md#verify`;
-  }
+  const dispute = disputeWarning(disputed, 'the restored data');
+  if (dispute !== undefined) yield dispute;
   const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
   if (isDoubted(start))
     yield `${start.name} is in doubt after a check of the members, so the restored data may be wrong`;

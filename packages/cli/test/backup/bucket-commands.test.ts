@@ -5,7 +5,6 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
@@ -307,7 +306,7 @@ it('warns of a restore of the latest moment while the cluster writes on', async 
   const { code, err } = await site.member('old', async ({ kv }) => {
     const state = { isOver: false };
     const restoring = site.run('restore --latest').finally(() => Object.assign(state, { isOver: true }));
-    while (!state.isOver) await kv.put('a', 'later').then(() => delay(20));
+    while (!state.isOver) await kv.put('a', 'later');
     return await restoring;
   });
   assert.deepEqual([code, /still running.*lacks its later writes/.test(err)], [0, true]);

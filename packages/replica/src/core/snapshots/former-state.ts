@@ -22,9 +22,11 @@ export function freeFormerName(disk: Disk): string {
   return name;
 }
 
-/** Removes the part of a state that a crash has left. A failure is harmless, because the next start tries again. */
-export function removeUnfinished(disk: Disk): void {
-  if (disk.list('').includes(TEMPORARY)) disk.remove(TEMPORARY, () => {});
+/** Returns whether a state is saved, and removes the part of one that a crash has left. If that fails, the next start tries again. */
+export function recoverFormerStates(disk: Disk): boolean {
+  const names = disk.list('');
+  if (names.includes(TEMPORARY)) disk.remove(TEMPORARY, () => {});
+  return names.some(isFormerState);
 }
 
 export interface FormerStateOptions {

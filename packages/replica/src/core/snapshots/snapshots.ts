@@ -14,7 +14,7 @@ import type { ReplicaOptions } from '../common/options.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 import { contradiction } from './contradiction.js';
-import { freeFormerName, isFormerState, removeUnfinished, saveFormerState } from './former-state.js';
+import { freeFormerName, recoverFormerStates, saveFormerState } from './former-state.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotTaker } from './snapshot-taker.js';
@@ -84,8 +84,7 @@ export class Snapshots {
     this.#owner = owner;
     this.#newest = newest;
     const { disk, platform, trace, clock, took } = owner;
-    this.hasFormerState = disk.list('').some(isFormerState);
-    removeUnfinished(disk);
+    this.hasFormerState = recoverFormerStates(disk);
     const { electionTicks, tickMs, snapshotBytesPerSecondMax } = options;
     const send = (to: MemberId, message: PeerMessage): void => owner.sendPeer(to, message);
     const requestTurn = (): void => owner.requestTurn();

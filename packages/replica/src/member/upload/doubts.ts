@@ -5,16 +5,7 @@ import { readSnapshotHeader, snapshotHeaderBytes } from '../../wal/format/snapsh
 import type { LeaderContext } from './context.js';
 import { orFault } from './survey.js';
 
-/** No later check ends a dispute: equal members may share the wrong state, or have been equal only before it arose. */
-export function disputeWarning(disputed: readonly Full[]): string | undefined {
-  if (disputed.length === 0) return undefined;
-  const names = disputed.map(({ name }) => name).join(' and ');
-  return `a check or a rehearsal has found a difference at ${names}, so the cluster's data may be wrong: see docs/operating/continuous-backup.md#verify`;
-}
-
 export class Doubts {
-  /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
-  hasSeenDifference = false;
   readonly #context: LeaderContext;
   /** The verdict is kept, because a repair or the next check takes it out of the directory. */
   #verdict: CheckRecord | undefined;
@@ -26,9 +17,12 @@ export class Doubts {
 
   look(): void {
     const { check } = this.#context.replica.state.directory;
-    if (check?.result !== 'different') return;
-    this.hasSeenDifference = true;
-    if (check.index !== this.#verdict?.index) this.#verdict = check;
+    if (check?.result === 'different' && check.index !== this.#verdict?.index) this.#verdict = check;
+  }
+
+  /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
+  get hasSeenDifference(): boolean {
+    return this.#verdict !== undefined;
   }
 
   get isDue(): boolean {

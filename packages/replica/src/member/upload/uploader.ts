@@ -16,6 +16,7 @@ import {
   ArchiveError,
   applyRetention,
   type ClockNote,
+  disputeWarning,
   type Full,
   type FullRecord,
   isDisputed,
@@ -33,7 +34,7 @@ import {
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
-import { Doubts, disputeWarning } from './doubts.js';
+import { Doubts } from './doubts.js';
 import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { LogUpload, repeatedLog } from './log-upload.js';
@@ -66,6 +67,7 @@ type Subject =
   | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
+const OWN_DATA = "the cluster's data";
 const IN_DOUBT = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
 
 export class Uploader {
@@ -456,7 +458,7 @@ export class Uploader {
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));
-    this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed)));
+    this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
     this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;
@@ -483,7 +485,7 @@ export class Uploader {
     );
     this.#warn('choice', choice ?? missed);
     this.#warn('parent-key', key);
-    this.#warn('parent-dispute', disputeWarning(disputed));
+    this.#warn('parent-dispute', disputeWarning(disputed, OWN_DATA));
     this.#sharedTimes = clock;
   }
 
