@@ -29,7 +29,7 @@ const ORDER: Readonly<Record<string, string>> = {
   integrations: '.',
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
-  server: `runtime common config listen tls auth traffic http-api
+  server: `runtime common config budget listen tls auth traffic http-api
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
     live metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',

@@ -31,6 +31,7 @@ const TICK_MS_MIN = 10;
 
 export class Connections implements ConnectionOwner {
   readonly limits: Limits;
+  readonly accountantOf: GrpcServerOptions['accountantOf'];
   readonly methods: MethodTable = new MethodTable();
   readonly deadlines: DeadlineWheel;
   readonly pool: OutputPool = new OutputPool();
@@ -56,6 +57,7 @@ export class Connections implements ConnectionOwner {
 
   constructor(options: GrpcServerOptions) {
     this.limits = resolveLimits(options);
+    this.accountantOf = options.accountantOf;
     const { handshakeMs, keepAliveIntervalMs, keepAliveTimeoutMs, lingerMs, unreadMs } = this.limits;
     const shortest = Math.min(handshakeMs, keepAliveIntervalMs, keepAliveTimeoutMs, lingerMs, unreadMs);
     this.tickMs = Math.min(TICK_MS_MAX, Math.max(TICK_MS_MIN, Math.floor(shortest / 4)));

@@ -1,5 +1,7 @@
 /** A lean gRPC server that implements HTTP/2 itself, directly on a socket. */
 
+/** @internal */
+export type { Accountant, ClaimedHead } from './common/claims.js';
 export type { GrpcServerOptions } from './common/options.js';
 export { GrpcStatus } from './common/status.js';
 export type { GrpcServerStats } from './connections.js';

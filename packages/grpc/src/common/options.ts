@@ -1,4 +1,6 @@
 /** Defines the server's limits and their defaults, and checks that the limits are consistent. */
+import type { Socket } from 'node:net';
+import type { Accountant } from './claims.js';
 
 export interface GrpcServerOptions {
   /**
@@ -72,9 +74,11 @@ export interface GrpcServerOptions {
   readonly lingerMs?: number;
   /** Called when a handler throws, after the call has failed with INTERNAL. By default, the error is rethrown as an uncaught exception. */
   readonly onHandlerError?: (error: unknown) => void;
+  /** Returns the accountant of a new connection. @internal */
+  readonly accountantOf?: ((socket: Socket) => Accountant) | undefined;
 }
 
-export type Limits = Required<Omit<GrpcServerOptions, 'onHandlerError'>>;
+export type Limits = Required<Omit<GrpcServerOptions, 'onHandlerError' | 'accountantOf'>>;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -4,7 +4,9 @@
  * This file implements receiving. A message within one DATA frame is normally delivered as a view of that frame. Other messages are
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
+
 import { gunzipSync } from 'node:zlib';
+import type { Claim } from '../common/claims.js';
 import type { Limits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
@@ -15,6 +17,8 @@ import type { Metadata, MetadataFields } from './metadata.js';
 import type { RequestHead } from './request-head.js';
 
 const PREFIX_BYTES = 5;
+/** A request up to this size is part of the fixed cost of its call. */
+const FREE_REQUEST_BYTES = 512;
 
 /** Backpressure: decides when a handler may produce more responses. */
 export interface CallBackpressure {
@@ -49,6 +53,8 @@ export interface CallOwner {
   reserve(bytes: number): boolean;
   /** Returns flow-control credit to the client for the bytes that the call's handler has consumed. */
   credit(call: ServerCall): void;
+  /** Resets a stream whose response is complete. */
+  stopClient(call: ServerCall): void;
   handlerFailed(error: unknown): void;
 }
 
@@ -107,11 +113,14 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   reservedBytes = 0;
   private inbox: Inbox | undefined = undefined;
   private messages = 0;
+  /** Size of a call's only request, which its handler may keep until the call ends. */
+  private requestBytes = 0;
   private isParsing = false;
   private isPaused = false;
   private hasSeenEnd = false;
 
   // Lifecycle.
+  claim: Claim | undefined = undefined;
   isCancelled = false;
   /** Whether the connection has removed the call. */
   isGone = false;
@@ -222,6 +231,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   onCancel(fn: (reason: CancelReason) => void): void {
     this.cancelHandler = fn;
+    // Only a unary call that may wait without end, such as one for a lock, listens for its cancellation.
+    if (this.head.method?.kind === 'unary') this.claim?.enter('standing');
     if (this.cancelReason !== undefined) this.run(fn, this.cancelReason);
   }
 
@@ -241,9 +252,12 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   pause(): void {
     this.isPaused = true;
+    // The rest of a message cannot arrive while the call is paused, so its deadline must not run.
+    if (this.isDuplex) this.claim?.enter('standing');
   }
 
   resume(): void {
+    if (this.isPaused && this.isDuplex && this.inbox !== undefined) this.claim?.enter('waiting');
     this.isPaused = false;
     this.drainInbox();
   }
@@ -319,6 +333,19 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (!wasEnding) this.cancelled(reason);
   }
 
+  /** Ends the call for lack of room, and frees its stream at once. */
+  evict(reason: string): void {
+    // RESOURCE_EXHAUSTED tells a client that its request had no effect. UNAVAILABLE makes etcd's clients open a stream again.
+    const isUnserved = this.messages === 0 && this.head.method?.kind === 'unary';
+    this.abort(isUnserved ? GrpcStatus.resourceExhausted : GrpcStatus.unavailable, reason, 'protocol');
+    if (!this.isGone) this.owner.stopClient(this);
+  }
+
+  /** Tells the handler that the server has answered in its place. */
+  reportEviction(): void {
+    this.cancelled('protocol');
+  }
+
   /** Ends the call without a status, because its stream was reset or its connection is closed. */
   cancel(reason: CancelReason): void {
     const wasEnding = this.isEnding;
@@ -377,9 +404,19 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     this.owner.handlerFailed(error);
   }
 
+  private get isDuplex(): boolean {
+    return this.head.method?.kind === 'stream' && !this.head.isHttp;
+  }
+
   private gather(bytes: Buffer, start: number, end: number): void {
+    const isBeginning = this.inbox === undefined;
     this.inbox ??= new Inbox();
-    const growth = Math.ceil(this.inbox.capacityFor(end - start)) - this.inbox.buffer.length;
+    const { inbox } = this;
+    const capacity = Math.ceil(inbox.capacityFor(end - start));
+    const growth = capacity - inbox.buffer.length;
+    if (growth > 0 && this.claim?.keep(capacity + this.requestBytes) === false) return;
+    if (this.isEnding) return;
+    if (isBeginning && this.isDuplex && this.isReceiving) this.claim?.enter('waiting');
     if (growth > 0 && !this.reserve(growth)) {
       return this.abort(
         GrpcStatus.resourceExhausted,
@@ -387,7 +424,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         'protocol',
       );
     }
-    this.inbox.append(bytes, start, end);
+    inbox.append(bytes, start, end);
     this.drainInbox();
   }
 
@@ -397,12 +434,17 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (this.isParsing) return;
     const inbox = this.inbox;
     if (inbox !== undefined && this.isReceiving) {
+      const before = this.messages;
       this.isParsing = true;
       inbox.from = this.parse(inbox.buffer, inbox.from, inbox.to);
       this.isParsing = false;
       if (inbox.from === inbox.to && this.inbox !== undefined) {
         this.unreserve(inbox.buffer.length);
         this.inbox = undefined;
+        this.claim?.keep(this.requestBytes);
+      }
+      if (this.isDuplex && this.messages > before && !this.isEnding) {
+        this.claim?.enter(this.inbox !== undefined && this.isReceiving ? 'waiting' : 'standing');
       }
     }
     if (this.isReceiving && !this.isGone) {
@@ -447,15 +489,21 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   private deliver(message: Uint8Array): void {
     const method = this.head.method;
-    this.messages += 1;
     if (method === undefined) return;
     if (method.kind === 'stream') {
+      this.messages += 1;
       if (this.messageHandler !== undefined) this.run(this.messageHandler, message);
       return;
     }
-    if (this.messages > 1) {
+    if (this.messages > 0) {
       return this.abort(GrpcStatus.internal, 'cardinality violation: received multiple request messages', 'protocol');
     }
+    if (message.length > FREE_REQUEST_BYTES) {
+      this.requestBytes = message.length;
+      if (this.claim?.keep(message.length) === false) return;
+    }
+    this.messages = 1;
+    this.claim?.enter(method.kind === 'unary' ? 'working' : 'standing');
     try {
       method.handler(this, message);
     } catch (error) {

@@ -37,6 +37,7 @@ export class Backpressure {
   readyBytes = 0;
   readonly #limits: Limits;
   readonly #memory: QueuedMemory;
+  readonly #wake: () => void;
   #bytesQueued = 0;
   /** Total bytes ever queued on this connection, including those already sent. */
   #bytesAdded = 0;
@@ -48,7 +49,9 @@ export class Backpressure {
   /** Streams whose send queue was too long but has now drained. Their handlers have yet to be resumed. */
   readonly #shortened = new Set<ServerCall>();
 
-  constructor(limits: Limits, memory: QueuedMemory) {
+  /** `wake` must lead to a later call of serve(). */
+  constructor(limits: Limits, memory: QueuedMemory, wake: () => void) {
+    this.#wake = wake;
     this.#limits = limits;
     this.#memory = memory;
   }
@@ -71,9 +74,22 @@ export class Backpressure {
    */
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
+    if (this.#lacksShare(call, this.#streams)) return true;
     if (this.readyBytes <= this.#streamsBytesMax) return false;
     call.isBlocked = true;
     this.#streams.add(call);
+    return true;
+  }
+
+  /** Whether the call's client has too many unread responses at this server. If so, the call joins `line` once that has changed. */
+  #lacksShare(call: ServerCall, line: Set<ServerCall>): boolean {
+    if (call.claim === undefined || call.claim.hasRoom) return false;
+    call.claim.whenRoom(() => {
+      if (call.isEnding) return;
+      call.isBlocked = true;
+      line.add(call);
+      if (this.serve()) this.#wake();
+    });
     return true;
   }
 
@@ -84,6 +100,7 @@ export class Backpressure {
 
   /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have room. */
   mayRespond(call: ServerCall): boolean {
+    if (this.#lacksShare(call, this.#unary)) return false;
     if (this.#unary.size === 0 && this.#hasCapacityForResponses) return true;
     call.isBlocked = true;
     this.#unary.add(call);
@@ -101,6 +118,7 @@ export class Backpressure {
     if (call.bytesQueued === 0) this.queued.add(call);
     this.#bytesQueued += bytes;
     this.#bytesAdded += bytes;
+    call.claim?.setUnread(call.bytesQueued + bytes);
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled += bytes;
   }
 
@@ -109,6 +127,7 @@ export class Backpressure {
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled -= call.bytesQueued;
     call.stalledTicks = 0;
     this.#bytesQueued -= bytes;
+    call.claim?.setUnread(call.bytesQueued - bytes);
     if (call.bytesQueued === bytes) this.queued.delete(call);
   }
 
@@ -152,10 +171,10 @@ export class Backpressure {
       shortened.receiveMore();
       return shortened;
     }
-    const [unary] = this.#unary;
-    if (unary !== undefined && this.#hasCapacityForResponses) {
+    for (const unary of this.#unary) {
+      if (!this.#hasCapacityForResponses) break;
       this.#unary.delete(unary);
-      return unary;
+      if (!this.#lacksShare(unary, this.#unary)) return unary;
     }
     const [stream] = this.#streams;
     if (stream === undefined || this.readyBytes * 2 > this.#streamsBytesMax) return undefined;

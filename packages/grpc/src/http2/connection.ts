@@ -4,8 +4,10 @@
  * Connection-level errors are thrown as ConnectionError. received() catches the error, sends GOAWAY, stops reading, and gives the client
  * `lingerMs` to read the reason.
  */
+
 import type { Socket } from 'node:net';
-import type { Limits } from '../common/options.js';
+import type { Accountant, Claimant } from '../common/claims.js';
+import type { GrpcServerOptions, Limits } from '../common/options.js';
 import {
   CLIENT_PREFACE,
   ConnectionError,
@@ -21,6 +23,7 @@ import type { MethodTable } from '../grpc/method-table.js';
 import type { Refusal, RequestHead } from '../grpc/request-head.js';
 import { ResponseEncoder } from '../hpack/encoder.js';
 import { Budget, PingRule } from './budgets.js';
+import { BufferClaims } from './buffer-claims.js';
 import { CallQueue } from './call-queue.js';
 import { CallTable } from './call-table.js';
 import { ClosedStreams, Ending } from './closed-streams.js';
@@ -50,6 +53,7 @@ export interface ConnectionOwner {
   readonly counters: Counters;
   readonly pool: OutputPool;
   readonly memory: QueuedMemory;
+  readonly accountantOf?: GrpcServerOptions['accountantOf'];
   now(): number;
   /** Schedules flush() for the end of this event-loop turn. */
   scheduleFlush(connection: Connection): void;
@@ -114,6 +118,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly #owner: ConnectionOwner;
   readonly #socket: Socket;
   readonly #onHttp: HttpHandler | undefined;
+  readonly #accountant: Accountant | undefined;
+  readonly #buffers: BufferClaims | undefined;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder = new ResponseEncoder();
   readonly #receiver: Receiver;
@@ -158,6 +164,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.pool = owner.pool;
     this.memory = owner.memory;
     this.#socket = socket;
+    this.#accountant = owner.accountantOf?.(socket);
+    this.#buffers = this.#accountant && new BufferClaims(this.#accountant, this);
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`;
     this.certificateName = certificateName;
     this.#nowMs = owner.now();
@@ -232,6 +240,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     call.isRemoteClosed = isLast;
     this.calls.add(call);
     if (head.isHttp && this.#onHttp !== undefined) return this.#beginHttp(call, headBytes, this.#onHttp);
+    if (!this.#claim(call, headBytes, call)) return;
+    call.claim?.enter(head.method?.kind === 'stream' ? 'standing' : 'waiting');
     let refusal = head.refusal;
     if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) refusal ??= TOO_MUCH_BUFFERED;
     if (refusal !== undefined) {
@@ -245,8 +255,32 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   #beginHttp(call: ServerCall, headBytes: number, onHttp: HttpHandler): void {
     const stream = new HttpStream(call, this.sender);
+    if (!this.#claim(call, headBytes, stream)) return;
     if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) stream.refuse();
     else onHttp(stream);
+  }
+
+  /** Returns false if the call has ended for lack of room. */
+  #claim(call: ServerCall, headBytes: number, claimant: Claimant): boolean {
+    const claim = this.#accountant?.claimCall(call.head, headBytes, this.#nowMs, claimant);
+    if (typeof claim === 'string') {
+      this.#owner.counters.callsRefused += 1;
+      claimant.evict(claim);
+      return false;
+    }
+    // Making room may have closed this very connection.
+    if (call.isGone) claim?.release();
+    else call.claim = claim;
+    return !call.isGone;
+  }
+
+  blockHeld(bytes: number): void {
+    this.#buffers?.setBlock(bytes);
+  }
+
+  /** Closes the connection, because its header block or its unread output must give way. */
+  evict(reason: string): void {
+    this.#fail(ErrorCode.enhanceYourCalm, reason);
   }
 
   applySettings(settings: PeerSettings): void {
@@ -335,6 +369,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#owner.deadlines.remove(call);
     if (call.isRemoteClosed) return this.complete(call);
     this.#lingering.add(call);
+    call.claim?.enter('waiting');
   }
 
   /** Removes a call after both sides have closed its stream. */
@@ -385,6 +420,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (call.deadlineSlot >= 0) this.#owner.deadlines.remove(call);
     if (call.bytesQueued > 0 || call.isBlocked) this.sender.drop(call);
     if (call.reservedBytes > 0) call.release();
+    call.claim?.release();
     if (this.#isDrainAnnounced && this.calls.size === 0) this.#finish();
   }
 
@@ -403,6 +439,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     // Pause reading only if `writableNeedDrain` is set. Without that flag, Node.js would not emit the `drain` event, and reading would
     // never resume.
     const { writableLength, writableNeedDrain } = this.#socket;
+    if (this.#state === 'open') this.#buffers?.setOutput(writableNeedDrain ? writableLength : 0);
     const isBehind = writableNeedDrain && writableLength > this.limits.socketQueueBytesMax;
     if (!isBehind || this.#blockedSinceMs > 0 || this.#state === 'closing') return;
     this.#blockedSinceMs = this.#owner.now();
@@ -417,6 +454,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   #drained(): void {
     if (this.#state === 'gone') return;
+    this.#buffers?.setOutput(0);
     if (this.#blockedSinceMs > 0) {
       this.#blockedSinceMs = 0;
       this.#socket.resume();
@@ -535,6 +573,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   #cancelAll(): void {
+    this.#receiver.stop();
+    this.#buffers?.setOutput(0);
     for (const call of this.calls.all()) {
       this.#remove(call, Ending.resetByUs);
       call.cancel('connection');

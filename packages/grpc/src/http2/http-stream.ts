@@ -14,6 +14,7 @@ export class HttpStream {
   readonly hasBody: boolean;
   readonly #call: ServerCall;
   readonly #sender: Sender;
+  #isRead = false;
 
   constructor(call: ServerCall, sender: Sender) {
     this.fields = call.head.fields;
@@ -29,6 +30,7 @@ export class HttpStream {
 
   /** Starts reading the request's body. `onData` may keep the bytes. */
   read(onData: (bytes: Uint8Array) => void, onEnd: () => void): void {
+    this.#isRead = true;
     this.#call.onHalfClose(onEnd);
     this.#call.onMessage((bytes) => onData(Buffer.from(bytes)));
   }
@@ -68,6 +70,21 @@ export class HttpStream {
   /** Resets the stream, so that the client cannot take a partial response for a whole one. */
   abort(): void {
     if (!this.isOver) this.#sender.resetHttp(this.#call, ErrorCode.internalError);
+  }
+
+  /** Ends the request for lack of room. One that nobody has begun to read has had no effect, and gets status 503. */
+  evict(reason: string): void {
+    const call = this.#call;
+    if (!this.#isRead && !this.isOver) {
+      this.respond(503, [
+        ['content-type', 'text/plain; charset=utf-8'],
+        ['retry-after', '1'],
+      ]);
+      this.write(Buffer.from(`${reason}\n`));
+      if (call.bytesQueued === 0) this.#sender.endHttp(call);
+      call.reportEviction();
+    }
+    call.evict(reason);
   }
 
   /** Resets the stream with the promise that the request had no effect. */

@@ -19,6 +19,10 @@ export class OpenBlock {
     this.#bytesMax = bytesMax;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   append(bytes: Buffer, start: number, end: number): void {
     this.#bytes += end - start;
     this.#pieces.push(new Uint8Array(bytes.subarray(start, end)));

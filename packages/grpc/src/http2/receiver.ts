@@ -38,6 +38,8 @@ export interface ReceiverOwner {
   pinged(payload: Uint8Array): void;
   pingAnswered(payload: Uint8Array): void;
   idleFrame(): void;
+  /** Reports the size of the unfinished header block, or 0. */
+  blockHeld(bytes: number): void;
 }
 
 export class Receiver implements FrameSink {
@@ -152,14 +154,22 @@ export class Receiver implements FrameSink {
     if ((flags & Flag.endHeaders) !== 0) return this.#block(flags, streamId, bytes, from, to);
     this.#openBlock = new OpenBlock(streamId, flags, this.#owner.limits.headerBlockBytesMax);
     this.#openBlock.append(bytes, from, to);
+    this.#owner.blockHeld(this.#openBlock.bytes);
+  }
+
+  /** Frees the unfinished header block of a connection that reads no more. */
+  stop(): void {
+    this.#openBlock = undefined;
+    this.#owner.blockHeld(0);
   }
 
   #continuation(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     const open = this.#openBlock;
     if (open === undefined || open.streamId !== streamId) throw protocolError('CONTINUATION without HEADERS');
     open.append(bytes, start, end);
-    if ((flags & Flag.endHeaders) === 0) return;
+    if ((flags & Flag.endHeaders) === 0) return this.#owner.blockHeld(open.bytes);
     this.#openBlock = undefined;
+    this.#owner.blockHeld(0);
     const block = open.whole();
     this.#block(open.flags, streamId, block, 0, block.length);
   }

@@ -74,7 +74,7 @@ export class Sender implements CallSender {
     this.#owner = owner;
     this.#output = output;
     this.#encoder = encoder;
-    this.backpressure = new Backpressure(owner.limits, owner.memory);
+    this.backpressure = new Backpressure(owner.limits, owner.memory, () => output.schedule());
   }
 
   /** Sends a message and the status OK. The caller may reuse the message's buffer afterwards. */

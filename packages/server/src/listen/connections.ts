@@ -38,11 +38,12 @@ export class Connections {
   readonly #plain: Set<PlainConnection> = new Set();
   /** Connections that have not sent a request yet. Tracked here because node:http does not close them as idle at shutdown. */
   readonly #fresh: Set<Socket> = new Set();
-  readonly #pipelines: Pipelines = new Pipelines();
+  readonly #pipelines: Pipelines;
 
-  constructor(owner: ConnectionsOwner, http2: Http2Listener | undefined, connectionsMax: number) {
+  constructor(owner: ConnectionsOwner, http2: Http2Listener | undefined) {
     this.#owner = owner;
     this.#http2 = http2;
+    this.#pipelines = new Pipelines(owner.claims);
     this.server = onDemand.http().createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: HEADERS_TIMEOUT_MS,
@@ -57,7 +58,6 @@ export class Connections {
     const [serve] = this.server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
     this.#serveByNode = (socket) => serve?.call(this.server, socket);
     this.#http2Requests = new Http2Requests({
-      requestsMax: connectionsMax,
       headerBytesMax: HEADER_BYTES_MAX,
       serve: this.#serveByNode,
     });

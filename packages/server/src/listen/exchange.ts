@@ -1,9 +1,13 @@
 /** Handles one HTTP request: reads the body up to the size limit, calls the API and responds exactly once, no later than the deadline. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Claim } from '../budget/claim.js';
+import { chargeUnread, claimOf, onEviction } from './claims.js';
 import type { Deadline } from './deadlines.js';
 import { GatheredBytes } from './gathered-bytes.js';
 import { Peer } from './peer.js';
 import * as answers from './responses.js';
+import { StreamSocket } from './stream-socket.js';
 import type { HttpRequest, HttpResponse } from './types.js';
 
 /**
@@ -34,6 +38,7 @@ export interface Exchange extends Deadline {
   readonly startedAtMs: number;
   /** The request, once it has arrived whole. */
   readonly request: HttpRequest | undefined;
+  readonly claim: Claim | undefined;
   start(): void;
   /** Rejects the request with the given response, without calling the API. */
   refuse(response: HttpResponse): void;
@@ -49,6 +54,7 @@ export class NodeExchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly isWrite: boolean;
+  readonly claim: Claim | undefined;
   readonly #owner: ExchangeOwner;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
@@ -61,6 +67,7 @@ export class NodeExchange implements Exchange {
     this.#owner = owner;
     this.#incoming = incoming;
     this.#outgoing = outgoing;
+    this.claim = claimOf(incoming);
     this.method = incoming.method ?? 'GET';
     this.path = incoming.url ?? '/';
     this.#awaitsContinue = incoming.headers.expect !== undefined;
@@ -76,6 +83,11 @@ export class NodeExchange implements Exchange {
   /** Rejects the request. If its Content-Length exceeds the size limit, the connection is closed. Otherwise node:http discards the body. */
   refuse(response: HttpResponse): void {
     this.#send(response, this.#declaredBytes() > this.#owner.bodyBytesMax);
+  }
+
+  /** Rejects a request for which the budget has no room, and closes its connection. */
+  turnAway(reason: string): void {
+    this.#send(answers.busy(reason), true);
   }
 
   expire(): void {
@@ -101,12 +113,14 @@ export class NodeExchange implements Exchange {
     if (this.#awaitsContinue) this.#outgoing.writeContinue();
     this.#awaitsContinue = false;
     this.#body = new GatheredBytes();
+    this.claim?.enter('waiting');
+    onEviction(incoming, (reason) => this.turnAway(reason));
     incoming.on('data', (chunk: Buffer) => {
       const body = this.#body;
       if (this.#answered || body === undefined) return;
       const { bodyBytesMax } = this.#owner;
       if (body.length + chunk.length > bodyBytesMax) this.#send(answers.bodyTooLarge(bodyBytesMax), true);
-      else body.push(chunk);
+      else if (this.claim?.keep(body.length + chunk.length) !== false) body.push(chunk);
     });
     incoming.once('end', () => {
       if (!this.#answered) this.#handOver(this.#body?.take());
@@ -115,6 +129,8 @@ export class NodeExchange implements Exchange {
 
   #handOver(body: Uint8Array | undefined): void {
     this.#body = undefined;
+    this.claim?.enter('working');
+    onEviction(this.#incoming, undefined);
     const { method, path } = this;
     const peer = new Peer(this.#incoming.socket);
     this.request = { method, path, headers: this.#incoming.headers, body, peer };
@@ -141,6 +157,7 @@ export class NodeExchange implements Exchange {
     if (cutOff) this.#linger(response.body);
     else {
       outgoing.end(response.body);
+      chargeUnread(outgoing);
       if (!this.#incoming.complete && this.#hasBody()) this.#limitRest();
     }
     this.#owner.onEnd(this, response.status, response);
@@ -164,7 +181,8 @@ export class NodeExchange implements Exchange {
     incoming.once('end', end);
     incoming.once('close', end);
     incoming.resume();
-    if (incoming.complete || incoming.destroyed) end();
+    // An HTTP/2 stream loses no response by ending early.
+    if (incoming.complete || incoming.destroyed || incoming.socket instanceof StreamSocket) end();
   }
 
   /** Closes the connection if the client is still sending the request body `requestTimeoutMs` after the server has responded. */

@@ -10,8 +10,6 @@ import { shareCertificate } from './peer.js';
 import { StreamSocket } from './stream-socket.js';
 
 export interface Http2RequestsOptions {
-  /** Maximum number of open requests. Each costs as much as a connection. */
-  readonly requestsMax: number;
   readonly headerBytesMax: number;
   readonly serve: (socket: Socket) => void;
 }
@@ -26,7 +24,6 @@ const METHOD = /^[A-Z-]+$/;
 export class Http2Requests {
   readonly #options: Http2RequestsOptions;
   readonly #waiting: Map<HttpStream, Socket> = new Map();
-  #open = 0;
   #isScheduled = false;
 
   constructor(options: Http2RequestsOptions) {
@@ -35,10 +32,6 @@ export class Http2Requests {
 
   /** Serves a request that arrived on the TLS connection `socket`. */
   accept(stream: HttpStream, socket: Socket): void {
-    if (this.#open + this.#waiting.size >= this.#options.requestsMax) {
-      stream.refuse();
-      return;
-    }
     this.#waiting.set(stream, socket);
     stream.onCancel(() => this.#waiting.delete(stream));
     this.#schedule();
@@ -71,8 +64,6 @@ export class Http2Requests {
       // node:http refuses a method, path or header that HTTP/1.1 cannot carry.
       return respondEmpty(stream, 400);
     }
-    this.#open += 1;
-    far.once('close', () => (this.#open -= 1));
     shareCertificate(socket, far as unknown as Socket);
     this.#options.serve(far as unknown as Socket);
     stream.onCancel(() => {

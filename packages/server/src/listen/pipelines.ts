@@ -2,8 +2,11 @@
  * Serializes the requests on a connection. node:http dispatches pipelined requests concurrently and orders only the responses, so a delete
  * could overtake an earlier write. RFC 9112 9.3.2 allows concurrent processing only for safe methods.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { Claim } from '../budget/claim.js';
+import { type Claims, headBytesOf } from './claims.js';
 
 /** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
 export const PIPELINED_MAX = 128;
@@ -11,30 +14,58 @@ export const PIPELINED_MAX = 128;
 interface Waiting {
   readonly outgoing: ServerResponse;
   readonly begin: () => void;
+  readonly bytes: number;
 }
 
 interface Pipeline {
   isBusy: boolean;
   readonly waiting: Waiting[];
+  /** The claim for the headers of the requests that wait or were dropped, which node:http keeps too. */
+  claim: Claim | undefined;
+  bytes: number;
 }
 
 export class Pipelines {
   readonly #bySocket = new WeakMap<Socket, Pipeline>();
+  readonly #claims: Claims;
+
+  constructor(claims: Claims) {
+    this.#claims = claims;
+  }
 
   /** Calls `begin` once all earlier requests on the connection are answered. Calls `refuse` instead if too many requests are queued. */
-  enter({ socket }: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
+  enter(incoming: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
+    const { socket } = incoming;
     const pipeline = this.#of(socket);
-    if (!pipeline.isBusy) this.#run(socket, pipeline, { outgoing, begin });
-    else if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin });
-    else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse });
+    if (!pipeline.isBusy) {
+      this.#run(socket, pipeline, { outgoing, begin, bytes: 0 });
+      return;
+    }
+    const bytes = headBytesOf(incoming);
+    if (!this.#charge(incoming, pipeline, bytes)) return;
+    if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin, bytes });
+    else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse, bytes });
     // Otherwise the queue is over its limit, and its last request is already marked for rejection. Drop the new request, because the
     // connection closes once that rejection is sent.
+  }
+
+  /** Closes the connection if there is no room, because no response can overtake the one that is awaited. */
+  #charge(incoming: IncomingMessage, pipeline: Pipeline, bytes: number): boolean {
+    const { socket } = incoming;
+    if (socket.destroyed) return false;
+    if (pipeline.claim === undefined) {
+      pipeline.claim = Claim.empty(this.#claims.termsOf(socket, incoming), { evict: () => socket.destroy() });
+      pipeline.claim.enter('standing');
+    }
+    pipeline.bytes += bytes;
+    return pipeline.claim.keep(pipeline.bytes);
   }
 
   #of(socket: Socket): Pipeline {
     const known = this.#bySocket.get(socket);
     if (known !== undefined) return known;
-    const pipeline: Pipeline = { isBusy: false, waiting: [] };
+    const pipeline: Pipeline = { isBusy: false, waiting: [], claim: undefined, bytes: 0 };
+    socket.once('close', () => pipeline.claim?.release());
     this.#bySocket.set(socket, pipeline);
     return pipeline;
   }
@@ -44,6 +75,12 @@ export class Pipelines {
     outgoing.once('close', () => {
       pipeline.isBusy = false;
       const next = pipeline.waiting.shift();
+      pipeline.bytes -= next?.bytes ?? 0;
+      if (pipeline.bytes > 0) pipeline.claim?.keep(pipeline.bytes);
+      else {
+        pipeline.claim?.release();
+        pipeline.claim = undefined;
+      }
       // Drop the queued requests if the connection has closed.
       if (next !== undefined && !socket.destroyed) this.#run(socket, pipeline, next);
     });

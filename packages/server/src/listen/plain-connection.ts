@@ -5,7 +5,10 @@
  */
 
 import type { Socket } from 'node:net';
+import { COSTS } from '../budget/budget.js';
+import type { Claim } from '../budget/claim.js';
 import onDemand from '../common/on-demand.cjs';
+import { type Claims, seatOf } from './claims.js';
 import type { Deadline } from './deadlines.js';
 import { ask, type Exchange, type ExchangeOwner } from './exchange.js';
 import { Peer } from './peer.js';
@@ -14,6 +17,7 @@ import * as answers from './responses.js';
 import type { HttpResponse } from './types.js';
 
 export interface PlainConnectionOwner extends ExchangeOwner {
+  readonly claims: Claims;
   /** Idle timeout advertised in the Keep-Alive header, in milliseconds. */
   readonly keepAliveMs: number;
   /** Milliseconds until a connection without a request is closed. */
@@ -31,6 +35,8 @@ export class PlainConnection {
   readonly #peer: Peer;
   #fields: PlainFields | undefined;
   #underWay: PlainExchange | undefined;
+  /** The claim of the request under way. */
+  #claim: Claim | undefined;
   /** Whether data arrived while a request was under way. */
   #isPipelined = false;
   #isHalfClosed = false;
@@ -80,9 +86,23 @@ export class PlainConnection {
       return;
     }
     this.#fields = request.fields;
-    this.#underWay = new PlainExchange(this.#owner, this, request);
-    this.#owner.exchange(this.#underWay);
+    const { method, path: url } = request;
+    const claim = this.#owner.claims.open(
+      this.#socket,
+      { method, url, headers: {} },
+      COSTS.httpRequest + bytes.length,
+      this,
+    );
+    this.#claim = typeof claim === 'string' ? undefined : claim;
+    this.#underWay = new PlainExchange(this.#owner, this, request, this.#claim);
+    if (typeof claim === 'string') this.#underWay.refuse(answers.busy(claim));
+    else this.#owner.exchange(this.#underWay);
   };
+
+  /** A request that has arrived whole is evicted only once its response stays unread. */
+  evict(): void {
+    this.#socket.destroy();
+  }
 
   /** Whether the `Host` header is allowed. Skips the check on a TLS connection, or if the previous request had the same headers. */
   #isForHere({ fields }: PlainRequest): boolean {
@@ -95,6 +115,7 @@ export class PlainConnection {
   };
 
   readonly #onClose = (): void => {
+    this.#claim?.release();
     this.#underWay?.abandon();
     this.#underWay = undefined;
     this.#onLeave(false);
@@ -109,6 +130,7 @@ export class PlainConnection {
     this.#underWay = undefined;
     const isLast = this.#owner.closing || this.#isHalfClosed;
     const isTaken = socket.write(encodeAnswer(response, isLast, this.#owner.keepAliveMs));
+    this.#settle(isTaken);
     if (isLast) socket.destroySoon();
     else if (this.#isPipelined) this.#handOver();
     else if (!isTaken) {
@@ -116,6 +138,24 @@ export class PlainConnection {
       socket.pause();
       socket.once('drain', () => socket.resume());
     }
+  }
+
+  /** Releases the request's claim once the socket has taken the response. */
+  #settle(isTaken: boolean): void {
+    const socket = this.#socket;
+    const claim = this.#claim;
+    this.#claim = undefined;
+    seatOf(socket)?.rest();
+    if (isTaken || socket.destroyed) {
+      claim?.release();
+      return;
+    }
+    const release = (): void => {
+      socket.off('drain', release).off('close', release);
+      claim?.release();
+    };
+    socket.on('drain', release).on('close', release);
+    claim?.setUnread(socket.writableLength);
   }
 
   #putBack(bytes: Buffer): void {
@@ -147,10 +187,12 @@ class PlainExchange implements Exchange {
   readonly #owner: ExchangeOwner;
   readonly #connection: PlainConnection;
   readonly request: PlainRequest;
+  readonly claim: Claim | undefined;
   #answered = false;
 
-  constructor(owner: ExchangeOwner, connection: PlainConnection, request: PlainRequest) {
+  constructor(owner: ExchangeOwner, connection: PlainConnection, request: PlainRequest, claim: Claim | undefined) {
     this.#owner = owner;
+    this.claim = claim;
     this.#connection = connection;
     this.request = request;
     this.method = request.method;

@@ -92,8 +92,9 @@ export function bodyTooLarge(bytesMax: number): HttpResponse {
   return textError(413, `request body too large: QUORATE_HTTP_BODY_MAX_BYTES allows ${bytesMax} bytes`);
 }
 
-export function busy(requestsMax: number): HttpResponse {
-  return textError(503, `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${requestsMax}`, RETRY_SOON);
+/** `reason` names the limit. */
+export function busy(reason: string): HttpResponse {
+  return textError(503, reason, RETRY_SOON);
 }
 
 export function tooMany(waitMs: number): HttpResponse {

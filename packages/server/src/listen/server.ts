@@ -2,11 +2,14 @@
  * The HTTP server. It enforces timeouts, limits the bodies, requests and connections, and shuts down gracefully. The code that reads
  * from the sockets is in connections.ts.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
 import { listenAtHost } from '@quorate/replica/adapters/tcp/listen';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
+import { Budget } from '../budget/budget.js';
 import { type Address, parseAddress } from '../config/address.js';
+import { Claims } from './claims.js';
 import { Connections, type ConnectionsOwner, type Http2Listener } from './connections.js';
 import { Deadlines } from './deadlines.js';
 import { EarlyAnswers, type ForeignListener, originForm } from './early-responses.js';
@@ -46,6 +49,10 @@ export interface HttpServerOptions {
   /** Maximum number of concurrent key requests. */
   readonly requestsMax: number;
   readonly connectionsMax: number;
+  /** The budget that the server shares with other protocols. It replaces `requestsMax` and `connectionsMax`. @internal */
+  readonly budget?: Budget | undefined;
+  /** Whether a request proves that it comes from another member. @internal */
+  readonly isMember?: ((request: HttpRequest) => boolean) | undefined;
   /**
    * Milliseconds until an idle connection is closed. Default: 75 s. That is longer than the usual 60 s of a proxy, so that the proxy closes
    * the connection first.
@@ -87,8 +94,6 @@ const KEEP_ALIVE_MARGIN_MS = 900;
 const CHECK_TARGET = /^\/cluster\/check(?:\?|$)/;
 /** Idle time before TCP keepalive probes start. */
 const TCP_KEEP_ALIVE_MS = 30_000;
-/** Number of extra connections that the health and metrics listeners may accept once the server has reached its connection limit. */
-const OPERATORS_CONNECTIONS_MAX = 100;
 /** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
@@ -98,13 +103,13 @@ interface Entrance {
   /** The response to send for a path that `serves` rejects. */
   readonly refusal: HttpResponse;
   readonly tls: TlsAcceptor | undefined;
-  readonly isForOperators: boolean;
 }
 
 export class HttpServer implements ConnectionsOwner {
-  /** This limit and the next may change while the server runs. */
+  /** This limit and `requestsMax` may change while the server runs. */
   bodyBytesMax: number;
-  requestsMax: number;
+  /** @internal */
+  readonly claims: Claims;
   readonly requestTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly idleMs: number;
@@ -116,7 +121,6 @@ export class HttpServer implements ConnectionsOwner {
   readonly #connections: Connections;
   readonly #reads: Deadlines;
   readonly #writes: Deadlines;
-  #requestsUnderWay = 0;
   /** Listening sockets other than the first one, which the node:http server owns. */
   readonly #furtherListeners: NetServer[] = [];
   /** Access rules for each connection that is restricted to certain paths. */
@@ -129,7 +133,8 @@ export class HttpServer implements ConnectionsOwner {
     this.#handler = handler;
     this.#options = options;
     this.bodyBytesMax = options.bodyBytesMax;
-    this.requestsMax = options.requestsMax;
+    const { budget = new Budget({ ...options, receiveTimeoutMs: options.requestTimeoutMs }) } = options;
+    this.claims = new Claims(budget, options.isMember);
     this.requestTimeoutMs = options.requestTimeoutMs;
     this.keepAliveMs = options.keepAliveMs ?? KEEP_ALIVE_MS;
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
@@ -138,8 +143,16 @@ export class HttpServer implements ConnectionsOwner {
     this.#earlyAnswers = new EarlyAnswers(origins, this.#hosts, options.onForeign);
     this.#reads = new Deadlines(options.requestTimeoutMs, monotonicMs);
     this.#writes = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
-    this.#connections = new Connections(this, options.http2, options.connectionsMax);
+    this.#connections = new Connections(this, options.http2);
     this.#connections.server.on('connection', (socket) => this.#greet(socket, this.#firstEntrance));
+  }
+
+  get requestsMax(): number {
+    return this.claims.budget.requests.limit;
+  }
+
+  set requestsMax(limit: number) {
+    this.claims.budget.requests.limit = limit;
   }
 
   /** Adds a listener and resolves with the bound address; port 0 picks a free port. Passing a function is shorthand for `{ serves }`. */
@@ -164,16 +177,16 @@ export class HttpServer implements ConnectionsOwner {
   /** Builds a listener's rules. Returns undefined for an unrestricted plaintext listener. */
   #entranceOf({ serves, servesPlainly = serves, tls: isSecure = false }: Interface): Entrance | undefined {
     const { tls } = this.#options;
-    const isForOperators = serves !== undefined;
     if (!isSecure || tls === undefined) {
-      return serves && { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined, isForOperators };
+      return serves && { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined };
     }
-    const secure: Entrance = { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined, isForOperators };
+    const secure: Entrance = { serves, refusal: answers.PAGE_NOT_FOUND, tls: undefined };
     const acceptor = tls.accept({
       handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
       chooseProtocol: (offered) => this.#protocolOf(offered, serves === undefined),
       onSecure: (socket, { name, isMember }) => {
         keepAddress(socket);
+        this.claims.seatSecure(socket);
         keepCertificate(socket, { name: tls.namesUsers ? name : undefined, isMember });
         if (serves !== undefined) this.#entrances.set(socket, secure);
         this.#connections.serveSecure(socket, serves !== undefined);
@@ -181,7 +194,7 @@ export class HttpServer implements ConnectionsOwner {
     });
     this.#acceptors.push(acceptor);
     const refusal = servesPlainly === serves ? answers.PAGE_NOT_FOUND : answers.HTTPS_ONLY;
-    return { serves: servesPlainly, refusal, tls: acceptor, isForOperators };
+    return { serves: servesPlainly, refusal, tls: acceptor };
   }
 
   /**
@@ -210,7 +223,6 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   onEnd(exchange: Exchange, status: number, response?: HttpResponse): void {
-    this.#requestsUnderWay -= 1;
     (exchange.isWrite ? this.#writes : this.#reads).remove(exchange);
     const milliseconds = performance.now() - exchange.startedAtMs;
     this.#options.observe?.(exchange.method, exchange.path, status, milliseconds / 1000);
@@ -247,11 +259,7 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   #greet(socket: Socket, entrance: Entrance | undefined): void {
-    const extra = entrance?.isForOperators === true ? OPERATORS_CONNECTIONS_MAX : 0;
-    if (this.#connections.count >= this.#options.connectionsMax + extra) {
-      socket.destroy();
-      return;
-    }
+    this.claims.seat(socket);
     keepAddress(socket);
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
     const isLimited = entrance?.serves !== undefined;
@@ -261,6 +269,11 @@ export class HttpServer implements ConnectionsOwner {
 
   onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void {
     incoming.url = originForm(incoming.url ?? '/');
+    const refusal = this.claims.admit(incoming, outgoing);
+    if (refusal !== undefined) {
+      new NodeExchange(this, incoming, outgoing).turnAway(refusal);
+      return;
+    }
     const entrance = this.#entrances.get(incoming.socket);
     const isServed = entrance?.serves?.(incoming.url) ?? true;
     if (isServed && this.#options.page?.(incoming, outgoing) === true) return;
@@ -276,15 +289,14 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   #answer(incoming: IncomingMessage, outgoing: ServerResponse, response: HttpResponse): void {
-    this.#requestsUnderWay += 1;
     new NodeExchange(this, incoming, outgoing).refuse(response);
   }
 
   exchange(exchange: Exchange): void {
-    this.#requestsUnderWay += 1;
-    // Apply the limit only to key requests. Health probes and metrics matter most under overload, so they must still be answered.
-    if (this.#requestsUnderWay > this.requestsMax && exchange.path.startsWith('/key')) {
-      exchange.refuse(answers.busy(this.requestsMax));
+    // Only key requests count towards the limit on requests. Operators need the other routes most under overload.
+    const refusal = exchange.path.startsWith('/key') ? exchange.claim?.count() : undefined;
+    if (refusal !== undefined) {
+      exchange.refuse(answers.busy(refusal));
       return;
     }
     // A comparison of the members lasts as long as they hash. It has limits of its own for a lost leader and for silent members.

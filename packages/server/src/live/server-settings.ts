@@ -4,7 +4,6 @@ import type { AuditLog } from '../auth/audit.js';
 import { type RequestLimits, ratesOf } from '../auth/request-limits.js';
 import type { SwitchedAudit } from '../auth/switched-audit.js';
 import type { Config } from '../config/settings.js';
-import type { Gateway } from '../etcd/transport/gateway.js';
 import type { HttpServer } from '../listen/server.js';
 import type { Traffic } from '../traffic/traffic.js';
 import type { Changes, Reconfigurable } from './live-settings.js';
@@ -15,7 +14,6 @@ export interface LiveParts {
   readonly openAudit: (config: Config) => AuditLog | undefined;
   readonly traffic: Traffic;
   readonly http: HttpServer;
-  readonly gateway: Gateway;
   /** The object from which the key API reads its limits. */
   readonly limits: Limits;
   /** The quota of etcd's flag, which applies while QUORATE_QUOTA_BYTES is not set. */
@@ -43,7 +41,7 @@ export class ServerSettings implements Reconfigurable {
   }
 
   reconfigure(config: Config, changes: Changes): void {
-    const { users, traffic, http, gateway, limits, openAudit } = this.#parts;
+    const { users, traffic, http, limits, openAudit } = this.#parts;
     const entry = { user: undefined, address: '', call: 'Settings', about: changes, outcome: 'ok' };
     // The audit log comes first, because only its file can fail. The old and the new file both get the line.
     if (config.auditLog !== this.#config.auditLog) {
@@ -56,7 +54,6 @@ export class ServerSettings implements Reconfigurable {
     traffic.configure(config);
     http.bodyBytesMax = config.bodyBytesMax;
     http.requestsMax = config.requestsMax;
-    gateway.callsMax = config.requestsMax;
     Object.assign(limits, limitsOf(config));
     this.#config = config;
     this.#limitMember();

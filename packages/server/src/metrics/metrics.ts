@@ -4,11 +4,13 @@ import type { Member } from '@quorate/replica';
 import type { Registry } from 'prom-client';
 import type { AuditLog } from '../auth/audit.js';
 import type { RequestLimits } from '../auth/request-limits.js';
+import type { Budget } from '../budget/budget.js';
 import onDemand from '../common/on-demand.cjs';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, QUORATE_VERSION } from '../common/version.js';
 import type { Health } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
 import { BACKUP_ROWS } from './backup.js';
+import { BUDGET_ROWS } from './budget.js';
 import { CALL_ROWS, type CallStats } from './calls.js';
 import { CERTIFICATE_ROWS, type Certificates } from './certificates.js';
 import { CHECK_ROWS } from './checks.js';
@@ -157,6 +159,11 @@ export class Metrics {
   /** @internal */
   addDiagnosis(diagnosis: Diagnosis): void {
     this.#metrics.push(...metricsOf(DIAGNOSIS_ROWS, () => diagnosis));
+  }
+
+  /** @internal */
+  addBudget(budget: Budget): void {
+    this.#metrics.push(...metricsOf(BUDGET_ROWS, () => budget));
   }
 
   addCalls(source: CallStats): void {

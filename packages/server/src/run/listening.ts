@@ -1,9 +1,11 @@
 /** Opens the listeners for clients and operators. If one fails, the error names the setting and the address, and suggests a fix. */
+
 import type { Address } from '../config/address.js';
 import type { Config } from '../config/settings.js';
+import { isForOperators } from '../listen/claims.js';
 import type { HttpServer } from '../listen/server.js';
 import type { EtcdOptions } from './etcd-options.js';
-import { isForOperators, type PortSecurity } from './open-tls.js';
+import type { PortSecurity } from './open-tls.js';
 
 /**
  * Resolves with the address that the main listener is bound to. If this fails, the caller must close the server, because some listeners

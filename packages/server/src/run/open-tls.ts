@@ -1,16 +1,13 @@
 /** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
+
 import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
+import { isForOperators } from '../listen/claims.js';
 import { tlsPlan } from '../tls/plan.js';
 import type { ServerTls } from '../tls/server-tls.js';
 import type { EtcdOptions } from './etcd-options.js';
 import type { Log } from './log.js';
-
-/** Whether the path is a health or metrics route. Metrics-only listeners, like etcd's --listen-metrics-urls, serve only these routes. */
-export function isForOperators(path: string): boolean {
-  return /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/.test(path);
-}
 
 /** The subset of ServerTls that the running server needs. */
 export type PortSecurity = Pick<

@@ -5,6 +5,7 @@
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
  */
+
 import type {
   JoinRequest,
   JoinResult,
@@ -16,6 +17,8 @@ import type {
 } from '@quorate/replica';
 import type { Cofounder } from '@quorate/replica/core/boot/may-bootstrap';
 import { backupReader } from '@quorate/replica/member/backup-reader';
+import { provenUsers } from '../auth/budget-users.js';
+import { Budget } from '../budget/budget.js';
 import { errorFields } from '../common/error-fields.js';
 import { VERSION_BODY } from '../common/version.js';
 import { type Address, formatAddress } from '../config/address.js';
@@ -174,10 +177,11 @@ function assemble(
   const settings = { ...ETCD_DEFAULTS, ...etcdOptions?.settings, electionMs: config.electionTimeoutMs };
   const observe: HttpServerOptions['observe'] = (method, path, status, seconds) =>
     metrics.requests.observe(method, path, status, seconds);
+  const budget = budgetOf(config, users);
+  metrics.addBudget(budget);
   const etcd = new EtcdEndpoint({
     settings,
-    connectionsMax: config.connectionsMax,
-    callsMax: config.requestsMax,
+    budget,
     receiveTimeoutMs: config.requestTimeoutMs,
     ...users,
     traffic,
@@ -189,6 +193,8 @@ function assemble(
   const page = new PageRoute({ config, users, member: () => opened.member, addresses, api, offersSample, onFault });
   const http = new HttpServer(api, {
     ...httpSettings(config),
+    budget,
+    isMember: (request) => admission.isProven(request),
     tls: tls.http,
     http2: (socket, head, onHttp) => etcd.accept(socket, head, onHttp),
     isHttp2Ready: () => etcd.isAccepting,
@@ -203,7 +209,6 @@ function assemble(
     users,
     traffic,
     http,
-    gateway: etcd.gateway,
     limits,
     quotaBytes: etcdOptions?.member.quotaBytes,
     openAudit: (changed) => openAudit(changed, log),
@@ -248,6 +253,10 @@ async function startWith(
   const server = new Server(config, log, { api, http, etcd, page, second, users }, member, formatAddress(taken));
   accesses.set(server, access);
   return server;
+}
+
+function budgetOf({ requestsMax, connectionsMax, requestTimeoutMs }: Config, { callers }: ServerUsers): Budget {
+  return new Budget({ requestsMax, connectionsMax, receiveTimeoutMs: requestTimeoutMs, userOf: provenUsers(callers) });
 }
 
 function httpSettings(config: Config): HttpServerOptions {

@@ -116,7 +116,7 @@ export class MemberCalls {
     const caller = visitor.user ?? visitor.address.slice(0, visitor.address.lastIndexOf(':'));
     await this.#slots[call.kind].during(caller, async () => {
       const body = await exchange.body(BODY_BYTES_MAX[call.kind]);
-      await (call.isSlow === true ? this.#slow.during(exchange.signal, () => run(body)) : run(body));
+      await (call.isSlow === true ? this.#slow.during(caller, exchange.signal, () => run(body)) : run(body));
       // An unread response occupies memory, so it keeps its slot.
       await exchange.closed;
     });

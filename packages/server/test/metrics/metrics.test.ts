@@ -1,8 +1,10 @@
 /** Tests that `/metrics` uses the Prometheus text format and etcd's metric names, and that counting requests is cheap. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Member } from '@quorate/replica';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
+import { Budget } from '../../src/budget/budget.js';
 import { ETCD_DEFAULTS } from '../../src/etcd/common/settings.js';
 import { EtcdEndpoint } from '../../src/etcd/transport/endpoint.js';
 import { Health } from '../../src/http-api/health.js';
@@ -74,8 +76,7 @@ test("every metric of etcd's is there, with its type", async () => {
   metrics.addCalls(
     new EtcdEndpoint({
       settings: ETCD_DEFAULTS,
-      connectionsMax: 1,
-      callsMax: 1,
+      budget: new Budget({ requestsMax: 1, connectionsMax: 1, receiveTimeoutMs: 1 }),
       receiveTimeoutMs: 1000,
       onFault: (error) => assert.fail(String(error)),
     }),

@@ -1,4 +1,5 @@
 /** An in-process etcd API server with a standalone store, and gRPC and JSON clients for it. */
+
 import assert from 'node:assert/strict';
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import type { TestContext } from 'node:test';
@@ -16,8 +17,10 @@ import {
 import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type MemberDoor, openStandalone } from '@quorate/replica';
 import type { Audit, AuditEntry } from '@quorate/server/auth/audit';
+import { provenUsers } from '@quorate/server/auth/budget-users';
 import { Callers } from '@quorate/server/auth/callers';
 import type { RequestLimits } from '@quorate/server/auth/request-limits';
+import { Budget, type BudgetOptions } from '@quorate/server/budget/budget';
 import { formatAddress } from '@quorate/server/config/address';
 import { ETCD_DEFAULTS, type EtcdSettings } from '@quorate/server/etcd/common/settings';
 import { EtcdEndpoint } from '@quorate/server/etcd/transport/endpoint';
@@ -28,6 +31,7 @@ import { CONDITION_TIMEOUT_MS } from '../index.js';
 export interface RunningEtcd {
   readonly member: Member & { readonly door: ServedDoor };
   readonly etcd: EtcdEndpoint;
+  readonly budget: Budget;
   readonly address: string;
   readonly client: Client;
   /** Errors that handlers have thrown. */
@@ -45,9 +49,8 @@ export interface EtcdOptions extends Partial<EtcdSettings> {
   readonly door?: (door: MemberDoor) => MemberDoor;
   /** Serves the routes under /cluster from another member. */
   readonly cluster?: Member['cluster'];
-  readonly callsMax?: number;
+  readonly budget?: Partial<BudgetOptions>;
   readonly receiveTimeoutMs?: number;
-  readonly waitingBytesMax?: number;
   readonly unreadMs?: number;
   readonly isAudited?: boolean;
   /** Returns true while the member is to give way to a second cluster. */
@@ -61,9 +64,8 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   const {
     door = (same) => same,
     cluster,
-    callsMax = 100,
+    budget: budgeted,
     receiveTimeoutMs = 10_000,
-    waitingBytesMax,
     unreadMs,
     isAudited = false,
     auditLog,
@@ -88,15 +90,15 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
   const requestLimits = limits?.(callers);
   const entries: AuditEntry[] = [];
   const audit = auditLog ?? { record: (entry: AuditEntry) => entries.push(entry) };
+  const counts = { requestsMax: 200, connectionsMax: 100 };
+  const budget = new Budget({ ...counts, receiveTimeoutMs, userOf: provenUsers(callers), ...budgeted });
   const etcd = new EtcdEndpoint({
     settings: { ...ETCD_DEFAULTS, ...settings },
-    connectionsMax: 100,
+    budget,
     callers,
     audit: isAudited ? audit : auditLog,
     requestLimits,
-    callsMax,
     receiveTimeoutMs,
-    waitingBytesMax,
     unreadMs,
     onFault: (error) => faults.push(error),
   });
@@ -105,8 +107,8 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     bodyBytesMax: 2048,
     requestTimeoutMs: 30_000,
     writeTimeoutMs: 30_000,
-    requestsMax: 100,
-    connectionsMax: 100,
+    ...counts,
+    budget,
     tls,
     http2: (socket, head, onHttp) => etcd.accept(socket, head, onHttp),
     isHttp2Ready: () => etcd.isAccepting,
@@ -123,7 +125,7 @@ export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promis
     await alone.close();
     assert.deepEqual(faults, []);
   });
-  return { member, etcd, address, client, faults, entries };
+  return { member, etcd, budget, address, client, faults, entries };
 }
 
 /** Returns a copy of the member's low-level interface (`door`), with the functions in `changes` replaced. */

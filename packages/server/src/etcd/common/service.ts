@@ -4,8 +4,10 @@
  *
  * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
+
 import type { Method, ResponseHeader } from '@quorate/proto';
 import type { LongAnswer } from '@quorate/store';
+import type { Claim } from '../../budget/claim.js';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because clients recognize errors by their text. */
 export interface RpcFailure {
@@ -32,6 +34,8 @@ export interface CallContext {
   readonly address?: string | undefined;
   /** Size of the received request, in bytes. */
   readonly requestBytes: number;
+  /** The call's part of the budget. Undefined for callers that count as the member's owner. */
+  readonly claim?: Claim | undefined;
   /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
   /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */

@@ -139,6 +139,10 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
     return this.#call.requestBytes;
   }
 
+  get claim(): CallContext['claim'] {
+    return this.#call.claim;
+  }
+
   get isCancelled(): boolean {
     return this.#isRefused || this.#call.isCancelled;
   }

@@ -121,11 +121,13 @@ export class LeaseService {
         reply.fail(memberFailure(result));
         return;
       }
-      const leases = door
-        .store()
-        .leases()
-        .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? textOf(user) : '' }));
-      reply.ok({ header: headers.now(), leases });
+      reply.whenCapacity(() => {
+        const leases = door
+          .store()
+          .leases()
+          .map(({ lease, user }) => ({ ID: lease, user: users && user !== undefined ? textOf(user) : '' }));
+        reply.ok({ header: headers.now(), leases });
+      });
     });
   }
 }

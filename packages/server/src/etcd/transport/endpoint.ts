@@ -2,6 +2,7 @@
  * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are closed immediately and
  * clients retry.
  */
+
 import type { Socket } from 'node:net';
 import {
   type GrpcServer,
@@ -16,6 +17,7 @@ import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type StoreRights } from '@quorate/replica';
 import { readDirectly } from '@quorate/replica/adapters/tcp/direct-reads';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
+import type { Budget } from '../../budget/budget.js';
 import { Peer } from '../../listen/peer.js';
 import type { Traffic } from '../../traffic/traffic.js';
 import { Headers } from '../common/header.js';
@@ -26,6 +28,7 @@ import { etcdServices, type ServicesOptions } from '../services.js';
 import { CallCounts, CLIENT_VERSION_HEADER, type CountedMethod } from './call-counts.js';
 import { Gateway, type GatewayOptions } from './gateway.js';
 import { grpcServer } from './grpc-binding.js';
+import { GrpcClaims } from './grpc-claims.js';
 
 /**
  * The gRPC message size limit is this many bytes higher than etcd's request size limit. A request that is only slightly too large
@@ -37,7 +40,7 @@ export interface EtcdEndpointOptions
   extends Omit<GatewayOptions, 'messageBytesMax' | 'requestBytesMax' | 'counts'>,
     ServicesOptions {
   readonly settings: EtcdSettings;
-  readonly connectionsMax: number;
+  readonly budget: Budget;
   readonly traffic?: Traffic | undefined;
   /** Authenticates callers. By default, the endpoint creates its own instance from this member's users and CALLER_DEFAULTS. */
   readonly callers?: Callers | undefined;
@@ -109,7 +112,7 @@ export class EtcdEndpoint {
   }
 
   attach(member: Member): void {
-    const { settings, connectionsMax, onFault } = this.#options;
+    const { settings, budget, onFault } = this.#options;
     const { cluster } = member;
     // Use the member's internal interface, whose store has more methods than the public one.
     const door = directDoor(member.door) as ServedDoor;
@@ -127,7 +130,10 @@ export class EtcdEndpoint {
     this.#services = etcdServices(owner, callers, this.#options);
     this.#server = grpcServer(this.#services, this.counts, {
       messageBytesMax: this.#messageBytesMax,
-      connectionsMax,
+      // The budget has these two limits, for all protocols together.
+      connectionsMax: Number.MAX_SAFE_INTEGER,
+      serverQueueBytesMax: Number.MAX_SAFE_INTEGER,
+      accountantOf: (socket) => new GrpcClaims(budget, socket),
       onHandlerError: onFault,
     });
     this.#health = new HealthService(this.#server, healthCounts(this.counts));

@@ -5,12 +5,16 @@
  *
  * Newer etcd gateways put the error text in `message`, and older ones in `error`. Quorate sends both, as clients may read either [E45].
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { GRPC_CODES, httpStatusOf } from '@quorate/proto';
+import type { Cause, Claim } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
+import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { Peer } from '../../listen/peer.js';
+import { StreamSocket } from '../../listen/stream-socket.js';
 import { JSON_TYPE } from '../../listen/types.js';
 import { type CallContext, type RpcFailure, retryAfter } from '../common/service.js';
 
@@ -19,9 +23,16 @@ const LINGER_MS = 1000;
 
 const DEADLINE: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'context deadline exceeded' };
 
+/** The error for a call that the budget refuses or ends. */
+export function evicted(message: string, cause: Cause = 'full'): RpcFailure {
+  if (cause === 'late') return { code: GRPC_CODES.DEADLINE_EXCEEDED, message };
+  return { code: GRPC_CODES.UNAVAILABLE, message, retryAfterMs: 1000 };
+}
+
 /** The context of a call over HTTP. */
 export class HttpCall implements CallContext {
   requestBytes = 0;
+  readonly claim: Claim | undefined;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   readonly #timer: NodeJS.Timeout | undefined;
@@ -32,20 +43,22 @@ export class HttpCall implements CallContext {
 
   /**
    * Starts a timer for the request's `Grpc-Timeout`. When the timer fires, it calls `expired`, which must send the error response, and then
-   * cancels the call.
+   * cancels the call. An eviction ends the call in the same way.
    */
   constructor(incoming: IncomingMessage, outgoing: ServerResponse, expired: (failure: RpcFailure) => void) {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
+    this.claim = claimOf(incoming);
+    const cutShort = (failure: RpcFailure): void => {
+      if (this.isDone) return;
+      this.#isCancelled = true;
+      // Send the error before cancelling, because the handler may react to cancellation with a response of its own.
+      expired(failure);
+      this.#onCancel?.();
+    };
     const timeoutMs = timeoutOf(incoming);
-    if (typeof timeoutMs === 'number') {
-      this.#timer = setTimeout(() => {
-        this.#isCancelled = true;
-        // Send the timeout error before cancelling, because the handler may react to cancellation with a response of its own.
-        expired(DEADLINE);
-        this.#onCancel?.();
-      }, timeoutMs);
-    }
+    if (typeof timeoutMs === 'number') this.#timer = setTimeout(() => cutShort(DEADLINE), timeoutMs);
+    onEviction(incoming, (reason, cause) => cutShort(evicted(reason, cause)));
     const { socket } = incoming;
     const halfClosed = (): void => this.#halfClosed(socket);
     socket.once('end', halfClosed);
@@ -84,6 +97,8 @@ export class HttpCall implements CallContext {
   onCancel(listener: () => void): void {
     if (this.#isCancelled) listener();
     else this.#onCancel = listener;
+    // A call that has its whole request and listens for its cancellation may wait without end, as one for a lock does.
+    if (this.#incoming.readableEnded) this.claim?.enter('standing');
     if (this.#isHalfClosed) this.#halfClosed(this.#incoming.socket);
   }
 
@@ -121,6 +136,8 @@ function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   const { socket } = incoming;
   const close = (): void => {
     if (incoming.complete || socket.destroyed) return;
+    // An HTTP/2 stream loses no response by ending early.
+    if (socket instanceof StreamSocket) socket.destroySoon();
     const timer = setTimeout(() => socket.destroy(), LINGER_MS);
     socket.once('close', () => clearTimeout(timer));
     incoming.on('data', () => {});
@@ -173,6 +190,7 @@ export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isL
 export function answer(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {
   writeHead(outgoing, status, body.length, isLast);
   outgoing.end(body);
+  chargeUnread(outgoing);
 }
 
 /** Writes the response headers. `bodyBytes` is undefined if the body length is not known yet. */
@@ -192,26 +210,34 @@ export function writeHead(
 
 export type Body = Buffer | 'too-large' | 'too-slow';
 
-/** Reads a request body, subject to a size limit and a timeout. Calls `done` once, unless the connection closes first. */
+/** Reads a request body, subject to a size limit, a timeout and the budget. Calls `done` once, unless the response is over first. */
 export function readBody(
-  incoming: IncomingMessage,
+  outgoing: ServerResponse,
   { bytesMax, timeoutMs }: { readonly bytesMax: number; readonly timeoutMs: number },
   done: (body: Body) => void,
 ): void {
+  const incoming = outgoing.req;
+  const claim = claimOf(incoming);
   const gathered = new GatheredBytes();
-  const end = (body: Body): void => {
+  const stop = (): void => {
     clearTimeout(timer);
-    incoming.off('data', add);
-    incoming.off('end', whole);
+    incoming.off('data', add).off('end', whole);
+    outgoing.off('close', stop);
+  };
+  const end = (body: Body): void => {
+    stop();
+    claim?.enter('working');
     done(body);
   };
   const add = (chunk: Buffer): void => {
     if (gathered.length + chunk.length > bytesMax) end('too-large');
+    else if (claim?.keep(gathered.length + chunk.length) === false) stop();
     else gathered.push(chunk);
   };
   const whole = (): void => end(gathered.take());
   const timer = setTimeout(() => end('too-slow'), timeoutMs);
-  incoming.once('close', () => clearTimeout(timer));
+  outgoing.once('close', stop);
+  claim?.enter('waiting');
   if (Number(incoming.headers['content-length'] ?? 0) > bytesMax) {
     end('too-large');
     return;

@@ -25,13 +25,13 @@ import type { Duplex, RpcFailure, SliceSender } from '../common/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
 import { HttpCall, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
 import { type CutResult, JsonObjects } from './json-objects.js';
-import { JsonSender, type UnreadAnswers } from './json-sender.js';
+import { JsonSender } from './json-sender.js';
 import { convertNextSlice, joinSlices } from './json-slices.js';
 
 export interface GatewayStreamOptions {
   /** Maximum size of one JSON message in the request body, in bytes. */
   readonly messageBytesMax: number;
-  readonly unread: UnreadAnswers;
+  readonly unreadMs: number;
   /** Whether the server is stopping, in which case the connection closes after the response. */
   readonly isLast: () => boolean;
   readonly onFault: (error: unknown) => void;
@@ -48,6 +48,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   readonly #sender: JsonSender;
   readonly #objects: JsonObjects;
   readonly #begunMs: number;
+  readonly #isDuplex: boolean;
   /** Received messages, buffered while the stream is paused. */
   #inbox: string[] = [];
   /** Number of messages at the start of #inbox that have already been passed to the handler. */
@@ -69,6 +70,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     outgoing: ServerResponse,
     options: GatewayStreamOptions,
   ) {
+    this.#isDuplex = method.kind === 'duplex';
     this.#request = method.request;
     this.#response = method.response;
     this.#incoming = incoming;
@@ -84,7 +86,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     });
     // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the server keeps only the
     // watch's position in the history.
-    this.#sender = new JsonSender(outgoing, options.unread, method.kind !== 'duplex');
+    this.#sender = new JsonSender(outgoing, this.#isDuplex ? undefined : options.unreadMs);
     this.#sender.onDrain(() => this.#run(this.#drained));
   }
 
@@ -102,6 +104,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   /** Starts reading messages from the request body of a bidirectional stream. */
   listen(): void {
+    this.#charge(true);
     this.#incoming.on('data', (chunk: Buffer) => this.#read(chunk));
     this.#incoming.once('end', () => {
       if (!this.#objects.isEmpty) {
@@ -117,6 +120,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   deliver(message: unknown): void {
     this.#options.count.traffic?.streamed(this.call, 1, this.call.requestBytes);
     this.#hasReceived = true;
+    this.call.claim?.enter('standing');
     this.#run(() => this.#receive(message));
     this.#run(this.#halfClosed);
   }
@@ -159,12 +163,14 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   pause(): void {
     this.#isPaused = true;
     this.#incoming.pause();
+    this.#charge(true);
   }
 
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
     this.#deliverInbox();
+    this.#charge(true);
     if (!this.#isPaused && !this.#isDone) this.#incoming.resume();
   }
 
@@ -173,6 +179,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#isEnded = true;
     this.#options.count.end(failure?.code ?? GRPC_CODES.OK, this.#begunMs);
     this.#clearInbox();
+    this.#objects.clear();
     if (failure === undefined) this.#writeHead(200);
     else {
       this.#writeHead(statusOfFailure(failure));
@@ -196,9 +203,21 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   #read(chunk: Buffer): void {
     if (this.#isDone) return;
+    const wasBetween = this.#objects.isEmpty;
     const result = this.#objects.push(chunk);
+    const isNew = wasBetween || this.#inbox.length > 0;
     this.#deliverInbox();
     if (result !== 'ok') this.#refuseBody(result);
+    this.#charge(isNew);
+  }
+
+  /** Charges the input that a duplex stream keeps. With `isNew`, a message that has begun gets a new deadline. */
+  #charge(isNew: boolean): void {
+    const { claim } = this.call;
+    if (claim === undefined || !this.#isDuplex || this.#isDone) return;
+    const { heldBytes } = this.#objects;
+    if (isNew) claim.enter(heldBytes > 0 && !this.#isPaused ? 'waiting' : 'standing');
+    claim.keep(this.#inbox.reduce((sum, { length }) => sum + length, heldBytes));
   }
 
   /**
@@ -215,6 +234,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming.removeAllListeners('end');
     this.#incoming.resume();
     this.#clearInbox();
+    this.#objects.clear();
+    this.#charge(true);
     if (!this.#hasReceived) {
       this.stop(failure);
       return;

@@ -5,6 +5,7 @@
  * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64. Responses have no
  * size limit and are streamed as the client reads (json-sender.ts).
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import {
   type Codec,
@@ -19,26 +20,24 @@ import {
 } from '@quorate/proto';
 import { slicedWork } from '@quorate/replica/member/sliced-work';
 import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
+import { claimOf } from '../../listen/claims.js';
 import { encodingFailed } from '../common/errors.js';
 import type { List, Reply, RpcFailure, Served } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
 import type { CallFacts } from './call-traffic.js';
-import { answer, answerFailure, HttpCall, readBody, timeoutOf, writeHead } from './gateway-http.js';
+import { answer, answerFailure, evicted, HttpCall, readBody, timeoutOf, writeHead } from './gateway-http.js';
 import { GatewayStream } from './gateway-stream.js';
 import { sendJsonList } from './json-list.js';
 import { JsonObjects } from './json-objects.js';
-import { JsonSender, UnreadAnswers } from './json-sender.js';
+import { JsonSender } from './json-sender.js';
 
 export interface GatewayOptions {
   /** Maximum size of a request encoded as protobuf, in bytes (gRPC's limit). */
   readonly messageBytesMax: number;
   /** Maximum size of a write request, in bytes (etcd's limit, lower than `messageBytesMax`). */
   readonly requestBytesMax: number;
-  /** Maximum number of concurrent unary calls. */
-  readonly callsMax: number;
-  /** Limits on responses that clients have not read yet (see UnreadLimits). Default: 256 MiB and 60 s. */
-  readonly waitingBytesMax?: number | undefined;
+  /** Milliseconds for which a response may stay unread. Default: 60 s. */
   readonly unreadMs?: number | undefined;
   /** Time limit for the body of a unary call, in milliseconds. */
   readonly receiveTimeoutMs: number;
@@ -53,7 +52,6 @@ const OLDER_PREFIX = '/v3beta/';
 /** Maximum JSON body size, as a multiple of the maximum message size. */
 const JSON_EXPANSION = 2;
 
-const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 const UNREAD_MS = 60_000;
 
 /** Maximum body bytes to drain from a rejected request. If the body is longer, the connection is closed. */
@@ -62,25 +60,19 @@ const REFUSED_BODY_BYTES_MAX = 64 * 1024;
 const NOT_FOUND: RpcFailure = { code: GRPC_CODES.NOT_FOUND, message: 'Not Found' };
 const NOT_POST: RpcFailure = { code: GRPC_CODES.UNIMPLEMENTED, message: 'Method Not Allowed' };
 const STARTING: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'this member is starting' };
-const BUSY: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'too many calls under way' };
 const SLOW_BODY: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'the request did not arrive in time' };
 const STOPPED: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'etcdserver: server stopped' };
 
 export class Gateway {
-  /** See GatewayOptions. The limit may change while the gateway serves. */
-  callsMax: number;
   readonly #options: GatewayOptions;
   readonly #served = new Map<string, Served>();
   readonly #streams = new Set<GatewayStream>();
-  #unaryCalls = 0;
-  readonly #unread: UnreadAnswers;
+  readonly #unreadMs: number;
   #isStopping = false;
 
   constructor(options: GatewayOptions) {
     this.#options = options;
-    this.callsMax = options.callsMax;
-    const { waitingBytesMax = WAITING_BYTES_MAX, unreadMs = UNREAD_MS } = options;
-    this.#unread = new UnreadAnswers({ waitingBytesMax, unreadMs });
+    this.#unreadMs = options.unreadMs ?? UNREAD_MS;
   }
 
   get bodyBytesMax(): number {
@@ -121,7 +113,10 @@ export class Gateway {
   }
 
   #refuse(incoming: IncomingMessage, outgoing: ServerResponse, failure: RpcFailure): void {
-    const call = new HttpCall(incoming, outgoing, () => {});
+    const call = new HttpCall(incoming, outgoing, () => {
+      answerFailure(outgoing, failure, true);
+      call.over();
+    });
     if (incoming.headers.expect !== undefined) {
       // There is no body to drain, because the client is still waiting for `100 Continue`.
       answerFailure(outgoing, failure, true);
@@ -129,7 +124,7 @@ export class Gateway {
       return;
     }
     const limits = { bytesMax: REFUSED_BODY_BYTES_MAX, timeoutMs: this.#options.receiveTimeoutMs };
-    readBody(incoming, limits, (body) => {
+    readBody(outgoing, limits, (body) => {
       if (call.isDone) return;
       answerFailure(outgoing, failure, this.#isStopping || typeof body === 'string');
       call.over();
@@ -137,14 +132,11 @@ export class Gateway {
   }
 
   #unary(served: Served & { kind: 'unary' }, incoming: IncomingMessage, outgoing: ServerResponse): void {
-    if (this.#unaryCalls >= this.callsMax) {
-      this.#refuse(incoming, outgoing, BUSY);
+    const refusal = claimOf(incoming)?.count();
+    if (refusal !== undefined) {
+      this.#refuse(incoming, outgoing, evicted(refusal));
       return;
     }
-    this.#unaryCalls += 1;
-    outgoing.once('close', () => {
-      this.#unaryCalls -= 1;
-    });
     const call = new HttpCall(incoming, outgoing, (failure) => reply.fail(failure));
     const { response } = served.method;
     const count = this.#options.counts.of(served.method);
@@ -152,9 +144,9 @@ export class Gateway {
       codec: response,
       count,
       isLast: () => this.#isStopping,
-      unread: this.#unread,
+      unreadMs: this.#unreadMs,
     });
-    this.#receive(served.method.request, incoming, call, reply, (message) => {
+    this.#receive(served.method.request, outgoing, call, reply, (message) => {
       try {
         count.traffic?.received(reply, message);
         served.handler(message, call, reply);
@@ -168,7 +160,7 @@ export class Gateway {
     const stream = new GatewayStream(served.method, incoming, outgoing, {
       messageBytesMax: this.bodyBytesMax,
       isLast: () => this.#isStopping,
-      unread: this.#unread,
+      unreadMs: this.#unreadMs,
       onFault: this.#options.onFault,
       count: this.#options.counts.of(served.method),
     });
@@ -183,27 +175,27 @@ export class Gateway {
     if (served.method.kind === 'duplex') stream.listen();
     else {
       const failed = { fail: (failure: RpcFailure) => stream.end(failure) };
-      this.#receive(served.method.request, incoming, stream.call, failed, (message) => stream.deliver(message));
+      this.#receive(served.method.request, outgoing, stream.call, failed, (message) => stream.deliver(message));
     }
   }
 
   /** Reads and decodes the request of a call that takes a single message. */
   #receive(
     codec: Codec<unknown>,
-    incoming: IncomingMessage,
+    outgoing: ServerResponse,
     call: HttpCall,
     reply: Pick<Reply<never>, 'fail'>,
     then: (message: unknown) => void,
   ): void {
     const limits = { bytesMax: this.bodyBytesMax, timeoutMs: this.#options.receiveTimeoutMs };
-    readBody(incoming, limits, (body) => {
+    readBody(outgoing, limits, (body) => {
       if (call.isDone) return;
       if (body === 'too-slow') {
         reply.fail(SLOW_BODY);
         return;
       }
       if (body === 'too-large') {
-        const declaredBytes = Number(incoming.headers['content-length'] ?? this.bodyBytesMax);
+        const declaredBytes = Number(outgoing.req.headers['content-length'] ?? this.bodyBytesMax);
         reply.fail(tooLarge(declaredBytes, this.#options.messageBytesMax));
         return;
       }
@@ -282,7 +274,7 @@ interface HttpReplyOptions<Response> {
   readonly count: CallCount;
   /** Whether the server is stopping, in which case the connection closes after the response. */
   readonly isLast: () => boolean;
-  readonly unread: UnreadAnswers;
+  readonly unreadMs: number;
 }
 
 class HttpReply<Response> implements Reply<Response>, CallFacts {
@@ -312,7 +304,7 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
 
   ok(message: Response): void {
     if (this.#isOver) return;
-    const { codec, unread, isLast } = this.#options;
+    const { codec, unreadMs, isLast } = this.#options;
     let parts: readonly JsonPart[];
     try {
       parts = codec.toJsonParts(message as MessageInit<Response>);
@@ -330,7 +322,7 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
       return;
     }
     writeHead(this.#outgoing, 200, bytes, isLast());
-    const sender = new JsonSender(this.#outgoing, unread, true);
+    const sender = new JsonSender(this.#outgoing, unreadMs);
     sender.send(parts);
     sender.end();
     this.#call.over();
@@ -355,7 +347,7 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
     }
     for (const each of walks.values()) each.keep();
     writeHead(this.#outgoing, 200, undefined, this.#options.isLast());
-    const sender = new JsonSender(this.#outgoing, this.#options.unread, true);
+    const sender = new JsonSender(this.#outgoing, this.#options.unreadMs);
     const { socket } = this.#outgoing;
     const bytesBefore = socket?.bytesWritten ?? 0;
     sendJsonList(list, kvs, this.#outgoing, sender, (isWhole) => {
@@ -375,9 +367,9 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
   }
 
   whenCapacity(then: () => void): void {
-    this.#options.unread.whenCapacity(() => {
-      if (!this.#isOver) then();
-    });
+    const { claim } = this.#call;
+    if (claim?.hasRoom === false) claim.whenRoom(() => this.whenCapacity(then));
+    else if (!this.#isOver) then();
   }
 
   get #isOver(): boolean {

@@ -1,6 +1,8 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
+
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
+import { Claim } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
   type CallContext,
@@ -93,6 +95,11 @@ class GrpcContext implements CallContext {
 
   get address(): string {
     return this.#call.peer;
+  }
+
+  get claim(): Claim | undefined {
+    const { claim } = this.#call as { readonly claim?: unknown };
+    return claim instanceof Claim ? claim : undefined;
   }
 
   get isCancelled(): boolean {

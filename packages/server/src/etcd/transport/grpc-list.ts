@@ -22,6 +22,7 @@ const PART_BYTES = 64 * 1024;
  */
 const SHORT_BYTES_MAX = 256 * 1024;
 const shared = nodePlatform.allocate(SHORT_BYTES_MAX);
+const NO_PART = new Uint8Array(0);
 /** Maximum size of a protobuf message. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 
@@ -36,7 +37,7 @@ export class GrpcList {
   readonly #walks: readonly RangeWalk[];
   /** Pieces of the response that have not been sent yet. */
   #pieces: Piece[] = [];
-  #part: Uint8Array = shared;
+  #part: Uint8Array = NO_PART;
   #partBytes = 0;
   /** Size of the encoded response, once it is known. */
   bytes = 0;
@@ -102,7 +103,6 @@ export class GrpcList {
       return false;
     }
     for (const each of this.#walks) each.rewind();
-    this.#part = nodePlatform.allocate(PART_BYTES);
     this.bytes = length;
     this.#call.replyBegin(length);
     slicedWork.add(this.#write, this.#call.peer);
@@ -112,6 +112,9 @@ export class GrpcList {
   readonly #write = (): boolean => {
     if (this.#hasEnded()) return false;
     if (this.#call.isFull) {
+      // A list that waits keeps only what gRPC has queued, and so has charged to the caller.
+      this.#flush();
+      this.#part = NO_PART;
       this.#call.onDrain(() => slicedWork.add(this.#write, this.#call.peer));
       return false;
     }
@@ -163,6 +166,7 @@ export class GrpcList {
 
   #ensureCapacity(bytes: number): void {
     if (this.#partBytes + bytes > PART_BYTES) this.#flush();
+    if (this.#part === NO_PART) this.#part = nodePlatform.allocate(PART_BYTES);
   }
 
   #flush(): void {
@@ -170,7 +174,7 @@ export class GrpcList {
     this.#call.replyPart(this.#part.subarray(0, this.#partBytes));
     this.#partBytes = 0;
     // Allocate a new buffer if gRPC still has the old one queued.
-    if (this.#call.bytesQueued > 0) this.#part = nodePlatform.allocate(PART_BYTES);
+    if (this.#call.bytesQueued > 0) this.#part = NO_PART;
   }
 
   #refuse(length: number): void {

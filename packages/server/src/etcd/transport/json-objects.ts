@@ -33,6 +33,16 @@ export class JsonObjects {
     return this.#depth === 0;
   }
 
+  /** Bytes of the object that has begun. */
+  get heldBytes(): number {
+    return this.#gathered.length;
+  }
+
+  /** Forgets the object that has begun. */
+  clear(): void {
+    this.#gathered.take();
+  }
+
   /** Calls `onObject` for every object that ends in this chunk. Do not call push() again after a result other than 'ok'. */
   push(chunk: Uint8Array): CutResult {
     let start = 0;

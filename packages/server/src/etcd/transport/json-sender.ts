@@ -4,92 +4,24 @@
  * A response that the client does not read is dropped after a timeout. Otherwise the response would keep those values in memory forever,
  * and its call would never end.
  */
+
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
+import type { Claim } from '../../budget/claim.js';
+import { chargeUnread, claimOf } from '../../listen/claims.js';
 
 /** Chunk size for base64 encoding. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
 const SLICE_BYTES = 49_152;
-/** A client that reads nothing for this long counts as stalled. */
-const STANDSTILL_MS = 2000;
-
-export interface UnreadLimits {
-  /**
-   * Maximum bytes buffered across all clients. Above this limit, the server delays new responses and drops the responses of clients that
-   * have stopped reading.
-   */
-  readonly waitingBytesMax: number;
-  /** How long a client may go without reading its response before the response is dropped, in milliseconds. */
-  readonly unreadMs: number;
-}
-
-/** Tracks and limits the buffered responses of all senders. */
-export class UnreadAnswers {
-  readonly limits: UnreadLimits;
-  /** Bytes of buffered text, excluding values referenced in the store. */
-  #bytes = 0;
-  /** Senders that have buffered data. The sender that has been stalled the longest comes first. */
-  readonly #senders = new Set<JsonSender>();
-  /** Callbacks waiting for buffer space. */
-  readonly #asking: (() => void)[] = [];
-  #isDue = false;
-  #timer: NodeJS.Timeout | undefined;
-
-  constructor(limits: UnreadLimits) {
-    this.limits = limits;
-  }
-
-  /** Runs the callback as soon as there is buffer space for another response. */
-  whenCapacity(then: () => void): void {
-    if (this.#asking.length === 0 && this.#hasCapacity) {
-      then();
-      return;
-    }
-    this.#asking.push(then);
-    this.#serve();
-  }
-
-  came(sender: JsonSender, bytes: number): void {
-    this.#bytes += bytes;
-    this.#senders.add(sender);
-  }
-
-  left(sender: JsonSender, bytes: number): void {
-    this.#bytes -= bytes;
-    this.#senders.delete(sender);
-    if (sender.isWaiting) this.#senders.add(sender);
-    if (this.#isDue || this.#asking.length === 0 || !this.#hasCapacity) return;
-    this.#isDue = true;
-    setImmediate(() => this.#serve());
-  }
-
-  get #hasCapacity(): boolean {
-    return this.#bytes <= this.limits.waitingBytesMax;
-  }
-
-  #serve(): void {
-    this.#isDue = false;
-    clearTimeout(this.#timer);
-    const stillSinceMs = performance.now() - STANDSTILL_MS;
-    for (const sender of this.#senders) {
-      if (this.#hasCapacity || sender.movedAtMs > stillSinceMs) break;
-      sender.giveUp();
-    }
-    while (this.#hasCapacity) {
-      const next = this.#asking.shift();
-      if (next === undefined) return;
-      next();
-    }
-    this.#timer = setTimeout(() => this.#serve(), STANDSTILL_MS / 4).unref();
-  }
-}
 
 export class JsonSender {
   /** Last time at which the client read data or had nothing left to read. Used to detect stalled clients. */
-  movedAtMs: number = performance.now();
+  #movedAtMs: number = performance.now();
   readonly #outgoing: ServerResponse;
-  readonly #unread: UnreadAnswers;
-  /** Whether the response times out if the client stops reading. False for watches. */
-  readonly #isTimed: boolean;
+  readonly #claim: Claim | undefined;
+  /** Milliseconds after which a response is dropped if the client stops reading. Undefined for watches. */
+  readonly #unreadMs: number | undefined;
+  /** Bytes of queued text, excluding values referenced in the store. */
+  #queuedBytes = 0;
   #parts: JsonPart[] = [];
   /** Current write position: the index of a queued part, and the offset within that part. */
   #at = 0;
@@ -98,10 +30,10 @@ export class JsonSender {
   #timer: NodeJS.Timeout | undefined;
   #drained: () => void = () => {};
 
-  constructor(outgoing: ServerResponse, unread: UnreadAnswers, isTimed: boolean) {
+  constructor(outgoing: ServerResponse, unreadMs: number | undefined) {
     this.#outgoing = outgoing;
-    this.#unread = unread;
-    this.#isTimed = isTimed;
+    this.#claim = claimOf(outgoing.req);
+    this.#unreadMs = unreadMs;
     outgoing.on('drain', () => this.#moved());
     outgoing.once('close', () => {
       clearTimeout(this.#timer);
@@ -115,7 +47,10 @@ export class JsonSender {
 
   /** Whether the caller should stop sending until onDrain() fires. */
   get isFull(): boolean {
-    return this.isWaiting || this.#outgoing.writableNeedDrain;
+    if (this.isWaiting || this.#outgoing.writableNeedDrain) return true;
+    if (this.#claim?.hasRoom !== false) return false;
+    this.#claim.whenRoom(() => this.#moved());
+    return true;
   }
 
   onDrain(listener: () => void): void {
@@ -123,9 +58,9 @@ export class JsonSender {
   }
 
   send(parts: readonly JsonPart[]): void {
-    if (!this.isWaiting) this.movedAtMs = performance.now();
+    if (!this.isWaiting) this.#movedAtMs = performance.now();
     for (const part of parts) this.#parts.push(part);
-    this.#unread.came(this, textBytes(parts));
+    this.#queuedBytes += textBytes(parts);
     this.#write();
   }
 
@@ -141,16 +76,19 @@ export class JsonSender {
   }
 
   #moved(): void {
-    this.movedAtMs = performance.now();
+    this.#movedAtMs = performance.now();
+    // The budget takes a backlog that has not grown for progress.
+    chargeUnread(this.#outgoing);
     this.#write();
-    if (!this.isFull && !this.#isEnding) this.#drained();
+    if (!this.#isEnding && !this.isFull) this.#drained();
   }
 
   #write(): void {
     const outgoing = this.#outgoing;
     while (this.isWaiting && !outgoing.writableNeedDrain && !outgoing.destroyed) this.#writeNext();
     if (!this.isWaiting && this.#isEnding && !outgoing.writableEnded) outgoing.end();
-    if (this.#isTimed && this.#timer === undefined) this.#lookLater(this.#unread.limits.unreadMs);
+    chargeUnread(outgoing, this.#queuedBytes);
+    if (this.#unreadMs !== undefined && this.#timer === undefined) this.#lookLater(this.#unreadMs);
   }
 
   /** Whether data is still buffered here or in the socket. */
@@ -162,7 +100,7 @@ export class JsonSender {
     this.#timer = undefined;
     if (!this.#isUnread || this.#outgoing.destroyed) return;
     this.#timer = setTimeout(() => {
-      const leftMs = this.movedAtMs + this.#unread.limits.unreadMs - performance.now();
+      const leftMs = this.#movedAtMs + (this.#unreadMs ?? 0) - performance.now();
       if (leftMs > 0 || !this.#isUnread) this.#lookLater(leftMs);
       else this.giveUp();
     }, delayMs).unref();
@@ -183,14 +121,13 @@ export class JsonSender {
       this.#parts = [];
       this.#at = 0;
     }
-    this.#unread.left(this, isBase64 ? 0 : bytes.length);
+    if (!isBase64) this.#queuedBytes -= bytes.length;
   }
 
   #drop(): void {
-    const left = textBytes(this.#parts.slice(this.#at));
     this.#parts = [];
     this.#at = 0;
-    this.#unread.left(this, left);
+    this.#queuedBytes = 0;
   }
 }
 

@@ -11,7 +11,10 @@
  * - The response is queued after the watches' events.
  * - The response reports the lowest revision that the watches have reached.
  */
+
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
+import { COSTS } from '../../budget/budget.js';
+import type { Claim } from '../../budget/claim.js';
 import type { EtcdOwner, WatchTimes } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
@@ -41,6 +44,8 @@ export class WatchStream implements WatchOwner {
   readonly fail: (failure: RpcFailure) => void;
   readonly #call: CallContext | undefined;
   readonly #watches = new Map<number, SingleWatch>();
+  /** The claim of each watch, by its id. */
+  readonly #claims = new Map<number, Claim>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
   #nextId = 0;
@@ -78,6 +83,8 @@ export class WatchStream implements WatchOwner {
     clearTimeout(this.#progressTimer);
     clearImmediate(this.#resuming);
     for (const { watcher } of this.#watches.values()) watcher.close();
+    for (const claim of this.#claims.values()) claim.release();
+    this.#claims.clear();
     this.#watches.clear();
     this.#waiting.clear();
   }
@@ -96,16 +103,19 @@ export class WatchStream implements WatchOwner {
     const startRevision = safeInteger(request.startRevision);
     const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
-    if (refusal !== undefined) {
-      this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: refusal });
+    const id = refusal ?? this.#admit(watchId, key.length + (rangeEnd?.length ?? 0));
+    if (typeof id === 'string') {
+      this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: id });
       return;
     }
-    const id = watchId === 0 ? this.#freeId() : watchId;
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
     const { prevKv, fragment, progressNotify, keysOnly } = request;
     // Confirm the new watch before sending any of its events, even if the stream is full.
     this.#send({ watchId: id, created: true });
-    if (this.#isClosed) return;
+    if (this.#isClosed) {
+      this.#forget(id);
+      return;
+    }
     const options = {
       key,
       rangeEnd,
@@ -132,6 +142,24 @@ export class WatchStream implements WatchOwner {
     return this.etcd.door.canWatch ? undefined : TOO_MANY;
   }
 
+  /** Claims the memory of a new watch. Returns its id, or the reason why there is no room. */
+  #admit(wantedId: number, keyBytes: number): number | string {
+    let id = wantedId;
+    const claim = this.#call?.claim?.part(COSTS.watch + keyBytes, { evict: (reason) => this.#cancel(id, reason) });
+    if (typeof claim === 'string') return claim;
+    if (id === 0) id = this.#freeId();
+    if (claim !== undefined) this.#claims.set(id, claim);
+    return id;
+  }
+
+  #forget(id: number): void {
+    const watch = this.#watches.get(id);
+    if (watch !== undefined) this.#waiting.delete(watch);
+    this.#watches.delete(id);
+    this.#claims.get(id)?.release();
+    this.#claims.delete(id);
+  }
+
   #freeId(): number {
     while (this.#isTaken(this.#nextId)) this.#nextId += 1;
     return this.#nextId++;
@@ -141,15 +169,13 @@ export class WatchStream implements WatchOwner {
     return this.#watches.has(id) || this.#ended.has(id);
   }
 
-  #cancel(id: number): void {
+  /** `cancelReason` is empty if the client has asked for the cancellation. */
+  #cancel(id: number, cancelReason = ''): void {
     const watch = this.#watches.get(id);
     if (watch === undefined && !this.#ended.delete(id)) return;
-    this.#watches.delete(id);
-    if (watch !== undefined) {
-      watch.watcher.close();
-      this.#waiting.delete(watch);
-    }
-    this.#send({ watchId: id, canceled: true });
+    watch?.watcher.close();
+    this.#forget(id);
+    this.#send({ watchId: id, canceled: true, cancelReason });
   }
 
   /**
@@ -157,7 +183,7 @@ export class WatchStream implements WatchOwner {
    * revision 0 in its header.
    */
   compacted(id: number, compactRevision: number): void {
-    this.#watches.delete(id);
+    this.#forget(id);
     this.#ended.add(id);
     if (this.#ended.size > ENDED_IDS_MAX) {
       const [oldest = id] = this.#ended;
@@ -168,9 +194,7 @@ export class WatchStream implements WatchOwner {
   }
 
   denied(id: number, failure: RpcFailure): void {
-    const watch = this.#watches.get(id);
-    this.#watches.delete(id);
-    if (watch !== undefined) this.#waiting.delete(watch);
+    this.#forget(id);
     this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(failure) });
   }
 

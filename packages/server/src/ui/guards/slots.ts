@@ -34,18 +34,41 @@ export class Slots {
   }
 }
 
-/** Lets calls run one after the other. */
+/** Lets calls run one after the other. Callers take turns, so a caller waits for at most one call of each other caller. */
 export class Queue {
-  #last: Promise<unknown> = Promise.resolve();
+  /** The calls that wait, by caller. The caller whose turn is next comes first. */
+  readonly #lines = new Map<string, Set<() => Promise<void>>>();
+  #isRunning = false;
 
   /** Rejects as soon as the signal is aborted, unless the work has begun. */
-  during(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  during(caller: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
-      const stop = onAbort(signal, () => reject(signal.reason));
-      this.#last = this.#last.then(() => {
+      const line = this.#lines.get(caller) ?? new Set();
+      const begin = (): Promise<void> => {
         stop();
-        return signal.aborted ? undefined : work().then(resolve, reject);
+        return work().then(resolve, reject);
+      };
+      this.#lines.set(caller, line.add(begin));
+      const stop = onAbort(signal, () => {
+        line.delete(begin);
+        reject(signal.reason);
       });
+      if (!this.#isRunning) void this.#run();
     });
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    // The loop also visits the callers that are added, or put back at the end, while it runs.
+    for (const [caller, line] of this.#lines) {
+      const [begin] = line;
+      if (begin !== undefined) {
+        line.delete(begin);
+        await begin();
+      }
+      this.#lines.delete(caller);
+      if (line.size > 0) this.#lines.set(caller, line);
+    }
+    this.#isRunning = false;
   }
 }

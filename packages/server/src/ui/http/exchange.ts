@@ -1,6 +1,8 @@
 /** One request for a call, and its response: JSON, an error, or server-sent events. */
+
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
+import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { CallError, callErrorOf, invalid } from '../common/errors.js';
 
@@ -56,6 +58,9 @@ export class Exchange {
     this.#onFault = onFault;
     const late = (): void => this.interrupt(504, 'timeout', `the call took longer than ${timeoutMs} ms`);
     this.#deadline = setTimeout(late, timeoutMs).unref();
+    onEviction(incoming, (reason) => {
+      this.fail(new CallError(429, 'too-many-requests', reason, { retryAfterMs: 1000 }));
+    });
     // A member's port allows half-closed connections, so a closed tab shows only as the end of the socket's input.
     const { socket } = incoming;
     const left = (): void => void (this.isWriting || outgoing.destroy());
@@ -98,10 +103,19 @@ export class Exchange {
       const tooLarge = (): void =>
         reject(new CallError(413, 'request-too-large', `the request is longer than ${bytesMax} bytes`));
       if (Number(incoming.headers['content-length']) > bytesMax) return tooLarge();
-      const gather = (chunk: Buffer): void => (body.length + chunk.length > bytesMax ? tooLarge() : body.push(chunk));
-      incoming.on('data', gather).once('end', () => resolve(body.take()));
+      const claim = claimOf(incoming);
+      const gather = (chunk: Buffer): void => {
+        if (body.length + chunk.length > bytesMax) tooLarge();
+        else if (claim?.keep(body.length + chunk.length) !== false) body.push(chunk);
+      };
+      claim?.enter('waiting');
+      incoming.on('data', gather).once('end', () => {
+        claim?.enter('working');
+        resolve(body.take());
+      });
       onAbort(this.signal, () => {
         incoming.off('data', gather);
+        body.take();
         reject(OVER);
       });
     });
@@ -131,6 +145,7 @@ export class Exchange {
   /** Sends the whole response: server-sent events. `judge` throws if the visitor may receive no more. */
   async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, judge?: () => void): Promise<void> {
     clearTimeout(this.#deadline);
+    claimOf(this.incoming)?.enter('standing');
     // An application's server.close() waits for every response, and no event announces that call.
     const { server } = this.incoming.socket as { readonly server?: { readonly listening: boolean } };
     const isListening = (): boolean => server?.listening === true;
@@ -159,6 +174,7 @@ export class Exchange {
     if (!outgoing.headersSent) outgoing.writeHead(200, STREAM_HEADERS);
     if (outgoing.writableLength > UNSENT_BYTES_MAX) outgoing.destroy();
     else if (outgoing.write(text)) return Promise.resolve();
+    chargeUnread(outgoing);
     this.#drained ??= new Promise((resolve) => {
       const stalled = setTimeout(() => outgoing.destroy(), STALLED_MS).unref();
       const done = (): void => {
@@ -168,6 +184,7 @@ export class Exchange {
       };
       const stop = onAbort(this.signal, done);
       outgoing.once('drain', () => {
+        chargeUnread(outgoing);
         stop();
         done();
       });
@@ -184,6 +201,7 @@ export class Exchange {
 
   #end(text: string): void {
     this.#outgoing.end(text);
+    chargeUnread(this.#outgoing);
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();
     this.#over.abort(this.error ?? OVER);

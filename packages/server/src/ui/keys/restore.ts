@@ -49,7 +49,7 @@ function visit(view: BrowseView, restore: Restore, first: Key, visitor: Differen
   return visitDifferences(view, { ...sides, intervals: intervalsOf(restore), from: first }, visitor);
 }
 
-/** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. */
+/** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. `seen` makes it a preview. */
 function* survey(
   view: BrowseView,
   restore: Restore,
@@ -64,7 +64,8 @@ function* survey(
       seen?.(one);
       return true;
     },
-    isOver: () => steps.count > SURVEY_STEPS_MAX || view.work >= workMax,
+    // Other slow calls wait for a preview, so it also ends when its time is up.
+    isOver: () => steps.count > SURVEY_STEPS_MAX || view.work >= workMax || (seen !== undefined && view.isLate),
   });
   return next !== undefined;
 }

@@ -26,7 +26,7 @@ const KV = SERVICES['etcdserverpb.KV'];
 const FOO = base64('foo');
 
 test('as JSON, a response may be longer than all that may wait', async (t) => {
-  const server = await runEtcd(t, { waitingBytesMax: 100_000 });
+  const server = await runEtcd(t, { budget: { unreadBytesMax: 100_000 } });
   const value = Buffer.alloc(1_000_001, 'v');
   const key = { key: FOO };
   const previous = { key: FOO, prev_kv: true };
@@ -66,7 +66,7 @@ async function askWithoutReading({ address }: RunningEtcd, path: string, body: s
 
 test('as JSON, clients that do not read delay nobody, and lose their responses in time', async (t) => {
   const givenUp = t.mock.method(JsonSender.prototype, 'giveUp').mock;
-  const server = await runEtcd(t, { waitingBytesMax: 1_000_000, unreadMs: 1000 });
+  const server = await runEtcd(t, { budget: { unreadBytesMax: 1_000_000 }, unreadMs: 1000 });
   for (let count = 0; count < 20; count += 1) await server.member.kv.put(`all/${count}`, Buffer.alloc(1_000_000));
   const all = JSON.stringify({ key: base64('all/'), range_end: base64('all0') });
   const unread = [];
@@ -116,7 +116,7 @@ test('as JSON, a stream whose client has read everything has no time limit', asy
 });
 
 test('as JSON, where too much text waits, others wait until the client has lost its response that does not read', async (t) => {
-  const server = await runEtcd(t, { ...WRITES_AT_ONCE, waitingBytesMax: 1_000_000 });
+  const server = await runEtcd(t, { ...WRITES_AT_ONCE, budget: { unreadBytesMax: 1_000_000 } });
   const value = Buffer.alloc(2000);
   for (let count = 0; count < 8000; count += 1) await server.member.kv.put(`all/${count}`, value);
   const range = { key: base64('all/'), range_end: base64('all0') };

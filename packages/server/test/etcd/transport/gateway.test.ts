@@ -165,7 +165,6 @@ test('before the member is there, calls are answered as unavailable', async (t) 
   const options = {
     messageBytesMax: 1000,
     requestBytesMax: 1000,
-    callsMax: 1,
     receiveTimeoutMs: 1000,
     onFault: () => {},
     counts: new CallCounts(),
@@ -203,7 +202,7 @@ test('a time for the call that cannot be read is refused', async (t) => {
 });
 
 test('too many calls at a time are refused', async (t) => {
-  const server = await runEtcd(t, { callsMax: 1 });
+  const server = await runEtcd(t, { budget: { requestsMax: 1 } });
   await postJson(server, '/v3/lock/lock', { name: FOO });
   const waiting = new JsonStream(server, '/v3/lock/lock');
   waiting.request.end(JSON.stringify({ name: FOO }));

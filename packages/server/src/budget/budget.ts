@@ -1,0 +1,144 @@
+/** Everything that a member holds for callers, over all protocols, and its limits (docs/internals/decisions/0038). */
+import { memoryThere } from '@quorate/replica/member/arguments/memory-quota';
+import { Claim, type ClaimTerms, type Ledgers } from './claim.js';
+import { Pool, type Who } from './pool.js';
+import { type Lobby, Seat } from './seat.js';
+import { Unread } from './unread.js';
+
+/** What a request shows of its sender. */
+export interface Sender {
+  /** The remote IP address. */
+  readonly host: string;
+  readonly authorization?: string | undefined;
+  readonly certificateName?: string | undefined;
+}
+
+export interface BudgetOptions {
+  readonly requestsMax: number;
+  readonly connectionsMax: number;
+  /** Milliseconds within which a message that has begun must arrive. */
+  readonly receiveTimeoutMs: number;
+  /** Returns the user whom the credentials prove, `null` if they prove none, or undefined if no login is needed. */
+  readonly userOf?: ((sender: Sender) => string | null | undefined) | undefined;
+  /** Limit for requests, streams and watches. Default: by the heap's size. */
+  readonly bytesMax?: number | undefined;
+  /** Limit for unread responses. Default: half of `bytesMax`. */
+  readonly unreadBytesMax?: number | undefined;
+}
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'connection';
+
+/** Bytes of memory that a thing takes besides its headers, keys and body. */
+export const COSTS: Readonly<Record<Thing, number>> = {
+  grpcCall: 1.5 * KIB,
+  grpcStream: 4 * KIB,
+  httpRequest: 6 * KIB,
+  /** The in-memory connection of a request over HTTP/2 that is not gRPC. */
+  http2Bridge: 16 * KIB,
+  watch: KIB,
+  connection: 8 * KIB,
+};
+
+const PROBE_BYTES_MAX = 4 * MIB;
+/** Room for the largest request, which the first call with a password may be. */
+const STRANGER_BYTES_MIN = 5 * MIB;
+const STRANGERS_SHARE = 1 / 8;
+const SWEEP_MS = 500;
+
+const MEMBERS: Who = { name: 'members', isStranger: false };
+
+/** The store may take the other three quarters of the heap beyond its first 64 MiB (memory-quota.ts). */
+export function bytesOfHeap(heapBytes: number): number {
+  return Math.floor(Math.min(4096 * MIB, Math.max(16 * MIB, (heapBytes - 64 * MIB) / 4)));
+}
+
+const strangersOf = (limit: number): number => Math.ceil(limit * STRANGERS_SHARE);
+const whose = (isForStrangers: boolean): string => (isForStrangers ? ' for callers without a login' : '');
+
+export class Budget implements Ledgers {
+  readonly memory: Pool;
+  readonly requests: Pool;
+  readonly connections: Pool;
+  readonly unread: Unread;
+  /** Probes have a pool of their own, in which the oldest gives way. So no other load keeps a new probe out. */
+  readonly #probes: Pool;
+  readonly #lobby: Lobby = new Map();
+  readonly #options: BudgetOptions;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(options: BudgetOptions) {
+    const { requestsMax, connectionsMax, bytesMax = bytesOfHeap(memoryThere().heapBytes) } = options;
+    this.#options = options;
+    this.memory = new Pool(bytesMax, {
+      headroom: 1 / 4,
+      strangersMax: (limit) => Math.max(strangersOf(limit), Math.min(STRANGER_BYTES_MIN, limit / 2)),
+      refusal: (limit, isForStrangers) =>
+        `too many requests and watches: this member's heap allows ${limit} bytes${whose(isForStrangers)}`,
+    });
+    this.requests = new Pool(requestsMax, {
+      headroom: 0,
+      strangersMax: strangersOf,
+      refusal: (limit, isForStrangers) =>
+        `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${limit}${whose(isForStrangers)}`,
+    });
+    this.connections = new Pool(Math.min(connectionsMax, Math.floor(bytesMax / COSTS.connection)), {
+      headroom: 0,
+      strangersMax: strangersOf,
+      refusal: (limit) =>
+        `too many connections: ${limit < connectionsMax ? "this member's heap" : 'QUORATE_HTTP_CONNECTIONS_MAX'} allows ${limit}`,
+    });
+    this.#probes = new Pool(PROBE_BYTES_MAX, {
+      headroom: 0,
+      strangersMax: (limit) => limit,
+      refusal: (limit) => `too many probes: this member allows ${limit} bytes for them`,
+    });
+    this.unread = new Unread(options.unreadBytesMax ?? Math.floor(bytesMax / 2));
+  }
+
+  /** Decides whose share a request spends. A name counts only once it is proven, so nobody can spend the share of another. */
+  termsOf(sender: Sender): ClaimTerms {
+    const who = this.#whoIs(sender);
+    const mayLogIn = who.isStranger && sender.authorization !== undefined;
+    return { ledgers: this, pool: this.memory, who, identify: mayLogIn ? () => this.#whoIs(sender) : undefined };
+  }
+
+  /** The terms for a request that proves to come from another member, such as a join. */
+  get memberTerms(): ClaimTerms {
+    return { ledgers: this, pool: this.memory, who: MEMBERS };
+  }
+
+  probeTerms(host: string): ClaimTerms {
+    return { ledgers: this, pool: this.#probes, who: { name: `probe ${host}`, isStranger: true }, state: 'standing' };
+  }
+
+  /** `close` is called if the connection must give way. */
+  seat(host: string, close: () => void): Seat {
+    return new Seat(this.connections, this.#lobby, this.#whoIs({ host }), close);
+  }
+
+  watchTime(): void {
+    this.#timer ??= setTimeout(() => this.#sweep(), SWEEP_MS).unref();
+  }
+
+  #whoIs(sender: Sender): Who {
+    const user = this.#options.userOf?.(sender);
+    if (typeof user === 'string') return { name: `user ${user}`, isStranger: false };
+    return { name: `${user === null ? 'stranger' : 'address'} ${sender.host}`, isStranger: user === null };
+  }
+
+  #sweep(): void {
+    const nowMs = performance.now();
+    const { receiveTimeoutMs } = this.#options;
+    const reason = `the request did not arrive in time: ROUTER_REQUEST_TIMEOUT allows ${receiveTimeoutMs} ms`;
+    // The margin lets a route's own timeout come first.
+    for (const { holder } of this.memory.waitingSince(nowMs - receiveTimeoutMs - SWEEP_MS)) {
+      if (holder instanceof Claim) holder.end(reason, 'late');
+    }
+    this.unread.sweep(nowMs);
+    this.#timer = undefined;
+    if (this.memory.used > 0 || this.unread.used > 0) this.watchTime();
+  }
+}

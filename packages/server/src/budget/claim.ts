@@ -1,0 +1,193 @@
+/** The part of the budget that one request, stream or watch holds. Its transport reports what it keeps, and ends it when told to. */
+import type { Hold, Holder, Pool, State, Who } from './pool.js';
+import type { Reader, Unread } from './unread.js';
+
+/** Why a claim ends early: there is no room for it, its request has not arrived in time, or its response stays unread. */
+export type Cause = 'full' | 'late' | 'unread';
+
+export interface Claimant {
+  /** Ends the request, and frees what it holds. The claim is released already. */
+  evict(reason: string, cause: Cause): void;
+}
+
+export interface Ledgers {
+  readonly requests: Pool;
+  readonly unread: Unread;
+  /** Makes sure that deadlines and stalled readers get looked at. */
+  watchTime(): void;
+}
+
+export interface ClaimTerms {
+  readonly ledgers: Ledgers;
+  readonly pool: Pool;
+  readonly who: Who;
+  /** Identifies a stranger again. */
+  readonly identify?: (() => Who) | undefined;
+  /** The state in which the claim stays, whatever its transport reports. */
+  readonly state?: State | undefined;
+}
+
+export class Claim implements Holder, Reader {
+  readonly #claimant: Claimant;
+  readonly #terms: ClaimTerms;
+  readonly #memory: Hold;
+  readonly #baseBytes: number;
+  #slot: Hold | undefined = undefined;
+  #state: State = 'working';
+  /** The name under which the claim has unread bytes or waits for room. */
+  #reader: string | undefined = undefined;
+  #unreadBytes = 0;
+  #awaitsRoom = false;
+  #parent: Claim | undefined = undefined;
+  #parts = 0;
+
+  /** Returns the reason instead if there is no room for `baseBytes`. */
+  static open(terms: ClaimTerms, baseBytes: number, claimant: Claimant): Claim | string {
+    const claim = new Claim(terms, baseBytes, claimant);
+    const refusal = terms.pool.resize(claim.#memory, baseBytes);
+    if (refusal !== undefined) claim.release();
+    else if (terms.state !== undefined) claim.#memory.enter(terms.state);
+    return refusal ?? claim;
+  }
+
+  static empty(terms: ClaimTerms, claimant: Claimant): Claim {
+    return new Claim(terms, 0, claimant);
+  }
+
+  private constructor(terms: ClaimTerms, baseBytes: number, claimant: Claimant) {
+    this.#claimant = claimant;
+    this.#terms = terms;
+    this.#baseBytes = baseBytes;
+    this.#memory = terms.pool.open(terms.who, this);
+  }
+
+  get isShared(): boolean {
+    return this.#parts > 0;
+  }
+
+  get #who(): Who {
+    return this.#memory.account?.who ?? this.#terms.who;
+  }
+
+  identify(): Who {
+    return this.#terms.identify?.() ?? this.#terms.who;
+  }
+
+  /** Counts the claim towards the limit on requests. Returns the reason if there is no room. */
+  count(): string | undefined {
+    const { requests } = this.#terms.ledgers;
+    if (this.#memory.account === undefined) return undefined;
+    this.#slot = requests.open(this.#who, this);
+    return requests.resize(this.#slot, 1);
+  }
+
+  /** Sets the bytes of input that are kept. If there is no room, evicts the claimant and returns false. */
+  keep(bytes: number): boolean {
+    if (this.#memory.account === undefined) return false;
+    const refusal = this.#terms.pool.resize(this.#memory, this.#baseBytes + bytes);
+    if (refusal !== undefined) this.end(refusal, 'full');
+    return refusal === undefined;
+  }
+
+  /** Each entry into `waiting` starts the deadline of a message. */
+  enter(state: State): void {
+    this.#state = state;
+    this.#show();
+    if (state === 'waiting') this.#terms.ledgers.watchTime();
+  }
+
+  #show(): void {
+    if (this.#terms.state !== undefined) return;
+    let state = this.#state;
+    // The client decides how long an unread response lasts.
+    if (state === 'working' && this.#reader !== undefined && this.#baseBytes > 0) state = 'standing';
+    // A stream loses its watches one by one, and so is not evicted while it has any.
+    if (state === 'standing' && this.#parts > 0) state = 'working';
+    this.#memory.enter(state);
+    this.#slot?.enter(state);
+  }
+
+  /** Claims a lasting part of a stream, such as a watch, which can be refused or evicted alone. */
+  part(bytes: number, claimant: Claimant): Claim | string {
+    const { ledgers, pool } = this.#terms;
+    pool.recheck(this.#memory);
+    this.#countPart(1);
+    const part = Claim.open({ ledgers, pool, who: this.#who, state: 'standing' }, bytes, claimant);
+    if (typeof part === 'string') this.#countPart(-1);
+    else part.#parent = this;
+    return part;
+  }
+
+  #countPart(change: number): void {
+    this.#parts += change;
+    if (this.#state === 'standing') this.#show();
+  }
+
+  /** Sets the bytes of output that the client has yet to read. A call that does not raise them counts as progress. */
+  setUnread(bytes: number): void {
+    if ((bytes === 0 && this.#unreadBytes === 0) || this.#memory.account === undefined) return;
+    this.#unreadBytes = bytes;
+    this.#terms.ledgers.unread.set(this.#beginReading(), this, bytes);
+    this.#endReading();
+  }
+
+  /** Whether a response may be built now. If not, call whenRoom(). */
+  get hasRoom(): boolean {
+    const { unread } = this.#terms.ledgers;
+    return unread.used === 0 || this.#memory.account === undefined || unread.hasRoom(this.#readerName);
+  }
+
+  /** Calls `then` once, unless the claim is released first. Replaces an earlier callback. */
+  whenRoom(then: () => void): void {
+    this.#awaitsRoom = true;
+    this.#terms.ledgers.unread.wait(this.#beginReading(), this, () => {
+      this.#awaitsRoom = false;
+      this.#endReading();
+      then();
+    });
+  }
+
+  get #readerName(): string {
+    if (this.#reader !== undefined) return this.#reader;
+    this.#terms.pool.recheck(this.#memory);
+    return this.#who.name;
+  }
+
+  #beginReading(): string {
+    if (this.#reader !== undefined) return this.#reader;
+    this.#reader = this.#readerName;
+    if (this.#state === 'working') this.#show();
+    this.#terms.ledgers.watchTime();
+    return this.#reader;
+  }
+
+  #endReading(): void {
+    if (this.#unreadBytes > 0 || this.#awaitsRoom) return;
+    this.#reader = undefined;
+    if (this.#state === 'working') this.#show();
+  }
+
+  /** A second call does nothing. */
+  release(): void {
+    if (this.#memory.account === undefined) return;
+    const { ledgers, pool } = this.#terms;
+    pool.release(this.#memory);
+    if (this.#slot !== undefined) ledgers.requests.release(this.#slot);
+    if (this.#reader !== undefined) ledgers.unread.forget(this.#reader, this);
+    if (this.#parent !== undefined) this.#parent.#countPart(-1);
+  }
+
+  evict(reason: string): void {
+    this.end(reason, 'full');
+  }
+
+  drop(reason: string): void {
+    this.end(reason, 'unread');
+  }
+
+  end(reason: string, cause: Cause): void {
+    if (this.#memory.account === undefined) return;
+    this.release();
+    this.#claimant.evict(reason, cause);
+  }
+}

@@ -1,0 +1,263 @@
+/**
+ * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the pool is full, it takes
+ * room back from callers that hold more than the one who asks, or else refuses (docs/internals/decisions/0038).
+ */
+
+/** A caller, as far as it is proven. */
+export interface Who {
+  readonly name: string;
+  /** Whether the caller lacks a login that the cluster demands. */
+  readonly isStranger: boolean;
+}
+
+/**
+ * - `waiting`: the member waits for the client. Such holds are evicted first, beginning with the oldest.
+ * - `standing`: lasts as long as the client likes, as a watch does. Such holds are the last resort, beginning with the newest.
+ * - `working`: the member is at work, and will finish by itself. An eviction would free nothing.
+ */
+export type State = 'waiting' | 'standing' | 'working';
+
+export interface Holder {
+  /** Whether other holds would end with this one. It is then evicted only if it has stalled. */
+  readonly isShared: boolean;
+  /** Identifies a stranger again, because its password may have been verified meanwhile. */
+  identify(): Who;
+  /** Must release the hold. */
+  evict(reason: string): void;
+}
+
+export interface PoolRules {
+  /** Fraction of the limit that small callers may add to it, so that a large caller seldom loses anything. */
+  readonly headroom: number;
+  strangersMax(limit: number): number;
+  /** Names a limit for the client. */
+  refusal(limit: number, isForStrangers: boolean): string;
+}
+
+/** Milliseconds after which a client that keeps the member waiting counts as stalled. */
+export const STALLED_MS = 2_000;
+const ACCOUNTS_KEPT = 64;
+
+/** A doubly linked ring, which a hold enters and leaves without an allocation. */
+class Link {
+  older: Link = this;
+  newer: Link = this;
+}
+
+class Account {
+  readonly who: Who;
+  readonly waiting: Link = new Link();
+  readonly standing: Link = new Link();
+  used = 0;
+  holds = 0;
+
+  constructor(who: Who) {
+    this.who = who;
+  }
+}
+
+export class Hold extends Link {
+  readonly holder: Holder;
+  /** Undefined after the release. */
+  account: Account | undefined;
+  amount = 0;
+  state: State = 'working';
+  /** Time at which the hold last became `waiting`. */
+  sinceMs = 0;
+
+  constructor(holder: Holder, account: Account) {
+    super();
+    this.holder = holder;
+    this.account = account;
+  }
+
+  enter(state: State): void {
+    this.older.newer = this.newer;
+    this.newer.older = this.older;
+    this.state = state;
+    if (state === 'working' || this.account === undefined) {
+      this.older = this;
+      this.newer = this;
+      return;
+    }
+    if (state === 'waiting') this.sinceMs = performance.now();
+    const ring = this.account[state];
+    this.older = ring.older;
+    this.newer = ring;
+    ring.older.newer = this;
+    ring.older = this;
+  }
+}
+
+export class Pool {
+  limit: number;
+  used = 0;
+  refusals = 0;
+  evictions = 0;
+  readonly #rules: PoolRules;
+  readonly #accounts = new Map<string, Account>();
+  #accountsMax = ACCOUNTS_KEPT;
+  #usedByStrangers = 0;
+
+  constructor(limit: number, rules: PoolRules) {
+    this.limit = limit;
+    this.#rules = rules;
+  }
+
+  /** Returns an empty hold. */
+  open(who: Who, holder: Holder): Hold {
+    const account = this.#accountOf(who);
+    account.holds += 1;
+    return new Hold(holder, account);
+  }
+
+  release(hold: Hold): void {
+    if (hold.account === undefined) return;
+    this.#add(hold, -hold.amount);
+    hold.account.holds -= 1;
+    hold.account = undefined;
+    hold.enter('working');
+  }
+
+  /** Books the hold to another caller. */
+  move(hold: Hold, who: Who): void {
+    const { amount, account } = hold;
+    if (account === undefined || account.who.name === who.name) return;
+    this.#add(hold, -amount);
+    account.holds -= 1;
+    hold.account = this.#accountOf(who);
+    hold.account.holds += 1;
+    this.#add(hold, amount);
+    hold.enter(hold.state);
+  }
+
+  /** Adds to the hold if that much is free, whoever asks. */
+  takeIfFree(hold: Hold, more: number): boolean {
+    const isFree = this.used + more <= this.limit;
+    if (isFree) this.#add(hold, more);
+    return isFree;
+  }
+
+  /** Sets the hold's amount. Returns the reason if there is no room. */
+  resize(hold: Hold, amount: number): string | undefined {
+    const more = amount - hold.amount;
+    if (more > 0 && !this.#fits(hold, more) && !this.#makeRoom(hold, more)) {
+      this.refusals += 1;
+      return this.#reason(this.#isCapped(hold, more));
+    }
+    this.#add(hold, more);
+    return undefined;
+  }
+
+  /** Moves a stranger's hold to its user, if the login has been verified by now. Returns whether it has. */
+  recheck(hold: Hold): boolean {
+    if (hold.account?.who.isStranger !== true) return false;
+    const who = hold.holder.identify();
+    if (!who.isStranger) this.move(hold, who);
+    return !who.isStranger;
+  }
+
+  /** Returns the holds that have been `waiting` since `timeMs` or longer. */
+  waitingSince(timeMs: number): readonly Hold[] {
+    const found: Hold[] = [];
+    for (const { waiting } of this.#accounts.values()) {
+      for (let hold = waiting.newer; hold instanceof Hold && hold.sinceMs <= timeMs; hold = hold.newer)
+        found.push(hold);
+    }
+    return found;
+  }
+
+  #fits(hold: Hold, more: number): boolean {
+    return this.used + more <= this.limit && !this.#isCapped(hold, more);
+  }
+
+  #isCapped({ account }: Hold, more: number): boolean {
+    return account?.who.isStranger === true && this.#usedByStrangers + more > this.#rules.strangersMax(this.limit);
+  }
+
+  #reason(isForStrangers: boolean): string {
+    return this.#rules.refusal(isForStrangers ? this.#rules.strangersMax(this.limit) : this.limit, isForStrangers);
+  }
+
+  #makeRoom(hold: Hold, more: number): boolean {
+    this.recheck(hold);
+    const { account } = hold;
+    if (account === undefined) return false;
+    if (hold.amount + more > (account.who.isStranger ? this.#rules.strangersMax(this.limit) : this.limit)) return false;
+    const stalledMs = performance.now() - STALLED_MS;
+    while (!this.#fits(hold, more)) {
+      const isCapped = this.#isCapped(hold, more);
+      const rivals = this.#rivalsOf(account, more, isCapped);
+      let victim = firstOf(rivals, (rival) => stalledOf(rival, stalledMs, hold));
+      if (victim === undefined && !isCapped && this.used + more <= this.limit * (1 + this.#rules.headroom)) {
+        if (hold.holder.isShared || (rivals[0]?.used ?? 0) >= 2 * (account.used + more)) return true;
+      }
+      victim ??= firstOf(rivals, (rival) => evictableOf(rival, hold));
+      // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
+      victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
+      if (victim === undefined) return false;
+      if (this.recheck(victim)) continue;
+      this.evictions += 1;
+      victim.holder.evict(this.#reason(isCapped));
+      if (hold.account === undefined) return false;
+    }
+    return true;
+  }
+
+  /** The callers that must give way to `account`, the largest first. */
+  #rivalsOf(account: Account, more: number, isCapped: boolean): readonly Account[] {
+    const areStrangersOver = !account.who.isStranger && this.#usedByStrangers > this.#rules.strangersMax(this.limit);
+    const rivals: Account[] = [];
+    for (const other of this.#accounts.values()) {
+      const { isStranger } = other.who;
+      if (isCapped && !isStranger) continue;
+      if (other.used > account.used + more || (isStranger && areStrangersOver)) rivals.push(other);
+    }
+    return rivals.sort((one, other) => other.used - one.used);
+  }
+
+  #add(hold: Hold, more: number): void {
+    const { account } = hold;
+    if (account === undefined) return;
+    hold.amount += more;
+    account.used += more;
+    this.used += more;
+    if (account.who.isStranger) this.#usedByStrangers += more;
+  }
+
+  #accountOf(who: Who): Account {
+    const known = this.#accounts.get(who.name);
+    if (known !== undefined) return known;
+    // Empty accounts are dropped in batches, so that a lone request does not create and drop one.
+    if (this.#accounts.size >= this.#accountsMax) {
+      for (const [name, { holds }] of this.#accounts) if (holds === 0) this.#accounts.delete(name);
+      this.#accountsMax = 2 * this.#accounts.size + ACCOUNTS_KEPT;
+    }
+    const account = new Account(who);
+    this.#accounts.set(who.name, account);
+    return account;
+  }
+}
+
+function firstOf(accounts: readonly Account[], find: (account: Account) => Hold | undefined): Hold | undefined {
+  for (const account of accounts) {
+    const found = find(account);
+    if (found !== undefined) return found;
+  }
+  return undefined;
+}
+
+function stalledOf({ waiting }: Account, stalledMs: number, asking: Hold): Hold | undefined {
+  const oldest = waiting.newer === asking ? asking.newer : waiting.newer;
+  return oldest instanceof Hold && oldest.sinceMs <= stalledMs ? oldest : undefined;
+}
+
+function evictableOf({ waiting, standing, who }: Account, asking: Hold): Hold | undefined {
+  const find = (ring: Link, step: keyof Link): Hold | undefined => {
+    for (let hold = ring[step]; hold instanceof Hold; hold = hold[step]) {
+      if (hold !== asking && !hold.holder.isShared) return hold;
+    }
+    return undefined;
+  };
+  return find(waiting, 'newer') ?? find(standing, who.isStranger ? 'newer' : 'older');
+}

@@ -1,0 +1,113 @@
+/**
+ * Shares the memory for responses that clients have not read yet. A response cannot be refused as a request can, so a caller above its
+ * share waits before its next response is built, and loses the responses that it has stopped reading.
+ */
+import { STALLED_MS } from './pool.js';
+
+export interface Reader {
+  /** Must set the reader's backlog to 0. */
+  drop(reason: string): void;
+}
+
+interface Backlog {
+  bytes: number;
+  /** Time at which the client last read something. */
+  movedMs: number;
+}
+
+interface Account {
+  bytes: number;
+  readonly backlogs: Map<Reader, Backlog>;
+  readonly waiting: Map<Reader, () => void>;
+}
+
+/** A response below this size is never dropped on arrival. */
+const LARGE_BYTES = 64 * 1024;
+
+export class Unread {
+  readonly limit: number;
+  used = 0;
+  /** Always 0, because responses wait instead. */
+  readonly refusals = 0;
+  evictions = 0;
+  /** The callers that have unread responses, or wait. */
+  readonly #accounts = new Map<string, Account>();
+  #isDue = false;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  get #share(): number {
+    return this.limit / this.#accounts.size;
+  }
+
+  hasRoom(name: string): boolean {
+    return this.used === 0 || (this.#accounts.get(name)?.bytes ?? 0) <= this.#share;
+  }
+
+  /** Calls `then` in a later turn, once the caller has room. Call this only if it has none now. */
+  wait(name: string, reader: Reader, then: () => void): void {
+    this.#accounts.get(name)?.waiting.set(reader, then);
+  }
+
+  set(name: string, reader: Reader, bytes: number): void {
+    const account = this.#accounts.get(name) ?? { bytes: 0, backlogs: new Map(), waiting: new Map() };
+    const backlog = account.backlogs.get(reader) ?? { bytes: 0, movedMs: performance.now() };
+    const more = bytes - backlog.bytes;
+    // The responses of writes do not wait for room, so they need a bound of their own.
+    if (backlog.bytes < LARGE_BYTES && bytes >= LARGE_BYTES && account.bytes > 2 * this.limit) {
+      process.nextTick(() => backlog.bytes >= LARGE_BYTES && this.#drop(reader));
+    }
+    if (more <= 0) backlog.movedMs = performance.now();
+    backlog.bytes = bytes;
+    account.bytes += more;
+    this.used += more;
+    if (bytes === 0) account.backlogs.delete(reader);
+    else account.backlogs.set(reader, backlog);
+    if (account.bytes === 0 && account.waiting.size === 0) this.#accounts.delete(name);
+    else this.#accounts.set(name, account);
+    if (more < 0 && account.waiting.size > 0) this.#serveSoon();
+  }
+
+  forget(name: string, reader: Reader): void {
+    this.#accounts.get(name)?.waiting.delete(reader);
+    this.set(name, reader, 0);
+  }
+
+  /** Drops stalled responses of the callers that are above their share. */
+  sweep(nowMs: number): void {
+    for (const account of this.#accounts.values()) {
+      for (const [reader, { movedMs }] of account.backlogs) {
+        if (account.bytes <= this.#share) break;
+        if (nowMs - movedMs >= STALLED_MS) this.#drop(reader);
+      }
+    }
+    this.#serve();
+  }
+
+  #drop(reader: Reader): void {
+    this.evictions += 1;
+    reader.drop(`too many unread responses: this member's heap allows ${this.limit} bytes for all callers`);
+  }
+
+  #serveSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    setImmediate(() => this.#serve());
+  }
+
+  #serve(): void {
+    this.#isDue = false;
+    for (const [name, account] of this.#accounts) {
+      for (const [reader, then] of account.waiting) {
+        if (!this.hasRoom(name)) break;
+        account.waiting.delete(reader);
+        then();
+      }
+      if (account.bytes === 0 && account.waiting.size === 0 && this.#accounts.get(name) === account) {
+        this.#accounts.delete(name);
+      }
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/** Charges the calls and buffers of one HTTP/2 connection to the budget. */
+import type { Socket } from 'node:net';
+import type { Accountant, ClaimedHead } from '@quorate/grpc';
+import { type Budget, COSTS } from '../../budget/budget.js';
+import { Claim, type Claimant, type ClaimTerms } from '../../budget/claim.js';
+import type { Seat } from '../../budget/seat.js';
+import { isForOperators, seatOf } from '../../listen/claims.js';
+import { Peer } from '../../listen/peer.js';
+
+const HEALTH_CHECK = '/grpc.health.v1.Health/Check';
+/** Milliseconds for which the same credentials on a connection are not identified again. */
+const KNOWN_MS = 1_000;
+
+export class GrpcClaims implements Accountant {
+  readonly #budget: Budget;
+  readonly #seat: Seat | undefined;
+  readonly #host: string;
+  readonly #certificateName: string | undefined;
+  /** The terms of the last call, and the credentials that led to them. */
+  #terms: ClaimTerms;
+  #authorization: string | undefined;
+  #knownUntilMs = 0;
+
+  constructor(budget: Budget, socket: Socket) {
+    this.#budget = budget;
+    this.#seat = seatOf(socket);
+    this.#host = socket.remoteAddress ?? '';
+    this.#certificateName = new Peer(socket).certificateName;
+    this.#terms = budget.termsOf({ host: this.#host, certificateName: this.#certificateName });
+  }
+
+  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): Claim | string {
+    const { isHttp, path, method } = head;
+    const cost = isHttp ? COSTS.http2Bridge : method?.kind === 'unary' ? COSTS.grpcCall : COSTS.grpcStream;
+    if (isHttp ? isForOperators(path) : path === HEALTH_CHECK) {
+      return Claim.open(this.#budget.probeTerms(this.#host), cost + headBytes, claimant);
+    }
+    const authorization = head.metadata.get('token') ?? head.metadata.get('authorization');
+    if (authorization !== this.#authorization || nowMs >= this.#knownUntilMs) {
+      const terms = this.#budget.termsOf({ host: this.#host, authorization, certificateName: this.#certificateName });
+      const refusal = this.#seat?.use(terms);
+      if (refusal !== undefined) return refusal;
+      this.#terms = terms;
+      this.#authorization = authorization;
+      this.#knownUntilMs = terms.who.isStranger ? 0 : nowMs + KNOWN_MS;
+    }
+    return Claim.open(this.#terms, cost + headBytes, claimant);
+  }
+
+  claimBuffer(claimant: Claimant): Claim {
+    return Claim.empty(this.#terms, claimant);
+  }
+}

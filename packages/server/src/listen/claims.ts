@@ -1,0 +1,137 @@
+/** Connects sockets and HTTP requests to the budget. Every request gets its claim here, before any route sees it. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { type Budget, COSTS } from '../budget/budget.js';
+import { type Cause, Claim, type Claimant, type ClaimTerms } from '../budget/claim.js';
+import type { Seat } from '../budget/seat.js';
+import { Peer } from './peer.js';
+import type { HttpRequest } from './types.js';
+
+const PROBE = /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/;
+/** Bytes that a header takes besides its text. */
+const FIELD_BYTES = 48;
+/** A smaller backlog is part of the cost of a connection. */
+const BACKLOG_BYTES_MIN = 16 * 1024;
+
+const seats = new WeakMap<Socket, Seat>();
+const claims = new WeakMap<IncomingMessage, HttpClaim>();
+
+export function isForOperators(path: string): boolean {
+  return PROBE.test(path);
+}
+
+export function seatOf(socket: Socket): Seat | undefined {
+  return seats.get(socket);
+}
+
+/** Undefined for a request that no member's port has accepted, as at the web page inside an application. */
+export function claimOf(incoming: IncomingMessage): Claim | undefined {
+  return claims.get(incoming)?.claim;
+}
+
+/** Sets how the request tells its client of an eviction. Without a listener, the connection is closed. */
+export function onEviction(incoming: IncomingMessage, listener: Claimant['evict'] | undefined): void {
+  const known = claims.get(incoming);
+  if (known !== undefined) known.listener = listener;
+}
+
+/** Charges what the socket has not taken yet of a response, and `queuedBytes` that wait before the socket. */
+export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
+  const bytes = queuedBytes + outgoing.writableLength;
+  claimOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
+}
+
+export function headBytesOf({ rawHeaders, url = '' }: IncomingMessage): number {
+  return rawHeaders.reduce((sum, text) => sum + text.length + FIELD_BYTES, COSTS.httpRequest + url.length);
+}
+
+class HttpClaim implements Claimant {
+  claim: Claim | undefined;
+  listener: Claimant['evict'] | undefined;
+  readonly #outgoing: ServerResponse;
+
+  constructor(outgoing: ServerResponse) {
+    this.#outgoing = outgoing;
+  }
+
+  evict(reason: string, cause: Cause): void {
+    const outgoing = this.#outgoing;
+    // A response that has begun stays in memory for as long as its connection is open.
+    if (cause !== 'unread' && !outgoing.writableEnded) this.listener?.(reason, cause);
+    if (cause === 'unread' || this.listener === undefined || outgoing.writableLength >= BACKLOG_BYTES_MIN) {
+      outgoing.destroy();
+    }
+  }
+}
+
+export class Claims {
+  readonly budget: Budget;
+  readonly #isMember: (request: HttpRequest) => boolean;
+  /** The seats of the open TCP connections by their two ends, which is all that a TLS socket shows of the socket below it. */
+  readonly #byEnds = new Map<string, Seat>();
+
+  constructor(budget: Budget, isMember: (request: HttpRequest) => boolean = () => false) {
+    this.budget = budget;
+    this.#isMember = isMember;
+  }
+
+  seat(socket: Socket): void {
+    const seat = this.budget.seat(socket.remoteAddress ?? '', () => socket.destroy());
+    const ends = endsOf(socket);
+    seats.set(socket, seat);
+    this.#byEnds.set(ends, seat);
+    socket.once('close', () => {
+      if (this.#byEnds.get(ends) === seat) this.#byEnds.delete(ends);
+      seat.release();
+    });
+  }
+
+  seatSecure(socket: Socket): void {
+    const seat = this.#byEnds.get(endsOf(socket));
+    if (seat !== undefined) seats.set(socket, seat);
+  }
+
+  /** Claims a request until its response is over. Returns the reason if there is no room. */
+  admit(incoming: IncomingMessage, outgoing: ServerResponse): string | undefined {
+    const { socket } = incoming;
+    const held = new HttpClaim(outgoing);
+    const claim = this.open(socket, incoming, headBytesOf(incoming), held);
+    if (typeof claim === 'string') return claim;
+    held.claim = claim;
+    claims.set(incoming, held);
+    // The listener runs before the one that begins the next pipelined request.
+    outgoing.prependOnceListener('close', () => {
+      claim.release();
+      seatOf(socket)?.rest();
+    });
+    return undefined;
+  }
+
+  open(
+    socket: Socket,
+    request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
+    bytes: number,
+    claimant: Claimant,
+  ): Claim | string {
+    const terms = this.termsOf(socket, request);
+    return seatOf(socket)?.use(terms) ?? Claim.open(terms, bytes, claimant);
+  }
+
+  termsOf(socket: Socket, request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): ClaimTerms {
+    const { method = 'GET', url: path = '/', headers } = request;
+    const host = socket.remoteAddress ?? '';
+    if (method === 'OPTIONS' || isForOperators(path)) return this.budget.probeTerms(host);
+    const peer = new Peer(socket);
+    const isBetweenMembers = path.startsWith('/cluster/') || path.startsWith('/register-follower');
+    if (isBetweenMembers && this.#isMember({ method, path, headers, peer, body: undefined })) {
+      return this.budget.memberTerms;
+    }
+    const given = headers['grpc-metadata-token'] ?? headers['grpc-metadata-authorization'] ?? headers.authorization;
+    const authorization = Array.isArray(given) ? given[0] : given;
+    return this.budget.termsOf({ host, authorization, certificateName: peer.certificateName });
+  }
+}
+
+function endsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
+  return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
+}

@@ -1,0 +1,34 @@
+/** Metrics of what the member holds for callers. */
+import type { Budget } from '../budget/budget.js';
+import type { MetricRow, Sample } from './scraped.js';
+
+const LABELS = {
+  memory: { resource: 'request_bytes' },
+  unread: { resource: 'response_bytes' },
+  requests: { resource: 'requests' },
+  connections: { resource: 'connections' },
+} as const;
+const RESOURCES = Object.keys(LABELS) as (keyof typeof LABELS)[];
+
+function each(field: 'used' | 'limit' | 'refusals' | 'evictions'): (budget: Budget) => readonly Sample[] {
+  return (budget) => RESOURCES.map((resource) => ({ value: budget[resource][field], labels: LABELS[resource] }));
+}
+
+export const BUDGET_ROWS: readonly MetricRow<Budget>[] = [
+  ['quorate_budget_used', 'gauge', 'What the member holds for callers.', each('used'), ['resource']],
+  ['quorate_budget_limit', 'gauge', 'What the member may hold for callers.', each('limit'), ['resource']],
+  [
+    'quorate_budget_refusals_total',
+    'counter',
+    'Requests and watches refused for lack of room.',
+    each('refusals'),
+    ['resource'],
+  ],
+  [
+    'quorate_budget_evictions_total',
+    'counter',
+    'Requests, watches and connections ended to make room.',
+    each('evictions'),
+    ['resource'],
+  ],
+];
