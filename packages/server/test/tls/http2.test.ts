@@ -112,13 +112,17 @@ test('origins, sizes and malformed requests are refused as over HTTP/1.1', async
   assert.equal(await statusOf(expecting.end(JSON.stringify({ key: base64('k') }))), 200);
 });
 
-test('open requests are limited like connections, and a reset or a lost connection ends them', async (t) => {
+test('open requests are charged to the budget, and a reset or a lost connection ends them', async (t) => {
   const { server, session } = await scene(t);
   const watchers = (count: number): Promise<unknown> => until(() => server.member.metrics().watchers === count);
   const [first] = Array.from({ length: 100 }, () => watch(session));
   await watchers(100);
-  const [error] = await once(watch(session), 'error');
-  assert.match(error.message, /REFUSED_STREAM/);
+  server.budget.memory.limit = server.budget.memory.used;
+  const [status, body] = await responseOf(post(session, '/v3/kv/range').end('{}'));
+  assert.equal(status, 503);
+  assert.match(body, /heap allows \d+ bytes/);
+  assert.equal(await statusOf(session.request({ ':path': '/livez' })), 200);
+  server.budget.memory.limit *= 2;
   // Node.js 20's client hangs if a stream is destroyed in the turn in which another one is reset.
   await turns();
   first?.destroy();
@@ -127,6 +131,7 @@ test('open requests are limited like connections, and a reset or a lost connecti
   await watchers(100);
   session.destroy();
   await watchers(0);
+  await until(() => server.budget.memory.used === 0);
 });
 
 test('a watch that is not read blocks no other request, and loses nothing', async (t) => {

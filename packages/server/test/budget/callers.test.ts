@@ -1,0 +1,150 @@
+/** Tests whose share the requests, watches and connections of real clients spend, and what they see when it is used up. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:http2';
+import { type TestContext, test } from 'node:test';
+import { SERVICES } from '@quorate/proto';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import {
+  base64,
+  bytes,
+  call,
+  type EtcdOptions,
+  JsonStream,
+  runEtcd,
+  until,
+  Watching,
+} from '@quorate/testkit/servers/server';
+import { RawConnection } from '@quorate/testkit/servers/sockets';
+
+const KIB = 1024;
+const KV = SERVICES['etcdserverpb.KV'];
+const basic = (password: string): string => `Basic ${btoa(`reader:${password}`)}`;
+
+async function scene(t: TestContext, budget: EtcdOptions['budget']) {
+  const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB, ...budget } });
+  return { server, tokens: await guard(server) };
+}
+
+/** Creates watches with long keys until one is refused. Returns their number and the reason. */
+async function fill(stream: Watching): Promise<{ count: number; reason: string }> {
+  for (let count = 0; count < 100; count += 1) {
+    stream.create({ key: bytes(`shared${count}`.padEnd(50 * KIB, 'k')) });
+    const { canceled, cancelReason } = await stream.next();
+    if (canceled) return { count, reason: cancelReason };
+  }
+  return assert.fail('no watch was refused');
+}
+
+test('a stream with a password gets the whole budget, and loses single watches to another user', async (t) => {
+  const { server, tokens } = await scene(t, {});
+  const first = new Watching(server, { authorization: basic(PASSWORD) });
+  first.create({ key: bytes('shared') });
+  await first.next();
+  const { count, reason } = await fill(first);
+  assert.ok(count >= 18, `${count} watches`);
+  assert.match(reason, /heap allows 1048576 bytes$/);
+  const second = new Watching(server, { token: tokens.writer });
+  const gained = (await fill(second)).count;
+  assert.ok(gained >= 8, `${gained} watches`);
+  const lost = await first.next();
+  assert.deepEqual([lost.watchId, lost.canceled, lost.cancelReason], [count, true, reason]);
+  await call(server, KV.Put, { key: bytes('shared') }, { token: tokens.root });
+  await first.until(() => first.received.some(({ events }) => events.length > 0));
+  assert.equal(first.isEnded, false);
+  for (const { stream } of [first, second]) stream.cancel();
+  await until(() => server.budget.memory.used === 0);
+});
+
+test('a name without its password spends the share of strangers', async (t) => {
+  const { server, tokens } = await scene(t, {});
+  const own = new Watching(server, { token: tokens.reader });
+  own.create({ key: bytes('shared'.padEnd(300 * KIB, 'k')) });
+  await own.next();
+  const stranger = await RawConnection.open(server.address);
+  const head = `POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nAuthorization: ${basic('wrong')}\r\nContent-Length: 999999`;
+  stranger.write(`${head}\r\n\r\n${' '.repeat(600 * KIB)}`);
+  assert.match(await stranger.until(/bytes for callers without a login/), /^HTTP\/1\.1 503 /);
+  assert.deepEqual([own.received, server.member.metrics().watchers], [[], 1]);
+  own.stream.cancel();
+});
+
+test('a message that has begun has a deadline, and an idle stream has none', async (t) => {
+  const server = await runEtcd(t, { budget: { receiveTimeoutMs: 1 } });
+  const [idle, begun] = [new JsonStream(server, '/v3/watch'), new JsonStream(server, '/v3/lease/keepalive')];
+  idle.send({ create_request: { key: base64('a') } });
+  await idle.next();
+  begun.send('{"ID":');
+  const session = connect(`http://${server.address}`);
+  t.after(() => session.destroy());
+  const stream = session.request({
+    ':method': 'POST',
+    ':path': '/etcdserverpb.Watch/Watch',
+    'content-type': 'application/grpc',
+  });
+  stream.write(Buffer.from([0, 0, 0, 0, 9, 1]));
+  const [[headers], { error }] = await Promise.all([once(stream, 'response'), begun.next()]);
+  for (const text of [headers['grpc-message'], error.message]) assert.match(text, /ROUTER_REQUEST_TIMEOUT allows 1 ms/);
+  await server.member.kv.put('a', '1');
+  assert.equal((await idle.next()).result.events.length, 1);
+  idle.request.destroy();
+});
+
+test('an unfinished header block is charged', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 100 * KIB } });
+  const connection = await RawConnection.open(server.address);
+  const frame = (type: number, length: number): Buffer =>
+    Buffer.concat([
+      Buffer.from([0, length >> 8, length & 255, type, 0, 0, 0, 0, type === 4 ? 0 : 1]),
+      Buffer.alloc(length),
+    ]);
+  connection.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+  connection.socket.write(Buffer.concat([frame(4, 0), frame(1, 16_000), ...Array(7).fill(frame(9, 16_000))]));
+  await connection.until(/heap allows 102400 bytes/);
+  assert.equal(server.budget.memory.used, 0);
+  connection.socket.destroy();
+});
+
+test('events that a client leaves unread are charged, delay nobody else, and all arrive later', async (t) => {
+  const { server, tokens } = await scene(t, { unreadBytesMax: 100 * KIB });
+  const slow = new Watching(server, { token: tokens.reader });
+  slow.create({ key: bytes('shared') });
+  await slow.next();
+  slow.stream.pause();
+  let puts = 0;
+  for (; server.budget.unread.used === 0 || puts % 20 !== 0; puts += 1) {
+    await call(server, KV.Put, { key: bytes('shared'), value: Buffer.alloc(50 * KIB) }, { token: tokens.writer });
+    assert.equal((await call(server, KV.Range, { key: bytes('mine') }, { token: tokens.root })).count, 1);
+  }
+  assert.ok(server.budget.unread.used < 200 * KIB);
+  slow.stream.resume();
+  await slow.until(() => slow.received.flatMap(({ events }) => events).length === puts);
+  assert.deepEqual([slow.isEnded, server.budget.unread.used], [false, 0]);
+  slow.stream.cancel();
+});
+
+test('connections are shared out, and a probe needs none', async (t) => {
+  const { server, tokens } = await scene(t, { connectionsMax: 4 });
+  await until(() => server.budget.connections.used === 0);
+  const opened: RawConnection[] = [];
+  const ask = async (path: string, token: string, body = '{"create_request":{"key":"c2hhcmVk"}}'): Promise<string> => {
+    const connection = await RawConnection.open(server.address);
+    opened.push(connection);
+    const method = path === '/livez' ? 'GET' : 'POST';
+    connection.write(
+      `${method} ${path} HTTP/1.1\r\nHost: x\r\nAuthorization: ${token}\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+    );
+    return await connection.until(/\r\n\r\n[^]+/);
+  };
+  for (let count = 0; count < 4; count += 1) assert.match(await ask('/v3/watch', tokens.reader), /"created":true/);
+  assert.match(await ask('/v3/watch', tokens.reader), / 503 [^]*QUORATE_HTTP_CONNECTIONS_MAX allows 4/);
+  assert.match(await ask('/livez', '', ''), / 200 /);
+  assert.match(
+    await ask('/v3/auth/authenticate', '', JSON.stringify({ name: 'writer', password: PASSWORD })),
+    /"token"/,
+  );
+  assert.equal(server.member.metrics().watchers, 4);
+  assert.match(await ask('/v3/watch', tokens.writer), /"created":true/);
+  await opened[3]?.ended;
+  for (const { socket } of opened) socket.destroy();
+});

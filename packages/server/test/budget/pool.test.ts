@@ -1,0 +1,86 @@
+/** Tests the rules by which callers share a pool. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { bytesOfHeap } from '../../src/budget/budget.js';
+import { type Hold, Pool, STALLED_MS, type State, type Who } from '../../src/budget/pool.js';
+
+const whoIs = (name: string): Who => ({ name, isStranger: name.startsWith('?') });
+
+function scene(headroom = 0) {
+  const refusal = (limit: number): string => `allows ${limit}`;
+  const pool = new Pool(100, { headroom, strangersMax: () => 20, refusal });
+  const evicted: Hold[] = [];
+  /** Returns the hold, or the refusal. */
+  const take = (
+    name: string,
+    amount: number,
+    state: State = 'standing',
+    verified = (): string => name,
+  ): Hold | string => {
+    const evict = (): void => {
+      evicted.push(hold);
+      pool.release(hold);
+    };
+    const hold: Hold = pool.open(whoIs(name), { isShared: false, identify: () => whoIs(verified()), evict });
+    const reason = pool.resize(hold, amount);
+    if (reason === undefined) hold.enter(state);
+    else pool.release(hold);
+    return reason ?? hold;
+  };
+  const fill = (name: string, state?: State): Hold[] => {
+    const holds: Hold[] = [];
+    for (let hold = take(name, 10, state); typeof hold !== 'string'; hold = take(name, 10, state)) holds.push(hold);
+    return holds;
+  };
+  return { pool, evicted, take, fill };
+}
+
+test('a lone caller gets everything, and gives half back to a second one, the newest first', () => {
+  const { evicted, fill, take } = scene();
+  const annas = fill('anna');
+  assert.equal(annas.length, 10);
+  assert.equal(take('anna', 1), 'allows 100');
+  assert.equal(fill('bert').length, 5);
+  assert.deepEqual(evicted, annas.slice(5).reverse());
+});
+
+test('a small caller fits into the headroom, even if nothing can be evicted', () => {
+  const { evicted, fill } = scene(1 / 4);
+  fill('anna', 'working');
+  assert.equal(fill('bert').length, 2);
+  assert.deepEqual(evicted, []);
+});
+
+test('a stalled request gives way before the headroom is used, also to its own caller', () => {
+  const { evicted, fill, take, pool } = scene(1 / 4);
+  const [first, second] = fill('anna', 'waiting') as [Hold, Hold];
+  for (const hold of [first, second]) hold.sinceMs -= STALLED_MS;
+  take('bert', 10);
+  take('anna', 10);
+  assert.deepEqual([evicted, pool.used], [[first, second], 100]);
+});
+
+test('strangers have a small share together, in which the oldest gives way', () => {
+  const { evicted, take, pool } = scene();
+  const [first] = [take('?a', 10), take('?a', 10)];
+  assert.equal(take('?b', 21), 'allows 20');
+  take('?a', 10);
+  assert.deepEqual([evicted, pool.used], [[first], 20]);
+});
+
+test('a stranger whose password has been verified is moved instead of evicted', () => {
+  const { evicted, take } = scene();
+  let name = '?a';
+  const stream = take('?a', 20, 'standing', () => name) as Hold;
+  name = 'anna';
+  take('?a', 20);
+  assert.deepEqual([evicted, stream.account?.who.name], [[], 'anna']);
+});
+
+test('the total follows the heap', () => {
+  const MIB = 1024 * 1024;
+  assert.deepEqual(
+    [64, 176, 4160, Infinity].map((heap) => bytesOfHeap(heap * MIB) / MIB),
+    [16, 28, 1024, 4096],
+  );
+});
