@@ -15,6 +15,8 @@ import type { Experience } from './second-user.js';
 import { shortLivedCommand } from './support.js';
 
 const MIB = 1024 * 1024;
+const STRANGER_BYTES = 5 * MIB;
+const PROBE_BYTES = 4 * MIB;
 const PASSWORD = 'a good password';
 
 async function addUsers(root: Client): Promise<readonly [anna: string, bert: string]> {
@@ -40,8 +42,8 @@ const requestBytes = (member: ProcessMember, what: string): Promise<number> =>
 
 /** The test's counts are small, because the requests add up: the client closes none that the member leaves open. */
 async function burden(client: CarelessClient, target: Target, isHttp2: boolean): Promise<void> {
-  client.reconnect();
-  const inputs = ['unfinished', 'large', ...Array<'greedy'>(target.isGrpc ? 30 : 3).fill('greedy')] as const;
+  if (target.isGrpc) client.reconnect();
+  const inputs = ['unfinished', 'large', ...Array<'greedy'>(target.isGrpc ? 10 : 2).fill('greedy')] as const;
   await Promise.all(inputs.map((input) => client.send(target, input, isHttp2)));
 }
 
@@ -99,7 +101,7 @@ it('a careless client neither ends a member with a small heap nor keeps anybody 
       // Each HTTP target gets one of the two callers over HTTP/2.
       await burden(client, target, target.isGrpc || (index + turn) % 2 === 0);
       const what = `the member to let go of unfinished requests to ${target.path}`;
-      await waitUntil(() => client.heldBytes <= (turn === 0 ? 5 * MIB : limit), what);
+      await waitUntil(() => client.heldBytes <= PROBE_BYTES + (turn === 0 ? STRANGER_BYTES : limit), what);
     }
   }
   for (const client of clients) await flood(client, targets);

@@ -111,7 +111,7 @@ export class Budget implements Ledgers {
   }
 
   probeTerms(host: string): ClaimTerms {
-    return { ledgers: this, pool: this.#probes, who: { name: `probe ${host}`, isStranger: true }, state: 'standing' };
+    return { ledgers: this, pool: this.#probes, who: { name: `probe ${host}`, isStranger: true }, isExpendable: true };
   }
 
   /** `close` is called if the connection must give way. */
@@ -134,11 +134,12 @@ export class Budget implements Ledgers {
     const { receiveTimeoutMs } = this.#options;
     const reason = `the request did not arrive in time: ROUTER_REQUEST_TIMEOUT allows ${receiveTimeoutMs} ms`;
     // The margin lets a route's own timeout come first.
-    for (const { holder } of this.memory.waitingSince(nowMs - receiveTimeoutMs - SWEEP_MS)) {
+    const lateMs = nowMs - receiveTimeoutMs - SWEEP_MS;
+    for (const { holder } of [this.memory, this.#probes].flatMap((pool) => pool.waitingSince(lateMs))) {
       if (holder instanceof Claim) holder.end(reason, 'late');
     }
     this.unread.sweep(nowMs);
     this.#timer = undefined;
-    if (this.memory.used > 0 || this.unread.used > 0) this.watchTime();
+    if (this.memory.used + this.#probes.used + this.unread.used > 0) this.watchTime();
   }
 }

@@ -23,8 +23,8 @@ export interface ClaimTerms {
   readonly who: Who;
   /** Identifies a stranger again. */
   readonly identify?: (() => Who) | undefined;
-  /** The state in which the claim stays, whatever its transport reports. */
-  readonly state?: State | undefined;
+  /** Whether a request may be evicted even while the member works on it. */
+  readonly isExpendable?: boolean | undefined;
 }
 
 export class Claim implements Holder, Reader {
@@ -46,7 +46,7 @@ export class Claim implements Holder, Reader {
     const claim = new Claim(terms, baseBytes, claimant);
     const refusal = terms.pool.resize(claim.#memory, baseBytes);
     if (refusal !== undefined) claim.release();
-    else if (terms.state !== undefined) claim.#memory.enter(terms.state);
+    else if (terms.isExpendable === true) claim.#show();
     return refusal ?? claim;
   }
 
@@ -97,8 +97,8 @@ export class Claim implements Holder, Reader {
   }
 
   #show(): void {
-    if (this.#terms.state !== undefined) return;
     let state = this.#state;
+    if (state === 'working' && this.#terms.isExpendable === true) state = 'standing';
     // The client decides how long an unread response lasts.
     if (state === 'working' && this.#reader !== undefined && this.#baseBytes > 0) state = 'standing';
     // A stream loses its watches one by one, and so is not evicted while it has any.
@@ -112,7 +112,7 @@ export class Claim implements Holder, Reader {
     const { ledgers, pool } = this.#terms;
     pool.recheck(this.#memory);
     this.#countPart(1);
-    const part = Claim.open({ ledgers, pool, who: this.#who, state: 'standing' }, bytes, claimant);
+    const part = Claim.open({ ledgers, pool, who: this.#who, isExpendable: true }, bytes, claimant);
     if (typeof part === 'string') this.#countPart(-1);
     else part.#parent = this;
     return part;
