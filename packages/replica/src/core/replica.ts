@@ -193,6 +193,7 @@ export class Replica implements NetworkInput {
       owner: this.#owner,
       raft: this.#raft,
       wal: this.#wal,
+      window: this.#window,
       requests: this.#requests,
       peers: this.#peers,
       outbox: this.#outbox,

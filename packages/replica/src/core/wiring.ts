@@ -12,6 +12,7 @@ import { LEARNERS_MAX } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
 import type { ClusterTime } from './maintenance/cluster-time.js';
 import { LeaderDuties } from './maintenance/leader-duties.js';
+import type { LogWindow } from './maintenance/log-window.js';
 import { StoreDuties } from './maintenance/store-duties.js';
 import { Departure } from './members/departure.js';
 import type { DirectoryMarks } from './members/directory-marks.js';
@@ -35,6 +36,7 @@ export interface Parts {
   readonly owner: ReplicaOwner;
   readonly raft: Raft;
   readonly wal: Wal;
+  readonly window: LogWindow;
   readonly requests: Requests;
   readonly peers: Peers;
   readonly outbox: Outbox;
@@ -60,6 +62,7 @@ export function makeSnapshots(parts: Parts, newest: SnapshotFile | undefined): S
     took: (work, milliseconds) => owner.work?.took(work, milliseconds),
     raft,
     wal,
+    window: parts.window,
     state,
     isOtherHistory: (other) => directories.contradicts(other),
     mayCopyTo: (to) => parts.checks().mayCopyTo(to),

@@ -26,6 +26,11 @@ export class LogWindow {
     return this.#fullStepsBytes + this.#stepBytes;
   }
 
+  /** Bytes that stay in memory at most for a follower that catches up. */
+  get bytesMax(): number {
+    return (LOG_MEMORY_BYTES_MAX / LOG_MEMORY_STEP_BYTES) * this.#stepBytesMax;
+  }
+
   appendedAll(entries: readonly Entry[]): void {
     // Use an indexed loop, because for-of allocates an object per entry until V8 has optimised the code.
     for (let at = 0; at < entries.length; at += 1) {

@@ -34,13 +34,11 @@ export interface FormerStateOptions {
   readonly platform: Platform;
   readonly ids: DirectoryIds;
   readonly name: string;
-  /** Called whenever the disk has taken a piece. */
-  readonly progressed: () => void;
 }
 
 /** Releases `state` at the end. Once `isWanted` returns false, no further disk operation begins, and `done` is not called. */
 export function saveFormerState(
-  { disk, platform, ids, name, progressed }: FormerStateOptions,
+  { disk, platform, ids, name }: FormerStateOptions,
   state: FrozenState,
   isWanted: () => boolean,
   done: DiskDone,
@@ -53,7 +51,6 @@ export function saveFormerState(
     (next) =>
       isWanted() ? step(next) : state.release();
   const writeRest: Step = whileWanted((next) => {
-    progressed();
     const { value: piece } = pieces.next();
     if (piece === undefined) return next(undefined);
     const at = offset;

@@ -36,7 +36,7 @@ export interface SnapshotReceiverOptions {
   readonly took: WorkListener['took'];
   send(to: MemberId, message: PeerMessage): void;
   /** Prepares the member for losing its state to `state`. Each step gets a turn; a step that has to wait requests the next turn itself. */
-  makeWayFor(state: StateMachine, from: MemberId, progressed: () => void): Iterator<void, void>;
+  makeWayFor(state: StateMachine, from: MemberId): Iterator<void, void>;
   /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
   arrived(snapshot: ArrivedSnapshot): void;
   failed(error: DiskError): void;
@@ -83,11 +83,6 @@ export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #transfer: Transfer | undefined;
   #finishing: Finishing | undefined;
-  /** Ticks for which a transfer has waited for this member's disk. */
-  #stalledTicks = 0;
-  readonly #progressed = (): void => {
-    this.#stalledTicks = 0;
-  };
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
@@ -108,9 +103,6 @@ export class SnapshotReceiver {
    */
   tick({ term, commit, leader }: Pick<Raft, 'term' | 'commit' | 'leader'>): void {
     const transfer = this.#transfer;
-    const isWaiting =
-      this.#finishing !== undefined || (transfer !== undefined && transfer.receivedBytes > transfer.writtenBytes);
-    this.#stalledTicks = isWaiting ? this.#stalledTicks + 1 : 0;
     if (transfer === undefined || transfer.isWhole) return;
     const { from, begin } = transfer;
     transfer.leaderlessTicks = leader === from ? 0 : transfer.leaderlessTicks + 1;
@@ -200,7 +192,6 @@ export class SnapshotReceiver {
         this.#options.failed(error);
         return;
       }
-      this.#progressed();
       transfer.writtenBytes += length;
       transfer.buffers.push(buffer);
       if (!chunk.last) return this.#acknowledge(transfer);
@@ -223,10 +214,7 @@ export class SnapshotReceiver {
     const { from, begin, loader, writer } = transfer;
     const done = (status: 'installed' | 'rejected'): void =>
       this.#reply(from, begin.transferId, status, transfer.writtenBytes);
-    while (loader.prepare()) {
-      this.#progressed();
-      yield this.#options.requestTurn();
-    }
+    while (loader.prepare()) yield this.#options.requestTurn();
     let state: StateMachine;
     try {
       state = loader.finish(begin.metadata);
@@ -236,7 +224,7 @@ export class SnapshotReceiver {
       done('rejected');
       return;
     }
-    const way = this.#options.makeWayFor(state, from, this.#progressed);
+    const way = this.#options.makeWayFor(state, from);
     while (way.next().done !== true) yield;
     const writtenMs = clock.nowMs();
     const durable: { file?: SnapshotFile | undefined } = {};
@@ -264,8 +252,6 @@ export class SnapshotReceiver {
   }
 
   #reply(to: MemberId, transferId: number, status: 'receiving' | 'installed' | 'rejected', offset: number): void {
-    // The sender keeps its whole log for as long as it hears of the transfer, so a member whose disk hangs must fall silent.
-    if (status === 'receiving' && this.#stalledTicks >= this.#options.giveUpTicks) return;
     this.#options.send(to, { kind: 'snapshot-ack', transferId, offset, status });
   }
 }

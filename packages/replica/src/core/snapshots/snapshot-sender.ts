@@ -22,6 +22,8 @@ export interface SnapshotSenderOptions {
   readonly resendTicks: number;
   /** If no acknowledgement arrives for this many ticks, the transfer fails. */
   readonly giveUpTicks: number;
+  /** The bytes that the log has taken so far, and those that it keeps in memory for a follower that catches up. */
+  readonly window: { readonly appendedBytes: number; readonly bytesMax: number };
   readonly trace: Tracer;
   send(to: MemberId, message: PeerMessage): void;
   finished(to: MemberId, outcome: 'finished' | 'failed'): void;
@@ -39,6 +41,8 @@ interface Transfer {
   /** True if the store may not abort this transfer. */
   readonly isSpared: boolean;
   readonly state: FrozenState;
+  /** The window's `appendedBytes` at which this transfer fails. */
+  readonly logBytesMax: number;
   readonly source: StateChunks;
   /** The next chunk, read ahead to detect the end of the stream. Empty if the source has no data ready yet. */
   ahead: Uint8Array | undefined;
@@ -96,11 +100,15 @@ export class SnapshotSender {
     const isSpared = this.#aborted.has(to) && ![...this.#transfers.values()].some((other) => other.isSpared);
     if (!isSpared) state.allowAbort(() => this.#abort(to));
     const source = state.chunks();
+    const { window } = this.#options;
     this.#transfers.set(to, {
       id: this.#nextId++,
       term,
       isSpared,
       state,
+      // The log after the snapshot stays in memory, and a follower whose disk crawls or hangs still responds. Once that log is larger than
+      // the state, a new snapshot is also the shorter way.
+      logBytesMax: window.appendedBytes + Math.max(window.bytesMax, state.bytesEstimate),
       source,
       ahead: source.next(this.#options.chunkBytes),
       produced: 0,
@@ -133,12 +141,12 @@ export class SnapshotSender {
 
   tick(): void {
     this.#nowTick += 1;
-    const { bytesPerTickMax, resendTicks, giveUpTicks } = this.#options;
+    const { bytesPerTickMax, resendTicks, giveUpTicks, window } = this.#options;
     this.#budgetBytes = Math.min(this.#budgetBytes + bytesPerTickMax, 2 * bytesPerTickMax);
     for (const [to, transfer] of this.#transfers) {
       // Do not time out the follower while this transfer is only waiting for the rate limit.
       if (!transfer.isAsked && this.#budgetBytes <= 0) transfer.lastHeardTick = this.#nowTick;
-      if (this.#nowTick - transfer.lastHeardTick >= giveUpTicks) {
+      if (this.#nowTick - transfer.lastHeardTick >= giveUpTicks || window.appendedBytes > transfer.logBytesMax) {
         this.#end(to, 'failed');
       } else if (this.#nowTick - Math.max(transfer.lastHeardTick, transfer.lastSentTick) >= resendTicks) {
         if (transfer.unacknowledged[0]?.offset === 0 || transfer.produced === 0) this.#begin(to);

@@ -11,6 +11,7 @@ import type { Wal } from '../../wal/wal.js';
 import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
+import type { LogWindow } from '../maintenance/log-window.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 import { contradiction } from './contradiction.js';
@@ -37,6 +38,7 @@ export interface SnapshotsOwner {
   readonly random: Random;
   readonly raft: Raft;
   readonly wal: Wal;
+  readonly window: LogWindow;
   readonly state: () => StateMachine;
   /** Whether a received state belongs to another history than this member's log [M9]. */
   readonly isOtherHistory: (state: StateMachine) => boolean;
@@ -96,6 +98,7 @@ export class Snapshots {
       firstTransferId: 1 + owner.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),
       bytesPerTickMax: Math.max(1, Math.floor((snapshotBytesPerSecondMax * tickMs) / 1000)),
       resendTicks: electionTicks,
+      window: owner.window,
       giveUpTicks,
       trace,
       send,
@@ -287,23 +290,20 @@ export class Snapshots {
   }
 
   /** Saves this member's state if `later` contradicts it, unless a majority has already found this member to differ. */
-  *#makeWayFor(later: StateMachine, from: MemberId, progressed: () => void): Generator<void, void> {
+  *#makeWayFor(later: StateMachine, from: MemberId): Generator<void, void> {
     const { disk, platform, trace } = this.#owner;
     const own = this.#owner.state();
     if (own.directory.differs(this.#options.memberId) || this.#owner.isOtherHistory(later)) return;
     const slices = contradiction(own, later, platform);
     let slice = slices.next();
-    for (; slice.done !== true; slice = slices.next()) {
-      progressed();
-      yield this.#owner.requestTurn();
-    }
+    for (; slice.done !== true; slice = slices.next()) yield this.#owner.requestTurn();
     const reason = slice.value;
     if (reason === undefined) return;
     const { revision } = own.store;
     const saving = { isDone: false };
     const isWanted = (): boolean => !this.#aborted;
     const name = freeFormerName(disk);
-    saveFormerState({ disk, platform, ids: this.#options, name, progressed }, own.freeze(), isWanted, (error) => {
+    saveFormerState({ disk, platform, ids: this.#options, name }, own.freeze(), isWanted, (error) => {
       if (error !== undefined) return this.#owner.failed(error);
       saving.isDone = true;
       this.hasFormerState = true;

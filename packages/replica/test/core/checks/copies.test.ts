@@ -374,8 +374,23 @@ test('a transfer to a member whose disk hangs fails, so that the leader can drop
     const write = last.disk.write.bind(last.disk);
     last.disk.write = (path, ...rest) => (path.startsWith(place) ? undefined : write(path, ...rest));
     last.start();
-    const { snapshots } = cluster.theLeader.replica ?? assert.fail('the leader runs');
-    cluster.run(30_000);
-    assert.ok(snapshots.exchangedWith(last.id).sendFailures > 0);
+    const { snapshots, raft } = cluster.theLeader.replica ?? assert.fail('the leader runs');
+    cluster.until(() => snapshots.floorIndex !== Number.POSITIVE_INFINITY);
+    for (let count = 0; count < 400; count += 1) {
+      cluster.theLeader.put('filler', 'x'.repeat(100));
+      cluster.run(20);
+    }
+    assert.ok(raft.lastIndex - raft.status().firstIndex < 300);
   }
+});
+
+test('a member whose disk takes half a minute for a sync gets its snapshot', () => {
+  const { cluster, last } = lastWitness(() => {});
+  const sync = last.disk.sync.bind(last.disk);
+  last.disk.sync = (path, done) =>
+    path.startsWith('snapshots/') ? cluster.after(30_000, () => sync(path, done)) : sync(path, done);
+  last.start();
+  const { snapshots } = cluster.theLeader.replica ?? assert.fail('the leader runs');
+  cluster.run(40_000);
+  assert.deepEqual(snapshots.exchangedWith(last.id), { sent: 1, sendFailures: 0, received: 0 });
 });

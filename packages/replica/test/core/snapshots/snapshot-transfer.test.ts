@@ -58,6 +58,7 @@ class Pair {
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,
       resendTicks: RESEND_TICKS,
+      window: { appendedBytes: 0, bytesMax: 0 },
       giveUpTicks: GIVE_UP_TICKS,
       trace: noTrace,
       send: (_to, message) => void this.toReceiver.push(message),
@@ -76,7 +77,7 @@ class Pair {
       clock: { nowMs: () => 0 },
       took: () => {},
       send: (_to, message) => void this.toSender.push(message),
-      makeWayFor: (_state, _from, progressed) => ({ next: () => ({ done: !this.isComparing, value: progressed() }) }),
+      makeWayFor: () => ({ next: () => ({ done: !this.isComparing, value: undefined }) }),
       arrived: (snapshot) => {
         this.arrived.push(snapshot);
         snapshot.done('installed');
@@ -372,6 +373,7 @@ describe('a snapshot that is being sent', () => {
       chunkBytes: CHUNK_BYTES,
       firstTransferId: 7,
       resendTicks: RESEND_TICKS,
+      window: { appendedBytes: 0, bytesMax: 0 },
       giveUpTicks: GIVE_UP_TICKS,
       trace: noTrace,
       send: (to, message) => void sent.push([to, message]),
