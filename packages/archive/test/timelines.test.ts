@@ -234,9 +234,10 @@ test('a chosen writer is followed past the files of a rival that has no key', as
   assert.deepEqual((await restore(archive, LATEST, { writers: [own.id] })).span, [1, 6]);
 });
 
-test('a child of a timeline whose only full is in doubt inherits the warning', async () => {
+test('a child inherits the warning of each full in doubt, since it may have been restored from any', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
+  await new Writer(archive, 'a', timelineOf('1')).full(10);
   await fill(archive, childOf('1', '2', 30, 20));
   assert.deepEqual((await restore(archive)).reading.warnings, []);
   const [full] = await listFulls(archive, id('1'));

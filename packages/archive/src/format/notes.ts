@@ -40,7 +40,7 @@ export interface Notes {
   readonly unchosen: readonly string[];
   /** For each proposed child, this timeline's last index in the bucket at that time. */
   readonly branches: ReadonlyMap<string, number>;
-  /** For the id of each cluster that was restored from this timeline's latest moment, the revision of that moment. */
+  /** For each index that was restored as the latest moment, this timeline's last index in the bucket at that time. */
   readonly restores: ReadonlyMap<number, number>;
   readonly clocks: readonly ClockNote[];
   /** Names of the log files and fulls that a rehearsal has found damaged. */
@@ -70,8 +70,8 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       unchosen.push(...(LEFT.exec(name)?.slice(1) ?? []));
       const [, child, lastIndex] = BRANCH.exec(name) ?? [];
       if (child !== undefined) branches.set(child, Number(lastIndex));
-      const [, cluster, revision] = (RESTORED.exec(name) ?? []).map(Number);
-      if (cluster !== undefined) restores.set(cluster, Math.max(revision ?? 0, restores.get(cluster) ?? 0));
+      const [, restored, seen] = (RESTORED.exec(name) ?? []).map(Number);
+      if (restored !== undefined) restores.set(restored, Math.max(seen ?? 0, restores.get(restored) ?? 0));
       const [, file] = BAD.exec(name) ?? [];
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
@@ -110,11 +110,11 @@ export function noteBranch(
 export function noteRestored(
   archive: Archive,
   timeline: string,
-  clusterId: number,
-  revision: number,
+  index: number,
+  lastIndex: number,
   signal?: AbortSignal,
 ): Promise<void> {
-  return archive.bucket.put(`${notesFolder(timeline)}restored-${clusterId}-${revision}`, CONTENT, signal);
+  return archive.bucket.put(`${notesFolder(timeline)}restored-${index}-${lastIndex}`, CONTENT, signal);
 }
 
 /** States that the full's state may be wrong. The note lies among the full's files, and is deleted with them. */

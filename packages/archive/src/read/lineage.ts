@@ -4,7 +4,7 @@ import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { type Full, isDisputed, isDoubted, isFinished, isUsable } from './fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished } from './fulls.js';
 
 export interface Kin {
   /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
@@ -46,8 +46,8 @@ export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | und
   return line.flatMap(({ fulls }, at) => {
     // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
     const index = records[at - 1]?.parent?.index === 0 ? Infinity : (records[at]?.parent?.index ?? 0);
-    const before = fulls.filter((full) => full.index <= index);
-    return [...new Set([...before.filter(isDisputed), ...before.filter(isUsable).slice(-1).filter(isDoubted)])];
+    // No record says from which full a restore began, and an operator may choose any.
+    return fulls.filter((full) => full.index <= index && (isDisputed(full) || isDoubted(full)));
   });
 }
 
@@ -107,13 +107,19 @@ export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: n
   if (rival !== undefined) throw ambiguous(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
 }
 
-/** Returns a sentence if the cluster was restored from its parent's latest moment, and the parent has taken writes since. */
+/**
+ * Returns a sentence if the cluster was restored from its parent's latest moment, and the parent's log has grown since. Indexes decide,
+ * because names give them without a key, and because a change of users takes no revision.
+ */
 export function missedWrites(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
-  const parent = catalog.timelines.find(({ id }) => id === record?.parent?.timeline);
-  const revision = record && parent?.notes.restores.get(record.clusterId);
-  if (parent === undefined || revision === undefined || parent.highestRevision <= revision) return undefined;
-  const writes = `revisions ${revision + 1} to ${parent.highestRevision} of timeline ${parent.id}`;
-  return `timeline ${record?.id} lacks ${writes}, which the old cluster wrote after the restore; \`quorate backup prune --timeline\` gives them up`;
+  const branch = record?.parent;
+  const parent = catalog.timelines.find(({ id }) => id === branch?.timeline);
+  const seen = branch && parent?.notes.restores.get(branch.index);
+  if (parent === undefined || seen === undefined) return undefined;
+  const last = Math.max(parent.lastIndex, branch?.lastIndex ?? 0, parent.notes.ends.at(-1)?.index ?? 0);
+  if (last <= seen) return undefined;
+  const entries = `entries ${seen + 1} to ${last} of timeline ${parent.id}`;
+  return `timeline ${record?.id} lacks ${entries}, which the old cluster wrote after the restore: see docs/operating/continuous-backup.md#move-a-cluster`;
 }
 
 /**

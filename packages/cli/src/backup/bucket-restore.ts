@@ -1,8 +1,8 @@
 /** `quorate backup restore`: rebuilds a moment of the continuous backup, and writes it as the data directory of a new cluster's first member. */
-import { type Archive, noteRestored, readCatalog, type Target } from '@quorate/archive';
+import { readCatalog, type Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions } from '@quorate/replica';
 import { checkRestore, restoreState } from '@quorate/replica/member/start/restore';
-import { isGrowing } from '@quorate/replica/rebuild/growth';
+import { isGrowing, noteLatest } from '@quorate/replica/rebuild/growth';
 import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
 import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -28,7 +28,6 @@ export interface RestoreFlags extends BucketFlags {
 
 type Destination = RestoreOptions & { readonly name: string };
 
-const NOTE_MS_MAX = 5_000;
 const ALIVE =
   'the cluster that writes this backup is still running, and the restored data lacks its later writes: to move that cluster, stop it and ' +
   'restore again';
@@ -38,7 +37,7 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
   const config = bucketSettings(io, flags, ['raftStoreDir', 'raftNodeId', 'raftAddress', 'raftAdvertiseAddress']);
   const destination = flags.dryRun === true ? undefined : await destinationOf(flags, config);
   const { timeline, writer: writers, full } = flags;
-  const { rebuilt, report, ids, isAlive } = await withBucket(io, config, (archive) =>
+  const { rebuilt, report, ids, risks } = await withBucket(io, config, (archive) =>
     withProgress(io, { label: 'reading', unit: 'bytes' }, async (progress) => {
       const catalog = await readCatalog(archive);
       const read = await rebuild(archive, target, {
@@ -52,14 +51,13 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
       const renewed = await renew(read);
       const made = destination && (await write(read, destination, progress));
       const isMove = made !== undefined && target.kind === 'latest';
-      if (isMove) await noteLatest(archive, read, made.clusterId);
-      const isWritten = isMove && (await isGrowing(archive, read, config.backupIntervalMs));
-      return { rebuilt: read, report: renewed, ids: made, isAlive: isWritten };
+      const found = isMove ? await noteLatest(archive, read) : [];
+      if (isMove && (await isGrowing(archive, read, config.backupIntervalMs))) found.push(ALIVE);
+      return { rebuilt: read, report: renewed, ids: made, risks: found };
     }),
   );
   const { moment, state, isPastEnd, warnings } = rebuilt;
-  warn(io, warnings);
-  if (isAlive) warn(io, [ALIVE]);
+  warn(io, [...warnings, ...risks]);
   if (isPastEnd) {
     warn(io, [
       `the backup ends at ${momentOf(moment.timeMs)}: the cluster was idle since then, or its last uploads failed`,
@@ -82,11 +80,6 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
       : `restored into ${place.dataDir}: member ${place.name} of the new cluster ${memberIdText(place.clusterId)}`;
   print(io, flags, { ...facts, ...counts, ...place }, `${head}\n${rows}`);
   warn(io, [advice]);
-}
-
-/** The note lets the new cluster notice writes that the old one takes later. A restore must also work with credentials that may only read. */
-async function noteLatest(archive: Archive, { timeline, moment }: Rebuilt, clusterId: number): Promise<void> {
-  await noteRestored(archive, timeline, clusterId, moment.revision, AbortSignal.timeout(NOTE_MS_MAX)).catch(() => {});
 }
 
 function targetOf({ at, revision, latest }: RestoreFlags): Target {

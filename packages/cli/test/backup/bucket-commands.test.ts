@@ -7,6 +7,7 @@ import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
+import { DirectoryBucket } from '@quorate/archive/bucket/directory-bucket';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
 import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { waitUntil } from '@quorate/testkit';
@@ -312,14 +313,33 @@ it('warns of a restore of the latest moment while the cluster writes on', async 
   assert.deepEqual([code, /still running.*lacks its later writes/.test(err)], [0, true]);
 });
 
+const LACKS = /lacks entries \d+ to \d+ of timeline .* after the restore/;
+
 it('tells of writes that the old cluster took between a restore of the latest moment and the new start', async (t) => {
   const site = new Site(t);
   await site.fill();
   assert.equal((await site.run('restore --latest')).code, 0);
-  await site.member('old', ({ kv }) => kv.put('late', 'write'));
-  const lacks = /lacks revisions 5 to 5 of timeline/;
+  // This write takes no revision.
+  await site.member('old', ({ auth }) => auth.addRole('late'));
   await site.member('new', ({ cluster }) =>
-    waitUntil(() => lacks.test(cluster.status().backup?.warning ?? ''), 'the warning'),
+    waitUntil(() => LACKS.test(cluster.status().backup?.warning ?? ''), 'the warning'),
   );
-  assert.match((await site.run('restore --latest --dry-run')).err, lacks);
+  assert.match((await site.run('restore --latest --dry-run')).err, LACKS);
+});
+
+it('notes a restore at an empty start too, and tells of no writes if the old cluster has stayed down', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  await site.member('new', ({ kv }) => kv.put('b', '1'), { restore: 'required' });
+  const names = readdirSync(site.bucket, { recursive: true, encoding: 'utf8' });
+  assert.equal(names.filter((name) => /restored-(\d+)-\1$/.test(name)).length, 1);
+  assert.doesNotMatch((await site.run('restore --latest --dry-run')).err, LACKS);
+});
+
+it('warns if a restore of the latest moment cannot leave its note', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  t.mock.method(DirectoryBucket.prototype, 'put', () => Promise.reject(new Error('read-only')));
+  const { code, err } = await site.run('restore --latest');
+  assert.deepEqual([code, /could not be noted.*read-only.*make sure that it is stopped/.test(err)], [0, true]);
 });

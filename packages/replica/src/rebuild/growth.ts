@@ -1,12 +1,13 @@
-/** Finds out whether the cluster that writes a backup is still alive, by waiting for its next upload. */
+/** Guards a restore of the latest moment against a cluster that still writes the backup, now or later. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Archive, logEnd } from '@quorate/archive';
+import { type Archive, logEnd, noteRestored } from '@quorate/archive';
 import { BACKUP_INTERVAL_MS } from '../member/arguments/backup-options.js';
 import type { Rebuilt } from './rebuild.js';
 
 /** Allowance for an upload that is under way, and the limit of the wait for a living writer's next upload. */
 const UPLOAD_MS = 500;
 const QUIET_MAX_MS = 30_000;
+const NOTE_MS_MAX = 5_000;
 
 /** `latest` is the rebuilt latest moment. The function waits only if that moment is a few intervals old at most. */
 export async function isGrowing(
@@ -20,4 +21,20 @@ export async function isGrowing(
   const youthMs = Math.min(quietMs, timeMs + quietMs - Date.now());
   if (youthMs > 0) await delay(youthMs, undefined, { signal });
   return (await logEnd(archive, latest.timeline, index, signal)).index > index;
+}
+
+/**
+ * Leaves the note by which the new cluster notices the old one's later writes. A failure gives a warning and no error, because a restore
+ * must work with credentials that may only read.
+ */
+export async function noteLatest(archive: Archive, { timeline, moment, lastIndex }: Rebuilt): Promise<string[]> {
+  try {
+    await noteRestored(archive, timeline, moment.index, lastIndex, AbortSignal.timeout(NOTE_MS_MAX));
+    return [];
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    return [
+      `the restore could not be noted in the bucket (${reason}), so nothing will tell of writes that the old cluster takes before the new one starts: make sure that it is stopped`,
+    ];
+  }
 }

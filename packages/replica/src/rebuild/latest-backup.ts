@@ -11,7 +11,7 @@ import type { BackupAnswer } from '../core/boot/boot-steps.js';
 import { QuorateError } from '../member/interface/api.js';
 import type { BackupOptions } from '../member/interface/backup.js';
 import type { Tracer } from '../seams/index.js';
-import { isGrowing } from './growth.js';
+import { isGrowing, noteLatest } from './growth.js';
 import { renew } from './new-cluster.js';
 import { rebuild } from './rebuild.js';
 
@@ -78,7 +78,7 @@ export class LatestBackup {
       );
     }
     const report = await renew(rebuilt);
-    const advice = [report.advice, ...rebuilt.warnings].join('; ');
+    const advice = [report.advice, ...rebuilt.warnings, ...(await noteLatest(archive, rebuilt))].join('; ');
     return { kind: 'rebuilt', state: rebuilt.state, clusterId: rebuilt.clusterId, report: { ...report, advice } };
   }
 

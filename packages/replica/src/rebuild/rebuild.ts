@@ -61,6 +61,8 @@ export interface Rebuilt {
   readonly timeline: string;
   /** The timeline that a restore replaces. That is a descendant of `timeline` if the moment precedes an earlier restore. */
   readonly replaced: string;
+  /** The last index that the bucket has of `timeline`. */
+  readonly lastIndex: number;
   /** Id of the cluster that wrote `timeline`. */
   readonly clusterId: number;
   /** The highest revision of any timeline in the bucket. */
@@ -101,7 +103,19 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
   const { highestRevision } = catalog;
   const newestTimeMs = Math.max(0, ...catalog.timelines.map(({ latest, record }) => (latest ?? record)?.timeMs ?? 0));
-  return { state, moment, timeline, replaced, clusterId, highestRevision, newestTimeMs, isPastEnd, warnings };
+  const lastIndex = Math.max(moment.index, catalog.timelines.find(({ id }) => id === timeline)?.lastIndex ?? 0);
+  return {
+    state,
+    moment,
+    timeline,
+    replaced,
+    lastIndex,
+    clusterId,
+    highestRevision,
+    newestTimeMs,
+    isPastEnd,
+    warnings,
+  };
 }
 
 /** A copy of a cluster's disks shares its timeline until one of the two notices, and has other writes under the same revisions. */
