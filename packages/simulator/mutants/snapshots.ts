@@ -112,6 +112,7 @@ export const snapshots: readonly Mutant[] = [
         'this.#arrived = undefined;',
       ),
     ],
+    test: replicaTest('core/snapshots/snapshot-due'),
   },
   {
     bug: 'B41',

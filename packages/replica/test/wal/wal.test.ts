@@ -1,6 +1,7 @@
 /** The write-ahead log on a virtual disk: acknowledged data survives every crash. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
+import { SEGMENT_HEADER_BYTES } from '../../src/wal/format/segment.js';
 import { WalError, type WalErrorCode } from '../../src/wal/wal.js';
 import { entries, entry, hardState, makeBatch, ORIGIN, show, World } from './support.js';
 
@@ -286,6 +287,23 @@ describe('write-ahead log: crashes that need the right moment', () => {
       assert.deepEqual(recovered.last, { index: 2, term: 1 });
       assert.equal(recovered.hardState.term, 1);
     }
+  });
+
+  test('a release keeps the term and the vote if a power cut has left the last segment with only its header', () => {
+    const world = new World();
+    const options = { segmentBytes: 1024 };
+    const snapshot = { index: 2, term: 1 };
+    const { wal } = world.open(options);
+    world.append(wal, { hardState: hardState(4, 9, 2), entries: entries(1, 2, 1, 900) });
+    world.append(wal, { entries: entries(3, 3, 4) });
+    const torn = world.operations.findLast(({ operation }) => operation.startsWith('write'))?.path ?? '';
+    world.succeed((done) => world.disk.writeSynced(torn, SEGMENT_HEADER_BYTES, [new Uint8Array(512)], done));
+    world.disk = world.disk.crash();
+    const recovered = world.open(options, snapshot);
+    assert.deepEqual([recovered.lastIndex, recovered.wal.segmentCount], [2, 2]);
+    world.succeed((done) => recovered.wal.release(2, done));
+    world.disk = world.disk.crash();
+    assert.deepEqual(world.open(options, snapshot).hardState, hardState(4, 9, 2));
   });
 
   test('unsynced commit indexes may be lost before an append that is still there: the log ends at the gap', () => {

@@ -69,3 +69,31 @@ describe('a snapshot is due', () => {
     assert.ok((snapshots?.index ?? 0) > before, `${state?.store.streamBytes} bytes would be written`);
   });
 });
+
+it('[B36] an own snapshot that ends after a newer one was installed does not take its place', () => {
+  const cluster = new VirtualCluster(3, { limits: { logMemoryStepBytes: 64 } });
+  const leader = cluster.theLeader;
+  leader.put('key', 'value');
+  cluster.catchUp();
+  const [laggard, other] = cluster.followers;
+  assert.ok(laggard?.replica && other);
+  const { disk, replica } = laggard;
+  const sync = disk.sync.bind(disk);
+  let resume: (() => void) | undefined;
+  disk.sync = (path, done) => {
+    if (resume !== undefined || !path.startsWith('snapshots/')) return sync(path, done);
+    resume = () => sync(path, done);
+  };
+  replica.snapshots.takeSoon();
+  cluster.until(() => resume !== undefined);
+  cluster.network.partition([[laggard.id], [leader.id, other.id]]);
+  while ((leader.replica?.raft.status().firstIndex ?? 0) <= replica.raft.lastIndex + 1)
+    leader.put('filler', 'x'.repeat(100));
+  cluster.network.heal();
+  const before = replica.snapshots.index;
+  cluster.until(() => replica.snapshots.index > before);
+  const installed = replica.snapshots.index;
+  resume?.();
+  cluster.run(1_000);
+  assert.deepEqual([replica.snapshots.index, replica.snapshots.takenTotal], [installed, 0]);
+});
