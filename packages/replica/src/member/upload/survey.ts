@@ -22,14 +22,13 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
+import { AHEAD_MS_MAX } from '../../core/maintenance/date-entries.js';
 import type { Branch } from '../../core/members/timeline.js';
 import type { Start } from './context.js';
 
 /** Number of entries before the applied index at which the search for the newest log file starts, and the factor of each further try. */
 const FIRST_DISTANCE = 256;
 const DISTANCE_GROWTH = 16;
-/** Milliseconds by which the clocks of two leaders may differ without a warning. */
-const SKEW_MS_MAX = 60_000;
 
 /** Returns the log file with the highest last index. That index is expected a little below `near`. */
 export async function newestLog(
@@ -150,7 +149,7 @@ export async function neighboursOf(archive: Archive, own: TimelineRecord, signal
 }
 
 export function isInFuture(lastMs: number, nowMs: number): boolean {
-  return lastMs - nowMs > SKEW_MS_MAX;
+  return lastMs - nowMs > AHEAD_MS_MAX;
 }
 
 /** Returns a warning if the backup's last date lies in the future. Marks never go back, so all later writes get that date too. */
