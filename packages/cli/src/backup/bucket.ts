@@ -1,5 +1,4 @@
 /** Opens the bucket that a member's settings name, for the commands that read a continuous backup. */
-import { readFileSync } from 'node:fs';
 import {
   type Archive,
   ArchiveError,
@@ -18,9 +17,9 @@ import {
 } from '@quorate/server/config/backup-settings';
 import { parseSettings } from '@quorate/server/config/parse';
 import type { Config, SettingKey } from '@quorate/server/config/settings';
-import { decodeTextFile } from '@quorate/server/config/text-file';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
+import { SettingsFiles } from '../common/settings-files.js';
 
 export interface BucketFlags {
   readonly envFile?: string | undefined;
@@ -45,7 +44,7 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
     ...(url !== undefined && { backupUrl: url }),
     ...(keyFile !== undefined && { backupKeyFile: keyFile }),
   };
-  const sources = { flags: given, env: io.env, envFile, readFile };
+  const sources = { flags: given, env: io.env, envFile, readFile: new SettingsFiles(envFile).read };
   const { config, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
   // The warnings of this check are about what a member writes.
   if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(config, errors, []);
@@ -93,13 +92,4 @@ export function requireSoundDates({ timelines }: Catalog, { timeline, moment }: 
 
 export function warn(io: CliIo, warnings: readonly string[]): void {
   for (const warning of warnings) io.err(`quorate: warning: ${warning}\n`);
-}
-
-function readFile(file: string): string | undefined {
-  try {
-    return decodeTextFile(readFileSync(file));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
-  }
 }

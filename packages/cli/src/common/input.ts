@@ -1,7 +1,8 @@
 /** Reads the files and the standard input of commands. Every failure names the source. */
-import { createReadStream, openSync, readFileSync, statSync } from 'node:fs';
+import { createReadStream, openSync, statSync } from 'node:fs';
 import { decodeLines, decodeSecret, TextFileError } from '@quorate/server/config/text-file';
 import { CliFailure, EXIT } from './io.js';
+import { SettingsFiles } from './settings-files.js';
 
 /** Stops a command whose input never ends. */
 const SECRET_BYTES_MAX = 64 * 1024;
@@ -37,16 +38,17 @@ function unreadable(source: string, cause: unknown): CliFailure {
   return new CliFailure(EXIT.usage, `${source} cannot be read: ${(cause as Error).message}`, { cause });
 }
 
-/** Returns the secret in the file that the variable `origin` names. */
-export function secretOfFile(file: string, origin: string): string {
-  const source = `${file} (${origin})`;
-  let bytes: Buffer;
+/** Returns the secret in the file that the variable `origin` names. Errors omit the path, which may be the secret itself. */
+export function secretOfFile(file: string, origin: string, files: SettingsFiles = new SettingsFiles()): string {
+  const source = `the file in ${origin}`;
+  let text: string | undefined;
   try {
-    bytes = readFileSync(file);
+    text = files.read(file);
+    if (text === undefined) throw new Error('there is no such file');
   } catch (cause) {
     throw unreadable(source, cause);
   }
-  return secretOf(bytes, source);
+  return secretOf(Buffer.from(text), source);
 }
 
 export async function secretOfInput(input: AsyncIterable<Uint8Array>): Promise<string> {

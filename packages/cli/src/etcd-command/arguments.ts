@@ -8,15 +8,32 @@
 import { nearest } from '@quorate/api/common/nearest';
 import { parseDurationMs } from '@quorate/server/config/duration';
 import { boolean } from '@quorate/server/config/kinds';
+import { joinedVariables } from '@quorate/server/config/parse';
+import { VARIABLES } from '@quorate/server/config/variables';
 import { type EtcdFlag, etcdFlags, flagsByName, variableOf } from './flags.js';
 
 export type Arguments =
   | { readonly kind: 'help' }
   | { readonly kind: 'wrong'; readonly errors: readonly string[] }
-  | { readonly kind: 'values'; readonly values: FlagValues; readonly warnings: readonly string[] };
+  | {
+      readonly kind: 'values';
+      readonly values: FlagValues;
+      readonly places: Places;
+      readonly warnings: readonly string[];
+    };
 
 /** Maps each flag that was set to its value, already validated against the flag's type. */
 export type FlagValues = ReadonlyMap<string, string>;
+
+/** Maps each flag that did not come from the command line to its variable, or to its file, line and key. */
+export type Places = ReadonlyMap<string, string>;
+
+export const ALLOWED: Readonly<Partial<Record<EtcdFlag['kind'], string>>> = {
+  boolean: 'true or false',
+  integer: 'a whole number',
+  natural: 'a whole number from 0 on',
+  duration: 'a duration such as 5s',
+};
 
 /** Known ETCD_* environment variables that do not correspond to a flag. */
 const OTHER_VARIABLES: ReadonlySet<string> = new Set(['ETCD_UNSUPPORTED_ARCH']);
@@ -27,11 +44,12 @@ export function readArguments(argv: readonly string[], env: Readonly<Record<stri
   if (error === 'help') return { kind: 'help' };
   if (error !== undefined) return { kind: 'wrong', errors: [error] };
   const warnings: string[] = [];
-  const errors: string[] = [];
-  readVariables(env, values, warnings, errors);
-  // A configuration file replaces the variables, so a wrong one does no harm then.
-  if (errors.length > 0 && (values.get('config-file') ?? '') === '') return { kind: 'wrong', errors };
-  return { kind: 'values', values, warnings };
+  const errors = [...joinedVariables(env, [...VARIABLES, ...etcdFlags.map(({ name }) => variableOf(name))])];
+  const places = readVariables(env, values, warnings, errors);
+  // A configuration file replaces the other ETCD_* variables, so a wrong one does no harm then.
+  const hasFile = (values.get('config-file') ?? '') !== '';
+  const harmful = errors.filter((one) => !hasFile || !/^ETCD_(?!CONFIG_FILE)/.test(one));
+  return harmful.length > 0 ? { kind: 'wrong', errors: harmful } : { kind: 'values', values, places, warnings };
 }
 
 /** Parses `argv` into `values`, and returns the first error, if any. If a flag is repeated, its last value wins. */
@@ -65,7 +83,8 @@ function readVariables(
   values: Map<string, string>,
   warnings: string[],
   errors: string[],
-): void {
+): Places {
+  const places = new Map<string, string>();
   const byVariable = new Map(etcdFlags.map((flag) => [variableOf(flag.name), flag]));
   for (const variable of Object.keys(env).toSorted()) {
     const value = env[variable];
@@ -79,10 +98,11 @@ function readVariables(
       warnings.push(`${variable} is shadowed by the flag --${flag.name}`);
       continue;
     }
-    const problem = problemOf(flag, value);
-    if (problem === undefined) values.set(flag.name, value);
-    else errors.push(`invalid value ${JSON.stringify(value)} for ${variable}: ${problem}`);
+    places.set(flag.name, variable);
+    if (problemOf(flag, value) === undefined) values.set(flag.name, value);
+    else errors.push(`${variable} has an invalid value; allowed: ${ALLOWED[flag.kind]}`);
   }
+  return places;
 }
 
 export function problemOf(flag: EtcdFlag, value: string): string | undefined {
@@ -90,9 +110,11 @@ export function problemOf(flag: EtcdFlag, value: string): string | undefined {
     case 'boolean':
       return boolean.parse(value) === undefined ? 'parse error' : undefined;
     case 'integer':
-      return /^[+-]?\d{1,15}$/.test(value) ? undefined : 'parse error';
+      return /^[+-]?\d{1,20}$/.test(value) && BigInt.asIntN(64, BigInt(value)) === BigInt(value)
+        ? undefined
+        : 'parse error';
     case 'natural':
-      return /^\d{1,15}$/.test(value) ? undefined : 'parse error';
+      return /^\d{1,20}$/.test(value) && BigInt(value) < 2n ** 64n ? undefined : 'parse error';
     case 'duration':
       return parseDurationMs(value) === undefined ? 'parse error' : undefined;
     case 'text':

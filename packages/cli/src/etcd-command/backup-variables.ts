@@ -1,15 +1,15 @@
 /** Reads the QUORATE_BACKUP_* variables, for which etcd has no flags. */
-import { readFileSync } from 'node:fs';
 import { type BackupConfig, backupSettings, checkBackupRelations } from '@quorate/server/config/backup-settings';
 import type { Setting } from '@quorate/server/config/setting';
-import { decodeSecret } from '@quorate/server/config/text-file';
+import { secretOfFile } from '../common/input.js';
+import type { SettingsFiles } from '../common/settings-files.js';
 import type { Reader } from './reader.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export function readBackup({ errors, warnings }: Reader, env: Environment): BackupConfig {
+export function readBackup({ errors, warnings, files }: Reader, env: Environment): BackupConfig {
   const values = Object.entries<Setting<unknown>>(backupSettings).map(([key, setting]) => {
-    const text = textOf(setting, env, errors);
+    const text = textOf(setting, env, files, errors);
     const value = text === '' ? setting.default : setting.kind.parse(text);
     // The error leaves the value out, because it may be a secret.
     if (text !== '' && value === undefined) errors.push(`${setting.name}: allowed is ${setting.kind.allowed}`);
@@ -20,15 +20,15 @@ export function readBackup({ errors, warnings }: Reader, env: Environment): Back
   return config;
 }
 
-function textOf({ name, secret }: Setting<unknown>, env: Environment, errors: string[]): string {
+function textOf({ name, secret }: Setting<unknown>, env: Environment, files: SettingsFiles, errors: string[]): string {
   const text = env[name] ?? '';
   const path = env[`${name}_FILE`] ?? '';
   if (!secret || path === '') return text;
   try {
-    if (text !== '') throw new Error(`${name} is set too; set only one of the two`);
-    return decodeSecret(readFileSync(path));
+    if (text !== '') throw new Error(`${name}_FILE: ${name} is set too; set only one of the two`);
+    return secretOfFile(path, `${name}_FILE`, files);
   } catch (error) {
-    errors.push(`${name}_FILE ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    errors.push((error as Error).message);
     return '';
   }
 }

@@ -35,9 +35,14 @@ function readGates(reader: Reader): Gates {
     const gate = GATES.find((known) => known === name);
     const value = boolean.parse(text);
     if (gate === undefined) {
-      if (name !== '') reader.warnings.push(`--feature-gates=${pair} is ignored: only ${GATES.join(' and ')} count`);
+      const problem = `is ignored: only ${GATES.join(' and ')} count`;
+      if (name !== '') reader.warn('feature-gates', `has a gate that ${problem}`, `--feature-gates=${pair} ${problem}`);
     } else if (value === undefined) {
-      reader.errors.push(`--feature-gates=${pair}: allowed is ${boolean.allowed}`);
+      reader.invalid(
+        'feature-gates',
+        `${gate}= with ${boolean.allowed}`,
+        `--feature-gates=${pair}: allowed is ${boolean.allowed}`,
+      );
     } else {
       gates[gate] = value;
     }

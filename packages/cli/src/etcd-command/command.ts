@@ -4,7 +4,8 @@ import path from 'node:path';
 import { ETCD_VERSION, QUORATE_VERSION } from '@quorate/server/common/version';
 import { type ConfigResult, withSettingsFile } from '@quorate/server/config/parse';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { readFile, runServer, type ServeModules } from '../serve/serve.js';
+import { SettingsFiles } from '../common/settings-files.js';
+import { runServer, type ServeModules } from '../serve/serve.js';
 import { readArguments } from './arguments.js';
 import { helpText } from './help.js';
 import { notifyReady } from './notify.js';
@@ -38,12 +39,16 @@ export async function runEtcdCommand(
     return EXIT.ok;
   }
   const file = read.values.get('config-file') ?? '';
-  const chosen = file === '' ? read : (await import('./config-file.js')).readConfigFile(file, read.values);
+  const files = new SettingsFiles();
+  const chosen = file === '' ? read : (await import('./config-file.js')).readConfigFile(file, read.values, files);
   if (chosen.kind !== 'values') {
     for (const error of chosen.errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
   }
-  const plan = planServer(chosen.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env);
+  const plan = planServer(chosen.values, (dir) => existsSync(path.join(dir, IDENTITY_FILE)), io.env, {
+    places: chosen.places,
+    files,
+  });
   const advice = await adviceForEtcdData(plan);
   if (advice !== undefined) {
     io.err(advice);
@@ -55,7 +60,7 @@ export async function runEtcdCommand(
     for (const error of errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
   }
-  const readSettings = (): ConfigResult => withSettingsFile(plan.config, readFile);
+  const readSettings = (): ConfigResult => withSettingsFile(plan.config, files.read);
   const settings = readSettings();
   for (const warning of settings.warnings) io.err(`quorate-etcd: warning: ${warning}\n`);
   try {
@@ -63,7 +68,12 @@ export async function runEtcdCommand(
     await runServer(settings.config, load, {
       read: readSettings,
       etcdOptions: plan.etcdOptions,
-      onReady: (log) => notifyReady(io.env, (reason) => log.warn({ reason }, 'systemd could not be notified')),
+      files: files.paths,
+      onReady(log) {
+        // Scripts and etcd's test framework wait for these words.
+        log.info('ready to serve client requests');
+        notifyReady(io.env, (reason) => log.warn({ reason }, 'systemd could not be notified'));
+      },
     });
     return EXIT.ok;
   } catch (error) {

@@ -1,14 +1,16 @@
 /**
  * Reads the YAML file of `--config-file` into the values of flags. As in etcd, most keys are the names of flags, those of TLS stand in two
  * sections, and durations are nanoseconds.
+ *
+ * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a secret.
  */
-import { readFileSync } from 'node:fs';
 import { nearest } from '@quorate/api/common/nearest';
 import { printable } from '@quorate/server/common/printable';
-import { decodeTextFile, TextFileError } from '@quorate/server/config/text-file';
-import { parseDocument } from 'yaml';
-import { type Arguments, type FlagValues, problemOf } from './arguments.js';
+import { isDecoded } from '@quorate/server/config/text-file';
+import { SettingsFiles } from '../common/settings-files.js';
+import { ALLOWED, type Arguments, type FlagValues, problemOf } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';
+import { type Entry, type Item, parseYaml, type YamlFile } from './yaml-file.js';
 
 const TLS_KEYS = [
   'cert-file',
@@ -47,69 +49,104 @@ const REFUSED_KEYS: ReadonlyMap<string, string> = new Map([
 ]);
 
 const NANOSECONDS_PER_MS = 1e6;
+/** Every word of etcd's keys. */
+const KEY_NAMES: ReadonlySet<string> = new Set(
+  [...SECTION_FLAGS.keys(), ...REFUSED_KEYS.keys(), ...flagsByName.keys()].flatMap((key) => key.split('.')),
+);
+
+interface Reading {
+  /** The file's name as messages show it. */
+  readonly file: string;
+  readonly values: Map<string, string>;
+  readonly places: Map<string, string>;
+  readonly errors: string[];
+  readonly warnings: string[];
+}
 
 /** Reads the file. As in etcd, it replaces the `given` flags and variables. */
-export function readConfigFile(file: string, given: FlagValues): Exclude<Arguments, { kind: 'help' }> {
-  const root = parse(file);
-  if (typeof root === 'string') return { kind: 'wrong', errors: [`--config-file ${printable(file)} ${root}`] };
-  const values = new Map<string, string>();
-  const [errors, warnings]: [string[], string[]] = [[], []];
-  for (const [key, value] of leavesOf(root, '')) {
-    const place = `${printable(file)}: ${printable(key)}`;
-    const flag = flagOf(key);
-    if (REFUSED_KEYS.has(key)) errors.push(`${place} is refused: ${REFUSED_KEYS.get(key)}`);
-    else if (isSection(key)) errors.push(`${place} must be a section, with its keys indented below it`);
-    else if (flag === undefined) warnings.push(`${place} is ignored: ${whyUnknown(key)}`);
-    else {
-      const text = textOf(flag, value);
-      const problem = text === undefined ? 'a value or a list of values is allowed' : problemOf(flag, text);
-      if (text !== undefined && problem === undefined) values.set(flag.name, text);
-      else errors.push(`${place} has an invalid value: ${problem === 'parse error' ? ALLOWED[flag.kind] : problem}`);
-    }
+export function readConfigFile(
+  path: string,
+  given: FlagValues,
+  files: SettingsFiles = new SettingsFiles(),
+): Exclude<Arguments, { kind: 'help' }> {
+  const file = printable(path);
+  const content = parse(path, files);
+  if (typeof content === 'string') return { kind: 'wrong', errors: [`--config-file ${file} ${content}`] };
+  const reading: Reading = { file, values: new Map(), places: new Map(), errors: [], warnings: [] };
+  readSection(content.entries, '', reading);
+  const { values, places, errors, warnings } = reading;
+  if (content.restLine !== undefined) {
+    warnings.push(
+      `${file} line ${content.restLine}: the rest of the file is ignored: etcd reads only the first document`,
+    );
   }
   // Only the command line requires this flag beside --listen-client-urls.
   if (!values.has('advertise-client-urls')) values.set('advertise-client-urls', '');
   const unused = [...given.keys()].filter((name) => name !== 'config-file').map((name) => `--${name}`);
   if (unused.length > 0)
     warnings.push(`--config-file replaces all other flags and ETCD_* variables: ${unused.join(', ')}`);
-  return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, warnings };
+  return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, places, warnings };
 }
 
-const ALLOWED: Readonly<Partial<Record<EtcdFlag['kind'], string>>> = {
-  boolean: 'true or false is allowed',
-  integer: 'a whole number is allowed',
-  natural: 'a whole number from 0 on is allowed',
-  duration: 'nanoseconds or a duration such as 5s are allowed',
-};
-
-/** Returns the file's top-level mapping, or the end of a sentence that says why there is none. */
-function parse(file: string): object | string {
+/** Returns the file's content, or the end of a sentence that says why there is none. */
+function parse(path: string, files: SettingsFiles): YamlFile | string {
+  let text: string | undefined;
   try {
-    // etcd's parser takes the last of two equal keys.
-    const options = { merge: true, uniqueKeys: false, prettyErrors: true, logLevel: 'silent' } as const;
-    const document = parseDocument(decodeTextFile(readFileSync(file)), options);
-    const [error] = document.errors;
-    // The rest of the message quotes the file, which may hold a secret.
-    if (error !== undefined) return `is not YAML: ${error.message.split('\n')[0]?.replace(/:$/, '')}`;
-    const root: unknown = document.toJS() ?? {};
-    return isMapping(root) ? root : 'must hold lines of the form `name: value`';
+    text = files.read(path);
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error);
-    return error instanceof TextFileError ? message : `cannot be read: ${message}`;
+    return `cannot be read: ${(error as Error).message}`;
+  }
+  return text === undefined ? 'cannot be read: ENOENT: no such file or directory' : parseYaml(text);
+}
+
+/** etcd takes the last of two equal keys. It then sorts the keys, and matches them without regard to case. */
+function readSection(entries: readonly Entry[], prefix: string, reading: Reading): void {
+  const byName = new Map(entries.map((entry) => [entry.name, entry]));
+  for (const { name, line } of entries) {
+    const last = byName.get(name)?.line;
+    if (last !== line) reading.warnings.push(`${reading.file} line ${line} is ignored: line ${last} has the same key`);
+  }
+  for (const entry of [...byName.values()].toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const key = `${prefix}${entry.name.toLowerCase()}`;
+    if (isSection(key) && entry.section !== undefined) readSection(entry.section(), `${key}.`, reading);
+    else readEntry(key, entry, reading);
   }
 }
 
-function isMapping(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+function readEntry(key: string, { name, line, items }: Entry, reading: Reading): void {
+  const { file, values, places, errors, warnings } = reading;
+  const isKnown = key.split('.').every((word) => KEY_NAMES.has(word));
+  const place = `${file} line ${line}: ${isKnown ? key : 'the key'}`;
+  const flag = flagOf(key);
+  const visible = name.replace(/[^!-~]/g, '').toLowerCase();
+  if (visible !== name.toLowerCase() && KEY_NAMES.has(visible)) {
+    errors.push(`${file} line ${line}: ${visible} has an invisible character, such as a no-break space: remove it`);
+    return;
+  }
+  if (items?.length === 0) return;
+  const swallowed = items?.flatMap(({ source }) => keysIn(source))[0];
+  if (REFUSED_KEYS.has(key)) errors.push(`${place} is refused: ${REFUSED_KEYS.get(key)}`);
+  else if (isSection(key)) errors.push(`${place} must be a section, with its keys indented below it`);
+  else if (swallowed !== undefined) {
+    errors.push(
+      `${place} has the key ${swallowed} in its value, so a line end, a quote or a space seems to be missing`,
+    );
+  } else if (flag === undefined) warnings.push(`${place} is ignored: ${whyUnknown(key)}`);
+  else {
+    const read = textOf(flag, items);
+    if (typeof read !== 'string') errors.push(`${place} ${read.problem}`);
+    else {
+      values.set(flag.name, read);
+      places.set(flag.name, place);
+    }
+  }
 }
 
-/** Yields the values that are not empty, under their paths. etcd matches keys without regard to case. */
-function* leavesOf(mapping: object, prefix: string): Generator<readonly [key: string, value: unknown]> {
-  for (const [name, value] of Object.entries(mapping)) {
-    const key = `${prefix}${name.toLowerCase()}`;
-    if (isSection(key) && isMapping(value)) yield* leavesOf(value, `${key}.`);
-    else if (value !== null && value !== '' && !(Array.isArray(value) && value.length === 0)) yield [key, value];
-  }
+/** Returns etcd's keys in a value. A colon without a space counts only behind a key with a dash, because `proxy:2379` may be a host. */
+function keysIn(text: string): readonly string[] {
+  const words = [...text.matchAll(/(?:^|\s)([\w-]+):(?=(\s|$)?)/g)];
+  const keys = words.filter(([, word = '', space]) => space !== undefined || word.includes('-'));
+  return keys.map(([, word = '']) => word.toLowerCase()).filter((word) => KEY_NAMES.has(word));
 }
 
 function isSection(key: string): boolean {
@@ -128,14 +165,33 @@ function whyUnknown(key: string): string {
   return near === undefined ? 'etcd has no such key' : `etcd has no such key; did you mean ${near}?`;
 }
 
-/** Returns the value as the flag takes it, or undefined if it is nested. */
-function textOf({ kind }: EtcdFlag, value: unknown): string | undefined {
-  const items: readonly unknown[] = Array.isArray(value) ? value : [value];
-  if (items.some((item) => typeof item === 'object')) return undefined;
-  if (kind === 'duration' && typeof value === 'number') return `${(value / NANOSECONDS_PER_MS).toFixed(6)}ms`;
-  const text = items.join(',');
-  // etcd reads YAML 1.1, in which these words are booleans.
-  if (kind === 'boolean' && /^(?:y|yes|on)$/i.test(text)) return 'true';
-  if (kind === 'boolean' && /^(?:n|no|off)$/i.test(text)) return 'false';
-  return text;
+/** Returns the value as the flag takes it. */
+function textOf(flag: EtcdFlag, items: Entry['items']): string | { readonly problem: string } {
+  if (items === undefined) return { problem: 'has an invalid value; allowed: a value or a list of values' };
+  if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
+  const { kind } = flag;
+  if (kind === 'text' || kind === 'urls') {
+    // Neither reading is safe: release 0.6.0 kept the data of `data-dir: 3.10` in 3.1.
+    const isChanged = items.some(({ value, source }) => typeof value !== 'string' && String(value) !== source);
+    if (isChanged) return { problem: 'is a text that YAML reads as a number or a boolean: put quotes around it' };
+  } else if (items.some(isOctal)) return { problem: 'begins with 0, which makes it octal for etcd: remove the 0' };
+  const text = items.map((item) => itemText(flag, item)).join(',');
+  const allowed = kind === 'duration' ? `nanoseconds or ${ALLOWED.duration}` : ALLOWED[kind];
+  return problemOf(flag, text) === undefined ? text : { problem: `has an invalid value; allowed: ${allowed}` };
+}
+
+/** Whether a number is another one in YAML 1.1. */
+function isOctal({ value, source }: Item): boolean {
+  return (typeof value === 'bigint' || source.includes('_')) && /^[+-]?0+[1-7][0-7]+$/.test(source.replaceAll('_', ''));
+}
+
+/** etcd reads YAML 1.1, which has more words for booleans, and groups of digits. */
+function itemText({ kind }: EtcdFlag, { value }: Item): string {
+  const text = String(value);
+  if (kind === 'text' || kind === 'urls') return text;
+  if (kind === 'boolean') return text.replace(/^(?:y|yes|on)$/i, 'true').replace(/^(?:n|no|off)$/i, 'false');
+  const isGrouped = /^[+-]?\d+_[\d_]*$/.test(text);
+  const number = isGrouped ? text.replaceAll('_', '') : text;
+  if (kind !== 'duration' || (typeof value === 'string' && !isGrouped)) return number;
+  return `${(Number(number) / NANOSECONDS_PER_MS).toFixed(6)}ms`;
 }

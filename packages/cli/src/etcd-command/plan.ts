@@ -23,7 +23,7 @@ import type { FlagValues } from './arguments.js';
 import { readBackup } from './backup-variables.js';
 import { readChecks } from './check-flags.js';
 import { etcdFlags } from './flags.js';
-import { Reader, type UrlDoubt } from './reader.js';
+import { type Origins, Reader, type UrlDoubt } from './reader.js';
 import { haveSamePorts } from './same-addresses.js';
 import { readTls } from './tls-flags.js';
 
@@ -55,6 +55,7 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
   ['debug', 'debug'],
   ['info', 'info'],
   ['warn', 'warn'],
+  ['warning', 'warn'],
   ['error', 'error'],
   ['dpanic', 'fatal'],
   ['panic', 'fatal'],
@@ -62,8 +63,13 @@ const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
 ]);
 
 /** Builds the server configuration from etcd's flags. Bootstrap and join flags are ignored if `hasData` finds existing member data. */
-export function planServer(values: FlagValues, hasData: (dir: string) => boolean, env: Environment = {}): Plan {
-  const reader = new Reader(values);
+export function planServer(
+  values: FlagValues,
+  hasData: (dir: string) => boolean,
+  env: Environment = {},
+  sources: Origins = {},
+): Plan {
+  const reader = new Reader(values, sources);
   checkSupport(reader);
   refuseSecureStart(reader, env);
   const name = reader.text('name');
@@ -105,7 +111,10 @@ export function planServer(values: FlagValues, hasData: (dir: string) => boolean
     raftNodeId: name,
     raftAddress: peer,
     raftAdvertiseAddress: urls.advertisedPeers[0]?.address ?? peer,
-    snapshotLogBytesMin: Math.max(1, reader.number('snapshot-count')) * BYTES_PER_ENTRY,
+    snapshotLogBytesMin: Math.min(
+      Math.max(1, reader.number('snapshot-count')) * BYTES_PER_ENTRY,
+      Number.MAX_SAFE_INTEGER,
+    ),
     origins,
     hosts: readHosts(reader),
     authToken,
@@ -141,10 +150,16 @@ function readFeatures(reader: Reader, env: Environment): Partial<Config> {
 }
 
 function readLogging(reader: Reader): Pick<Config, 'logLevel' | 'logFormat'> {
-  const level = LOG_LEVELS.get(reader.text('log-level'));
-  if (level === undefined) reader.errors.push(`unrecognized log level ${JSON.stringify(reader.text('log-level'))}`);
+  const level = LOG_LEVELS.get(reader.text('log-level').toLowerCase());
+  if (level === undefined)
+    reader.invalid(
+      'log-level',
+      [...LOG_LEVELS.keys()].join(', '),
+      `unrecognized log level ${JSON.stringify(reader.text('log-level'))}`,
+    );
   const format = reader.text('log-format');
-  if (format !== 'json' && format !== 'console') reader.errors.push(`unknown log format ${JSON.stringify(format)}`);
+  if (format !== 'json' && format !== 'console')
+    reader.invalid('log-format', 'json or console', `unknown log format ${JSON.stringify(format)}`);
   return { logLevel: level ?? 'info', logFormat: format === 'json' ? 'json' : 'text' };
 }
 
@@ -156,7 +171,8 @@ function addressesOf(urls: readonly Url[]): readonly string[] {
 function readLogins(reader: Reader): { readonly authToken: string; readonly bcryptCost: number } {
   const text = reader.text('auth-token');
   const { kind } = settings.authToken;
-  if (kind.parse(text) === undefined) reader.errors.push(`--auth-token=${text}: allowed is ${kind.allowed}`);
+  if (kind.parse(text) === undefined)
+    reader.invalid('auth-token', kind.allowed, `--auth-token: allowed is ${kind.allowed}`);
   const { min, max } = BCRYPT_COSTS;
   const bcryptCost = Math.min(Math.max(min, reader.number('bcrypt-cost')), max);
   if (bcryptCost !== reader.number('bcrypt-cost')) {
@@ -205,7 +221,7 @@ function readDiagnosis(reader: Reader, env: Environment): Partial<Config> {
 function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setting<T>): T | undefined {
   const text = env[name] ?? '';
   const value = kind.parse(text);
-  if (text !== '' && value === undefined) reader.errors.push(`${name}=${printable(text)}: allowed is ${kind.allowed}`);
+  if (text !== '' && value === undefined) reader.errors.push(`${name}: allowed is ${kind.allowed}`);
   return value;
 }
 
@@ -232,7 +248,7 @@ function readHosts(reader: Reader): readonly string[] | undefined {
   const list = reader.given('host-whitelist') ?? '';
   const hosts = list === '' ? undefined : hostList.parse(list);
   if (list !== '' && hosts === undefined)
-    reader.errors.push(`--host-whitelist=${list}: ${hostList.allowed} are allowed`);
+    reader.invalid('host-whitelist', hostList.allowed, `--host-whitelist=${list}: ${hostList.allowed} are allowed`);
   return hosts;
 }
 
@@ -246,9 +262,10 @@ function checkSupport(reader: Reader): void {
   for (const { name, kind, support, remark, default: normal } of etcdFlags) {
     const value = reader.given(name);
     if (support === 'supported' || value === undefined || isSame(kind, value, normal)) continue;
-    const shown = `--${name}=${value}`;
-    if (support === 'refused') reader.errors.push(`${shown} is refused: ${remark}`);
-    else reader.warnings.push(`${shown} is ignored: ${remark}`);
+    const problem = `is ${support}: ${remark}`;
+    const typed = /-(?:password|token)$/.test(name) ? `--${name} ${problem}` : undefined;
+    if (support === 'refused') reader.refuse(name, problem, typed);
+    else reader.warn(name, problem, typed);
   }
   if (reader.given('snapshot-count') !== undefined) {
     const entries = reader.number('snapshot-count');
@@ -274,13 +291,19 @@ function requireMeaning(reader: Reader, hasData: boolean): void {
   if (hasData) return;
   const ownName = reader.text('name');
   if (meaningOf(ownName) === ownName && printable(ownName) !== ownName) {
-    reader.errors.push(`--name is ${JSON.stringify(ownName)}: a member's name has no control characters`);
+    reader.invalid(
+      'name',
+      'a name without control characters',
+      `--name is ${JSON.stringify(ownName)}: a member's name has no control characters`,
+    );
   }
   for (const name of ['name', 'data-dir', 'initial-cluster-token']) {
     const text = reader.text(name);
     const meaning = meaningOf(text);
     if (meaning === text) continue;
-    reader.errors.push(
+    reader.refuse(
+      name,
+      'has quotes, a comment or spaces around its value, which would become part of it: remove them',
       `--${name} is ${JSON.stringify(text)}, and ${JSON.stringify(meaning)} seems to be meant: quotes, comments and spaces around a value become part of it here`,
     );
   }
@@ -318,7 +341,9 @@ function readCluster(
   const token = reader.text('initial-cluster-token');
   const state = reader.text('initial-cluster-state');
   if (state !== 'new' && state !== 'existing') {
-    reader.errors.push(
+    reader.invalid(
+      'initial-cluster-state',
+      'new or existing',
       `invalid value ${JSON.stringify(state)} for flag -initial-cluster-state: new or existing is allowed`,
     );
   }
@@ -326,7 +351,7 @@ function readCluster(
   const list = reader.text('initial-cluster');
   const members = list === '' ? [own] : parseInitialCluster(list);
   if (typeof members === 'string') {
-    reader.errors.push(members);
+    reader.invalid('initial-cluster', 'name=http://host:port, separated by commas', members);
     return { token, members: [own], state: 'new' };
   }
   if (!hasData) {
@@ -339,10 +364,19 @@ function readCluster(
 /** Runs the checks that etcd performs before bootstrapping or joining a cluster. */
 function membershipProblem(members: readonly ListedMember[], own: ListedMember, reader: Reader): string | undefined {
   const self = members.find(({ name }) => name === own.name);
-  if (self === undefined) return `couldn't find local name "${own.name}" in the initial cluster configuration`;
+  if (self === undefined)
+    return reader.message(
+      ['name', 'initial-cluster'],
+      'is not among the names of initial-cluster',
+      `couldn't find local name "${own.name}" in the initial cluster configuration`,
+    );
   const [listed, advertised] = [self.peerUrls.join(','), own.peerUrls.join(',')];
   if (listed !== advertised) {
-    const problem = `--initial-cluster has ${own.name}=${listed} but missing from --initial-advertise-peer-urls=${advertised}`;
+    const problem = reader.message(
+      ['initial-cluster', 'name', 'initial-advertise-peer-urls'],
+      'gives this member other URLs than initial-advertise-peer-urls',
+      `--initial-cluster has ${own.name}=${listed} but missing from --initial-advertise-peer-urls=${advertised}`,
+    );
     if (!haveSamePorts(self.peerUrls, own.peerUrls)) return problem;
     reader.doubt = { listed: self.peerUrls, advertised: own.peerUrls, problem };
   }
@@ -383,7 +417,11 @@ function readRetention(reader: Reader): Retention {
   const mode = reader.text('auto-compaction-mode');
   const retention = reader.text('auto-compaction-retention');
   if (mode !== 'periodic' && mode !== 'revision') {
-    reader.errors.push(`unknown auto-compaction-mode ${JSON.stringify(mode)}`);
+    reader.invalid(
+      'auto-compaction-mode',
+      'periodic or revision',
+      `unknown auto-compaction-mode ${JSON.stringify(mode)}`,
+    );
     return {};
   }
   // If no retention is given, Quorate still compacts automatically, unlike etcd. Only an explicit retention of 0 disables compaction.
@@ -391,7 +429,11 @@ function readRetention(reader: Reader): Retention {
   const count = /^\d{1,12}$/.test(retention) ? Number(retention) : undefined;
   const amount = mode === 'revision' ? count : count === undefined ? parseDurationMs(retention) : count * HOUR_MS;
   if (amount === undefined || amount < 0) {
-    reader.errors.push(`error parsing CompactionRetention: ${JSON.stringify(retention)}`);
+    reader.invalid(
+      'auto-compaction-retention',
+      'a whole number, or in periodic mode a duration',
+      `error parsing CompactionRetention: ${JSON.stringify(retention)}`,
+    );
     return {};
   }
   if (amount === 0) return { historyMode: 'off', ...WITHIN_QUOTA };
@@ -407,7 +449,8 @@ function readRetention(reader: Reader): Retention {
 function readOrigins(reader: Reader): readonly string[] {
   const list = reader.given('cors') ?? '';
   const origins = list === '' ? [] : originList.parse(list);
-  if (origins === undefined) reader.errors.push(`--cors=${list}: ${originList.allowed} is allowed`);
+  if (origins === undefined)
+    reader.invalid('cors', originList.allowed, `--cors=${list}: ${originList.allowed} is allowed`);
   return origins ?? [];
 }
 

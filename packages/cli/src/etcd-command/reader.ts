@@ -1,7 +1,11 @@
-/** Provides typed access to etcd's flags, and collects errors and warnings. */
+/**
+ * Provides typed access to etcd's flags, and collects errors and warnings. A message about a flag's text goes through refuse() or warn(),
+ * which show the text only if it was typed on the command line. In a file or a variable, a slip may have made a secret part of it.
+ */
 import { boolean } from '@quorate/server/config/kinds';
 import { bindProblem, parseUrls, type Url } from '@quorate/server/config/urls';
-import type { FlagValues } from './arguments.js';
+import { SettingsFiles } from '../common/settings-files.js';
+import type { FlagValues, Places } from './arguments.js';
 import { flagsByName } from './flags.js';
 
 /** Two lists of peer URLs that must resolve to the same addresses. `problem` is the error message to report if they do not. */
@@ -11,14 +15,47 @@ export interface UrlDoubt {
   readonly problem: string;
 }
 
+export interface Origins {
+  readonly places?: Places;
+  readonly files?: SettingsFiles;
+}
+
 export class Reader {
   readonly errors: string[] = [];
   readonly warnings: string[] = [];
   doubt: UrlDoubt | undefined;
+  readonly files: SettingsFiles;
   readonly #values: FlagValues;
+  readonly #places: Places;
 
-  constructor(values: FlagValues) {
+  constructor(values: FlagValues, { places = new Map(), files = new SettingsFiles() }: Origins = {}) {
     this.#values = values;
+    this.#places = places;
+    this.files = files;
+  }
+
+  /**
+   * Returns a message about the flags `names`. `problem` continues a sentence that begins with a flag, and holds nothing of its text.
+   * `typed` is the message for the command line, where etcd has its own words.
+   */
+  message(names: string | readonly string[], problem: string, typed?: string): string {
+    const [first = '', ...others] = [names].flat();
+    const place = this.#places.get(first) ?? (others.some((name) => this.#places.has(name)) ? `--${first}` : undefined);
+    if (place !== undefined) return `${place} ${problem}`;
+    return typed ?? `--${first}=${this.text(first)} ${problem}`;
+  }
+
+  refuse(names: string | readonly string[], problem: string, typed?: string): void {
+    this.errors.push(this.message(names, problem, typed));
+  }
+
+  warn(name: string, problem: string, typed?: string): void {
+    this.warnings.push(this.message(name, problem, typed));
+  }
+
+  /** Refuses a value that is not one of those that `allowed` describes. */
+  invalid(name: string, allowed: string, typed?: string): void {
+    this.refuse(name, `has an invalid value; allowed: ${allowed}`, typed);
   }
 
   given(name: string): string | undefined {
@@ -37,7 +74,8 @@ export class Reader {
   }
 
   number(name: string): number {
-    return Number(this.text(name));
+    // People write the largest 64-bit number to mean no limit.
+    return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(Number(this.text(name)), Number.MAX_SAFE_INTEGER));
   }
 
   urls(name: string): readonly Url[] {
@@ -45,7 +83,7 @@ export class Reader {
     if (list === '') return [];
     const urls = parseUrls(list);
     if (typeof urls !== 'string') return urls;
-    this.errors.push(`--${name}: ${urls}`);
+    this.invalid(name, 'http://host:port or https://host:port, separated by commas', `--${name}: ${urls}`);
     return [];
   }
 
@@ -54,7 +92,7 @@ export class Reader {
     const urls = this.urls(name);
     for (const url of urls) {
       const problem = bindProblem(url);
-      if (problem !== undefined) this.errors.push(`--${name}: ${problem}`);
+      if (problem !== undefined) this.invalid(name, 'URLs with an IP address or localhost', `--${name}: ${problem}`);
     }
     return urls;
   }

@@ -138,7 +138,11 @@ function readCommon(reader: Reader): Pick<TlsOptions, 'minVersion' | 'maxVersion
     const text = reader.text(name);
     if (text === '') return undefined;
     if (text === 'TLS1.2' || text === 'TLS1.3') return text === 'TLS1.2' ? 'TLSv1.2' : 'TLSv1.3';
-    reader.errors.push(`unexpected TLS version ${JSON.stringify(text)} for --${name}: TLS1.2 and TLS1.3 are allowed`);
+    reader.invalid(
+      name,
+      'TLS1.2 or TLS1.3',
+      `unexpected TLS version ${JSON.stringify(text)} for --${name}: TLS1.2 and TLS1.3 are allowed`,
+    );
     return undefined;
   };
   const minVersion = versionOf('tls-min-version') ?? 'TLSv1.2';

@@ -1,12 +1,11 @@
 /** `quorate serve`: reads the configuration, runs the server and handles signals. */
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 import { errorFields } from '@quorate/server/common/error-fields';
 import { type ConfigResult, parseConfig } from '@quorate/server/config/parse';
 import { configJson, configTable } from '@quorate/server/config/print';
 import type { Config, SettingKey } from '@quorate/server/config/settings';
-import { decodeTextFile } from '@quorate/server/config/text-file';
 import { LiveSettings } from '@quorate/server/live/live-settings';
 import { removeAbsentMembers } from '@quorate/server/run/absent-members';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
@@ -29,8 +28,10 @@ import {
 import { connectionsWithin, handleLimit } from '@quorate/server/runtime/handle-limit';
 import { serverProblem } from '@quorate/server/runtime/node-version';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { SettingsFiles } from '../common/settings-files.js';
 import { onStopSignals, type StopSignal } from '../common/signals.js';
 import { keepWatch } from './keep-watch.js';
+import { protectionOf } from './protection.js';
 
 export interface ServeOptions {
   readonly flags: Readonly<Partial<Record<SettingKey, string>>>;
@@ -54,6 +55,7 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   // A reload must not touch the data directory, whose disk may hang.
   const names = new Map<string, string | undefined>();
   const nameIn = (dir: string): string | undefined => (names.has(dir) ? names : names.set(dir, memberIn(dir))).get(dir);
+  const { read: readFile, paths: files } = new SettingsFiles(envFile);
   const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn: nameIn, isTerminal });
   const result = read();
   for (const warning of result.warnings) io.err(`quorate: warning: ${warning}\n`);
@@ -62,12 +64,12 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
     io.out(options.json ? configJson(result.entries) : configTable(result.entries));
     return;
   }
-  if (!options.forceNewCluster) await runServer(result.config, load, { read });
+  if (!options.forceNewCluster) await runServer(result.config, load, { read, files });
   else {
     io.err(
       'quorate: warning: --force-new-cluster: all other members are removed for good; start without it next time\n',
     );
-    await runServer(result.config, () => load().then(forcing), { read });
+    await runServer(result.config, () => load().then(forcing), { read, files });
   }
 }
 
@@ -84,6 +86,8 @@ export interface RunOptions {
   readonly etcdOptions?: EtcdOptions;
   /** Reads the settings again. Without this function, they never change. */
   readonly read?: () => ConfigResult;
+  /** The files from which the settings came. */
+  readonly files?: Iterable<string>;
   /** Called once the member is ready to serve clients. */
   readonly onReady?: (log: Log) => void;
   /** Like `onReady`, but the callback receives the host:port that serves clients. */
@@ -105,6 +109,7 @@ export async function runServer(
     format: config.logFormat,
     bindings: config.raftNodeId === undefined ? {} : { member: config.raftNodeId },
   });
+  log.info({ files: [...(options.files ?? [])], ...protectionOf(config, options.etcdOptions) }, 'settings read');
   const stop = new AbortController();
   const live = new LiveSettings(config, options.read ?? (() => ({ ok: true, config, entries: [], warnings: [] })), log);
   const endWatch = keepWatch(config, live, log);
@@ -212,22 +217,6 @@ function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) 
     process.off('SIGHUP', reload);
     removeHandlers();
   };
-}
-
-/** The texts of pipes. A second read would find no settings, or would block the member until somebody writes again. */
-const pipes = new Map<string, string>();
-
-export function readFile(file: string): string | undefined {
-  if (pipes.has(file)) return pipes.get(file);
-  try {
-    const isPipe = !statSync(file).isFile();
-    const text = decodeTextFile(readFileSync(file));
-    if (isPipe) pipes.set(file, text);
-    return text;
-  } catch (error) {
-    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
-    throw error;
-  }
 }
 
 /** Reads the member's name from the identity file in its data directory. */

@@ -26,6 +26,6 @@ test('wrong variables are refused, without their values', () => {
   });
   assert.deepEqual(planned.ok || planned.errors, [
     'QUORATE_BACKUP_URL: allowed is s3://bucket/prefix or file:///directory, without a password or a query',
-    'QUORATE_BACKUP_S3_SESSION_TOKEN_FILE file: QUORATE_BACKUP_S3_SESSION_TOKEN is set too; set only one of the two',
+    'QUORATE_BACKUP_S3_SESSION_TOKEN_FILE: QUORATE_BACKUP_S3_SESSION_TOKEN is set too; set only one of the two',
   ]);
 });

@@ -8,6 +8,7 @@ import { parseDurationMs } from '@quorate/server/config/duration';
 import type { Arguments } from '../../src/etcd-command/arguments.js';
 import { runEtcdCommand } from '../../src/etcd-command/command.js';
 import { readConfigFile } from '../../src/etcd-command/config-file.js';
+import { etcdFlags } from '../../src/etcd-command/flags.js';
 import { planServer } from '../../src/etcd-command/plan.js';
 
 const RKE2 = `advertise-client-urls: https://10.0.0.1:2379
@@ -92,22 +93,78 @@ describe('the configuration file of etcd', () => {
     const { values, warnings } = taken('cert-file: a.crt\ndata-dri: x\nName: m\n', { 'config-file': file, name: 'n' });
     assert.deepEqual([values.get('name'), values.has('cert-file')], ['m', false]);
     assert.deepEqual(warnings, [
-      `${file}: cert-file is ignored: etcd reads it only as client-transport-security.cert-file`,
-      `${file}: data-dri is ignored: etcd has no such key; did you mean data-dir?`,
+      `${file} line 1: cert-file is ignored: etcd reads it only as client-transport-security.cert-file`,
+      `${file} line 2: the key is ignored: etcd has no such key; did you mean data-dir?`,
       '--config-file replaces all other flags and ETCD_* variables: --name',
     ]);
+  });
+
+  it('takes the forms of YAML that etcd takes', () => {
+    for (const [content, flag, value] of [
+      ['# a comment\rname: a\r', 'name', 'a'],
+      ['# a comment\u2028name: a', 'name', 'a'],
+      ['cipher-suites: [\nA,\nB\n]\n', 'cipher-suites', 'A,B'],
+      ['quota-backend-bytes: 1_073_741_824', 'quota-backend-bytes', '1073741824'],
+      ['quota-backend-bytes: 9223372036854775807', 'quota-backend-bytes', '9223372036854775807'],
+      ['quota-backend-bytes: 8e9', 'quota-backend-bytes', '8000000000'],
+      ['name: "a"# note', 'name', 'a'],
+      ['initial-cluster: "a=http://a:1,\nb=http://b:1"', 'initial-cluster', 'a=http://a:1, b=http://b:1'],
+      ['name: a\nName: b', 'name', 'a'],
+      ['name: 7', 'name', '7'],
+      ['client-transport-security: &tls\n  cert-file: a\npeer-transport-security:\n  <<: *tls', 'peer-cert-file', 'a'],
+    ] as const) {
+      assert.equal(taken(content).values.get(flag), value, content);
+    }
+    const plan = planServer(
+      taken('initial-cluster: default=http://localhost:2380,\nlog-level: Warning').values,
+      () => false,
+    );
+    assert.equal(plan.ok && plan.config.logLevel, 'warn');
+  });
+
+  it('warns of lines that etcd passes over', () => {
+    assert.deepEqual(taken('name: a\nname: b\n---\ndata-dir: c').warnings, [
+      `${file} line 1 is ignored: line 2 has the same key`,
+      `${file} line 3: the rest of the file is ignored: etcd reads only the first document`,
+    ]);
+  });
+
+  it('shows the text of no key in a message', () => {
+    for (const { name } of etcdFlags) {
+      for (const text of [
+        'hush',
+        '"hush "',
+        'http://root:hush@a:1',
+        'InitialCorruptCheck=hush',
+        '[hush',
+        '"\\hush"',
+        '!hush!a b',
+      ]) {
+        const result = read(`${name}: ${text}\nhush: 1`);
+        const plan = result.kind === 'values' ? planServer(result.values, () => false, {}, result) : undefined;
+        const said = JSON.stringify([result, plan], ['0', '1', 'errors', 'warnings']);
+        assert.doesNotMatch(said, /hush/);
+      }
+    }
   });
 
   it('is refused with the cause', () => {
     for (const [content, expected] of [
       ['name: [a\nsecret', /is not YAML: .* at line \d+, column \d+$/],
       ['ETCD_NAME=a', /must hold lines of the form `name: value`/],
-      ['election-timeout: soon', /election-timeout has an invalid value: a whole number from 0 on is allowed/],
-      ['name: {a: b}', /name has an invalid value: a value or a list/],
+      ['election-timeout: soon', /election-timeout has an invalid value; allowed: a whole number from 0 on/],
+      ['name: {a: b}', /name has an invalid value; allowed: a value or a list/],
       ['name: &self [*self]', /name has an invalid value/],
       ['client-transport-security: true', /client-transport-security must be a section/],
       ['client-transport-security:\n  allowed-cn: [api]', /allowed-cn is refused/],
       ['ClientTLSInfo:\n  CRLFile: revoked.crl', /clienttlsinfo is refused: .* client-crl-file/],
+      ['\ndata-dir: 3.10', /line 2: data-dir is a text that YAML reads as a number.*put quotes/],
+      ['name: 007', /name is a text that YAML reads as a number/],
+      ['max-txn-ops: 010', /max-txn-ops begins with 0, which makes it octal/],
+      [Buffer.from('data-dir: données', 'latin1'), /line 1: data-dir is not UTF-8/],
+      ['peer-transport-security:\n\u00a0\u00a0client-cert-auth: true', /line 2: client-cert-auth has an invisible/],
+      ['name: "a\nclient-crl-file: b"', /line 1: name has the key client-crl-file in its value/],
+      ['name: *nowhere', /an alias \(\*\) or a merge/],
       ['PeerTLSInfo:\n  AllowedCN: member', /peertlsinfo is refused/],
     ] as const) {
       const result = read(content);
@@ -118,8 +175,8 @@ describe('the configuration file of etcd', () => {
   it('is read by the command, also from ETCD_CONFIG_FILE', async () => {
     writeFileSync(file, 'log-level: loud');
     for (const [argv, env, expected] of [
-      [[`--config-file=${file}`], { ETCD_ELECTION_TIMEOUT: 'soon' }, /unrecognized log level "loud"/],
-      [[], { ETCD_CONFIG_FILE: file }, /unrecognized log level "loud"/],
+      [[`--config-file=${file}`], { ETCD_ELECTION_TIMEOUT: 'soon' }, /config line 1: log-level has an invalid value/],
+      [[], { ETCD_CONFIG_FILE: file }, /config line 1: log-level has an invalid value/],
       [['--config-file', `${file}.missing`], {}, /config\.missing cannot be read: ENOENT/],
     ] as const) {
       let errors = '';

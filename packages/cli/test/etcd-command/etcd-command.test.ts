@@ -87,7 +87,10 @@ describe('arguments', () => {
       'ETCD_NAME is shadowed by the flag --name',
       'unrecognized environment variable ETCD_NONSENSE',
     ]);
-    assert.match(wrong('', { ETCD_ELECTION_TIMEOUT: 'long' }), /invalid value "long" for ETCD_ELECTION_TIMEOUT/);
+    assert.match(
+      wrong('', { ETCD_ELECTION_TIMEOUT: 'long' }),
+      /ETCD_ELECTION_TIMEOUT has an invalid value; allowed: a whole/,
+    );
   });
 
   it('has a variable of its own for each flag', () => {
@@ -217,7 +220,7 @@ describe('the server that they make', () => {
     ['--max-txn-ops 16385', /^--max-txn-ops=16385 is too large: at most 16384 is allowed$/],
     ['--log-level loud', /unrecognized log level/],
     ['--unsafe-no-fsync', /--unsafe-no-fsync=true is refused/],
-    ['--auth-token jwt', /--auth-token=jwt: allowed is simple, or jwt,sign-method=/],
+    ['--auth-token jwt', /--auth-token: allowed is simple, or jwt,sign-method=/],
     ['--discovery-srv example.com', /--discovery-srv=example.com is refused/],
   ] as const) {
     it(`refuses "${line}"`, () => assert.match(refused(line), expected));
@@ -336,7 +339,7 @@ it('refuses quotes that docker keeps from an env file, except for a member that 
 describe('QUORATE_USER_LEASES_MAX', () => {
   it('is read, because etcd has no such limit', () => {
     assert.equal(planned('', { QUORATE_USER_LEASES_MAX: '7' }).config.userLeasesMax, 7);
-    assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX=many: allowed is /);
+    assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX: allowed is /);
   });
 });
 
@@ -359,6 +362,6 @@ describe('QUORATE_AWAIT_DISK', () => {
   it('is read, because etcd has no flag for the setting', () => {
     assert.equal(planned('').config.awaitDisk, 'brief');
     assert.equal(planned('', { QUORATE_AWAIT_DISK: 'never' }).config.awaitDisk, 'never');
-    assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK=often: allowed is .*brief.*never/);
+    assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK: allowed is .*brief.*never/);
   });
 });

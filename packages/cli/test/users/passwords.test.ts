@@ -82,7 +82,10 @@ test('the password of a login may be in a file, or in a variable with a line end
     assert.match((await get({ QUORATE_PASSWORD: 'wrong\n' })).err, /authentication failed/);
   }
   assert.equal((await get({ QUORATE_PASSWORD: PASSWORD })).out, '0\n', 'four failed logins are not throttled');
-  assert.match((await get({ QUORATE_PASSWORD_FILE: dir })).err, /\(QUORATE_PASSWORD_FILE\) cannot be read: EISDIR/);
+  assert.match(
+    (await get({ QUORATE_PASSWORD_FILE: dir })).err,
+    /the file in QUORATE_PASSWORD_FILE cannot be read: EISDIR/,
+  );
   assert.match((await get({ QUORATE_PASSWORD_FILE: file, QUORATE_PASSWORD: 'other' })).err, /are both set/);
 });
 

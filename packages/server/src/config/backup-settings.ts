@@ -32,19 +32,14 @@ const keep: Kind<number> = {
   format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : shorter.format(valueMs)),
 };
 
-/** People put a secret into a URL, or where its file's path belongs. */
-function hidden(allowed: string, pattern: RegExp): Kind<string> {
-  return { ...text(allowed, pattern), hidesInvalid: true };
-}
-
-const word = hidden('a value without spaces or quotes', /^[^\s"']+$/);
+const word = text('a value without spaces or quotes', /^[^\s"']+$/);
 /** A key is refused, because the settings are printed before any file is read. */
-const file = hidden('the path of a file, not its content', /^(?!["'\s]|(?:[\da-fA-F]{64}|[\w+/-]{43}=)\s*$)\P{Cc}+$/u);
+const file = text('the path of a file, not its content', /^(?!["'\s]|(?:[\da-fA-F]{64}|[\w+/-]{43}=)\s*$)\P{Cc}+$/u);
 
 export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNullable<BackupConfig[K]>> } = {
   backupUrl: setting(
     'QUORATE_BACKUP_URL',
-    hidden('s3://bucket/prefix or file:///directory, without a password or a query', BACKUP_URL),
+    text('s3://bucket/prefix or file:///directory, without a password or a query', BACKUP_URL),
     'where the leader uploads every write: s3://bucket/prefix or file:///directory; the same at all members',
   ),
   backupKeyFile: setting(
@@ -69,7 +64,7 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
   ),
   backupS3Endpoint: setting(
     'QUORATE_BACKUP_S3_ENDPOINT',
-    hidden('a URL such as https://s3.example.org, without a password or a query', BACKUP_ENDPOINT),
+    text('a URL such as https://s3.example.org, without a password or a query', BACKUP_ENDPOINT),
     "URL of an S3 service other than Amazon's",
   ),
   backupS3Region: setting('QUORATE_BACKUP_S3_REGION', word, 'region of the bucket; default: AWS_REGION, or us-east-1'),

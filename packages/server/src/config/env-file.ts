@@ -2,10 +2,11 @@
  * Parses env files: one NAME=value per line, like Node's `--env-file`.
  *
  * Unlike Node.js, this parser rejects malformed lines. Otherwise a typo could silently leave a setting at its default or swallow the next
- * line.
+ * line. A message gives the line's number and names from the table of settings, but nothing of the line's text, which may be a secret.
  */
 import { isHashWord, readingsOfPlain, readingsOfQuoted } from './readings.js';
 import { isDecoded } from './text-file.js';
+import { assignedIn, gluedSecretIn, holdsAssignment, isIgnored, VARIABLES } from './variables.js';
 
 export interface EnvValue {
   readonly line: number;
@@ -17,44 +18,114 @@ export interface EnvValue {
 
 export interface EnvFile {
   readonly values: Readonly<Record<string, EnvValue>>;
-  /** Error messages. They give the line number but not the line's text, which may contain a password. */
   readonly errors: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 const ALLOWED = 'NAME=value, NAME="value", a comment that begins with #, or nothing';
 const ASSIGNMENT = /^\s*(?:export\s+)?([A-Za-z_][\w.-]*)\s*=\s*(.*)$/;
 /** Matches a quoted value, which may span lines, and an optional trailing comment. */
-const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(?:#.*)?(?:\n|$)/;
+const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(#.*)?(?:\n|$)/;
+/** Matches the rest of a line behind a character that some editors show as a line end, or that reveals another encoding. */
+const BEHIND_ODD_END = /[\0\v\f\x85\u2028\u2029][^]*/;
+const OURS = /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/i;
+/** The settings without which a member lets everybody in. */
+const PROTECTING = VARIABLES.filter((name) => /^QUORATE_(?:ROOT|JOIN|TLS|PEER_TLS)_/.test(name));
+
+interface Assignment {
+  readonly name: string;
+  readonly value: EnvValue;
+  readonly isQuoted: boolean;
+  readonly lineCount: number;
+  readonly comment: string;
+}
 
 export function parseEnvFile(content: string): EnvFile {
-  const values: Record<string, EnvValue> = {};
-  const errors: string[] = [];
+  const values = new Map<string, EnvValue>();
+  const [errors, warnings]: [string[], string[]] = [[], []];
+  const comments = new Map<number, string>();
   const lines = content.replace(/^\uFEFF/, '').split(/\r\n?|\n/);
   for (let index = 0; index < lines.length; index += 1) {
     const line = index + 1;
     const written = lines[index] as string;
-    if (/^\s*(?:#|$)/.test(written)) continue;
-    const [, name, text = ''] = ASSIGNMENT.exec(written) ?? [];
-    if (name === undefined) {
-      errors.push(`line ${line} is not allowed; allowed: ${ALLOWED}`);
-      continue;
-    }
-    if (!/^["'`]/.test(text)) {
-      values[name] = { line, readings: readingsOfPlain(text), ...(isHashWord(text) && { isCommentedOut: true }) };
+    const hidden = assignedIn(BEHIND_ODD_END.exec(written.trimStart())?.[0].replaceAll('\0', '') ?? '');
+    if (hidden !== undefined) {
+      errors.push(
+        `line ${line} has ${hidden}= behind a character that is no line end: save the file as UTF-8, with LF`,
+      );
+    } else if (/^\s*(?:#|$)/.test(written)) {
+      // A comment that begins with a setting has been commented out on purpose.
+      comments.set(line, written.replace(/^[\s#]*(?:export\s+)?\w+\s*=/, ''));
     } else {
-      const [whole, quote = '', quoted = ''] = QUOTED.exec([text, ...lines.slice(index + 1)].join('\n')) ?? [];
-      if (whole === undefined) {
-        errors.push(
-          `line ${line}: the value of ${name} begins with ${text[0]} and does not end with it; allowed: ${ALLOWED}`,
-        );
+      const assignment = assignmentAt(lines, index);
+      if (typeof assignment === 'string') {
+        errors.push(`line ${line}${assignment}; allowed: ${ALLOWED}`);
         continue;
       }
-      values[name] = { line, readings: readingsOfQuoted(quote, quoted) };
-      index += quoted.split('\n').length - 1;
-    }
-    if (!values[name].readings.every(isDecoded)) {
-      errors.push(`line ${line}: the value of ${name} is not UTF-8: save the file as UTF-8`);
+      const { name, value, lineCount, comment } = assignment;
+      const problem = problemOf(assignment);
+      if (problem !== undefined) errors.push(`line ${line}: ${problem}`);
+      else values.set(name, value);
+      if (problem === undefined && OURS.test(name) && settingOf(name) === undefined) {
+        warnings.push(`line ${line} ${isIgnored(name)}`);
+      }
+      if (problem === undefined && mayBeJoined(assignment)) {
+        warnings.push(
+          `line ${line}: ${valueOf(name)} seems to include another variable: put quotes around it if that is meant`,
+        );
+      }
+      index += lineCount - 1;
+      comments.set(index + 1, comment);
     }
   }
-  return { values, errors };
+  const unset = PROTECTING.filter((name) => !values.has(name) && !values.has(name.toLowerCase()));
+  for (const [line, comment] of comments) {
+    const name = assignedIn(comment, unset);
+    if (name !== undefined) warnings.push(`line ${line}: ${name}= is part of a comment, and is not set by this file`);
+  }
+  return { values: Object.fromEntries(values), errors, warnings };
+}
+
+/** Returns the assignment that begins at a line, or the end of a sentence that says why there is none. */
+function assignmentAt(lines: readonly string[], index: number): Assignment | string {
+  const line = index + 1;
+  const [, name, text = ''] = ASSIGNMENT.exec(lines[index] as string) ?? [];
+  if (name === undefined) return ' is not allowed';
+  if (!/^["'`]/.test(text)) {
+    const value: EnvValue = {
+      line,
+      readings: readingsOfPlain(text),
+      ...(isHashWord(text) && { isCommentedOut: true }),
+    };
+    return { name, value, isQuoted: false, lineCount: 1, comment: /#.*/.exec(text)?.[0] ?? '' };
+  }
+  const [whole, quote = '', quoted = '', comment = ''] = QUOTED.exec([text, ...lines.slice(line)].join('\n')) ?? [];
+  if (whole === undefined) return `: ${valueOf(name)} begins with ${text[0]} and does not end with it`;
+  const value = { line, readings: readingsOfQuoted(quote, quoted) };
+  return { name, value, isQuoted: true, lineCount: quoted.split('\n').length, comment };
+}
+
+function problemOf({ name, value: { readings }, isQuoted, lineCount }: Assignment): string | undefined {
+  const glued = gluedSecretIn(name);
+  if (glued !== undefined) return `${glued} has no = behind it`;
+  if (!readings.every(isDecoded)) return `${valueOf(name)} is not UTF-8: save the file as UTF-8`;
+  // Another program's variable may hold settings on purpose, as in OPTIONS="-e QUORATE_LOG_LEVEL=debug".
+  const isMeant = isQuoted && lineCount === 1 && settingOf(name) === undefined;
+  const swallowed = isMeant ? undefined : assignedIn(readings.at(-1) ?? '');
+  return swallowed && `${valueOf(name)} ${holdsAssignment(swallowed)}`;
+}
+
+/** Another program's variable cannot be told from a part of a path or a password, so it gets only a warning. */
+function mayBeJoined({ name, value, isQuoted }: Assignment): boolean {
+  return !isQuoted && settingOf(name) !== undefined && /[\s;][A-Z][A-Z\d_]+=/.test(value.readings.at(-1) ?? '');
+}
+
+function settingOf(name: string): string | undefined {
+  const capitals = name.toUpperCase();
+  return VARIABLES.find((known) => known === capitals);
+}
+
+function valueOf(name: string): string {
+  const setting = settingOf(name);
+  return setting === undefined ? 'the value' : `the value of ${setting}`;
 }

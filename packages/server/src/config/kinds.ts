@@ -5,8 +5,6 @@ import { formatDurationMs, parseDurationMs } from './duration.js';
 export interface Kind<T> {
   /** Allowed values, for help and errors. */
   readonly allowed: string;
-  /** Whether invalid text may contain a secret, as a URL with a password does. Errors leave such text out. */
-  readonly hidesInvalid?: boolean;
   /** Returns undefined for invalid text. */
   parse(text: string): T | undefined;
   format(value: T): string;
@@ -88,7 +86,7 @@ export const originList: Kind<readonly string[]> = {
 export function choice<T extends string>(...values: readonly T[]): Kind<T> {
   return {
     allowed: values.join(', '),
-    parse: (text) => values.find((value) => value === text),
+    parse: (text) => values.find((value) => value === text.toLowerCase()),
     format: String,
   };
 }

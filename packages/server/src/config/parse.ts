@@ -1,9 +1,11 @@
 /**
  * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE, environment variables,
  * env file, defaults. File access is injected, so tests need no real files.
+ *
+ * A message names the setting and its place, but never the text, because a slip can put a secret into any setting. Only readValue() sees
+ * a text before it is known to be valid, and it returns fixed words.
  */
 
-import { nearest } from '@quorate/api/common/nearest';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
@@ -15,7 +17,6 @@ import {
   flagName,
   JSON_BYTES_PER_BYTE_MAX,
   LIVE_KEYS,
-  OTHER_VARIABLES,
   type Setting,
   type SettingKey,
   settingKeys,
@@ -23,6 +24,7 @@ import {
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
+import { assignedIn, gluedSecretIn, holdsAssignment, isIgnored, VARIABLES, variablesOf } from './variables.js';
 
 /** Default env file, used if it exists and --env-file is not given. */
 export const DEFAULT_ENV_FILE = '.env';
@@ -79,7 +81,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const warnings: string[] = [];
   const file = readFiles(sources, { errors, warnings });
   const isFileWhole = errors.length === 0;
-  warnOfUnknown('environment', namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), warnings);
+  reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), { errors, warnings });
   const values: Partial<Record<SettingKey, unknown>> = {};
   const entries: ConfigEntry[] = [];
   for (const key of settingKeys) {
@@ -114,7 +116,8 @@ export function parseSettings(
 ): Problems & { readonly config: Partial<Config> } {
   const problems: Problems = { errors: [], warnings: [] };
   const file = readFiles(sources, problems);
-  const values = keys.map((key) => {
+  // A settings file that is named wrongly must not count as no file.
+  const values = [...new Set(['settingsFile', ...keys] as const)].map((key) => {
     const setting = settings[key] as Setting<unknown>;
     const found = findValue(key, setting, sources, file, problems);
     return [key, found === undefined ? setting.default : valueOf(setting, found, problems.errors, problems.warnings)];
@@ -137,10 +140,12 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
   const values: Partial<Record<SettingKey, unknown>> = {};
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = findIn(file, setting.name);
-    if (found === undefined) continue;
-    if (LIVE_KEYS.includes(key)) values[key] = valueOf(setting, found, errors, warnings);
-    else warnings.push(`${file.path}: ${setting.name} is ignored: it needs \`quorate serve\``);
+    for (const name of variablesOf(setting)) {
+      const found = findIn(file, name);
+      if (found === undefined) continue;
+      if (LIVE_KEYS.includes(key)) values[key] = valueOf(setting, found, errors, warnings);
+      else warnings.push(`${file.path}: ${name} is ignored: it needs \`quorate serve\``);
+    }
   }
   if (errors.length > 0) return { ok: false, errors, warnings };
   return { ok: true, config: { ...config, ...values } as Config, entries: [], warnings };
@@ -158,14 +163,28 @@ interface Files extends ReadFile {
 
 function readFiles(sources: ConfigSources, problems: Problems): Files {
   const file = readEnvFile(sources, '--env-file', problems);
-  const { name, kind } = settings.settingsFile;
-  const envFile = find(name, sources.flags.settingsFile, sources, file)?.readings.find(
-    (text) => kind.parse(text) !== undefined,
-  );
+  const joined = joinedVariables(sources.env);
+  problems.errors.push(...joined);
+  // The name of the settings file may be one of those, and an error would show it.
+  if (joined.length > 0) return file;
+  const { name } = settings.settingsFile;
+  const found = find(name, sources.flags.settingsFile, sources, file);
+  const envFile = found && readValue(settings.settingsFile, found).value;
   if (envFile === undefined) return file;
   const { path, values } = readEnvFile({ ...sources, envFile }, name, problems);
   // The settings file cannot name another one.
   return { ...file, overriding: { path, values: new Map([...values].filter(([variable]) => variable !== name)) } };
+}
+
+/**
+ * Returns an error for each of the variables `names` whose value holds another one. Docker and systemd pass on a line with two settings
+ * as one variable.
+ */
+export function joinedVariables(env: ConfigSources['env'], names: readonly string[] = VARIABLES): readonly string[] {
+  return names.flatMap((name) => {
+    const swallowed = assignedIn(readingsOfVariable(env[name] ?? '').at(-1) ?? '', names);
+    return swallowed === undefined ? [] : [`${name} (environment): the value ${holdsAssignment(swallowed)}`];
+  });
 }
 
 /** `label` names the file's flag or setting in errors. */
@@ -185,16 +204,15 @@ function readEnvFile(
     if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: there is no such file`);
     return { path, values: new Map() };
   }
-  const { values: written, errors: wrongLines } = parseEnvFile(content);
+  const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
+  for (const problem of oddLines) warnings.push(`${path} ${problem}`);
   const values = new Map(Object.entries(written));
   // Also accept lower-case variable names. Only Quorate reads this env file, so such a name cannot be meant for another program.
   for (const [name, value] of Object.entries(written)) {
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
   }
-  const names = [...values.keys()].filter((name) => /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/.test(name));
-  warnOfUnknown(path, names.toSorted(), warnings);
   return { path, values };
 }
 
@@ -211,20 +229,13 @@ function isTyped(name: string): boolean {
   return !/_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?$/.test(name);
 }
 
-function warnOfUnknown(where: string, names: readonly string[], warnings: string[]): void {
-  const known = [...settingKeys.flatMap((key) => variablesOf(settings[key])), ...OTHER_VARIABLES];
-  for (const name of names) {
-    if (known.includes(name)) continue;
-    const suggestion = nearest(name, known);
-    warnings.push(
-      `${where}: ${name} is not a setting and is ignored${suggestion === undefined ? '' : `; did you mean ${suggestion}?`}`,
-    );
+/** A variable of the environment has no line, so the warning must show its name. */
+function reportUnknown(names: readonly string[], { errors, warnings }: Problems): void {
+  for (const name of names.filter((one) => !VARIABLES.includes(one))) {
+    const glued = gluedSecretIn(name);
+    if (glued !== undefined) errors.push(`environment: ${glued} has no = behind it`);
+    else warnings.push(`environment: ${/^\w*/.exec(name)?.[0]} ${isIgnored(name)}`);
   }
-}
-
-/** A secret has a second variable, which names a file. Container platforms and systemd hand out secrets as files. */
-function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 'secret'>): readonly string[] {
-  return secret ? [name, `${name}_FILE`] : [name];
 }
 
 interface Problems {
@@ -271,12 +282,14 @@ function findValue(
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {
-    if (given !== undefined) throw new Error(`${name} is set too (${given.origin}); set only one of the two`);
+    if (given !== undefined) throw new Error(`${name} is set too (${placeOf(given)}); set only one of the two`);
     const content = sources.readFile(path);
     if (content === undefined) throw new Error('there is no such file');
     return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}` };
   } catch (error) {
-    problems.errors.push(`${fileVariable} ${path}: ${error instanceof Error ? error.message : String(error)}`);
+    problems.errors.push(
+      `${fileVariable} (${placeOf(named)}): ${error instanceof Error ? error.message : String(error)}`,
+    );
     return undefined;
   }
 }
@@ -321,35 +334,39 @@ function usedReading(
   return readings.find((reading) => reading === name);
 }
 
+function placeOf({ origin, line }: Found): string {
+  return line === undefined ? origin : `${origin} line ${line}`;
+}
+
 /** Parses a setting. If the value is invalid or ambiguous, adds to `errors` and returns undefined. */
 function valueOf(setting: Setting<unknown>, found: Found, errors: string[], warnings: string[]): unknown {
-  const { name, kind, secret } = setting;
-  const { readings, origin, line } = found;
+  const { value, problem } = readValue(setting, found);
+  if (problem !== undefined) {
+    (value === undefined ? errors : warnings).push(`${setting.name} (${placeOf(found)})${PROBLEMS[problem](setting)}`);
+  }
+  return value;
+}
+
+/** The ends of the messages about a value. They are given the setting's description and not its text. */
+const PROBLEMS = {
+  invalid: ({ kind }) => `: the value is not allowed; allowed: ${kind.allowed}`,
+  wrapped: () => ' is valid with and without the quotes, comments and spaces around it: remove them',
+  commented: () =>
+    ' is valid with and without the part from # on: put quotes around the value if # belongs to it, ' +
+    'or a space in front of # if a comment begins there',
+  unwrapped: () => ': quotes, comments and spaces around the value do not belong to it, and are left out',
+} satisfies Record<string, (setting: Setting<unknown>) => string>;
+
+/** A problem beside a value is a warning. */
+function readValue<T>(
+  { kind }: Setting<T>,
+  { readings, origin, line }: Found,
+): { readonly value?: T | undefined; readonly problem?: keyof typeof PROBLEMS } {
   const allowed = readings.filter((reading) => kind.parse(reading) !== undefined);
   const [text] = allowed;
-  const shown = (value: string | undefined): string => (secret ? 'the value' : JSON.stringify(value));
-  if (text === undefined) {
-    const invalid = kind.hidesInvalid === true ? 'the value' : shown(readings[0]);
-    errors.push(`${name} (${origin}): ${invalid} is not allowed; allowed: ${kind.allowed}`);
-    return undefined;
-  }
-  if (allowed.length > 1 && line === undefined) {
-    errors.push(`${name} (${origin}) is valid with and without the quotes, comments and spaces around it: remove them`);
-    return undefined;
-  }
-  if (allowed.length > 1) {
-    errors.push(
-      `${name} (${origin} line ${line}) can mean ${allowed.map(shown).join(' or ')}: put quotes around it if # belongs to it, ` +
-        'or a space in front of # if a comment begins there',
-    );
-    return undefined;
-  }
-  if (origin === 'environment' && text !== readings[0]) {
-    warnings.push(
-      `${name} (environment): quotes, comments and spaces around the value do not belong to it; ${shown(text)} is used`,
-    );
-  }
-  return kind.parse(text);
+  if (text === undefined) return { problem: 'invalid' };
+  if (allowed.length > 1) return { problem: line === undefined ? 'wrapped' : 'commented' };
+  return { value: kind.parse(text), ...(origin === 'environment' && text !== readings[0] && { problem: 'unwrapped' }) };
 }
 
 function requirePresence(key: SettingKey, values: Partial<Record<SettingKey, unknown>>, errors: string[]): void {

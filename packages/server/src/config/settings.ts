@@ -98,6 +98,8 @@ export interface Config
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent';
 export type LogFormat = 'json' | 'text';
 
+const logLevels = choice<LogLevel>('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent');
+
 export type SettingKey = keyof Config;
 
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
@@ -309,7 +311,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   logLevel: setting(
     'QUORATE_LOG_LEVEL',
-    choice('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),
+    { ...logLevels, parse: (given) => logLevels.parse(given.replace(/^warning$/i, 'warn')) },
     'least severe lines to log: trace, debug, info, warn, error, fatal or silent',
     { default: 'info' },
   ),

@@ -24,18 +24,39 @@ const HEAD_BYTES = 4;
 const LINE_BYTES_MAX = 400_000_000;
 const SAVE_AS_UTF8 = 'save the file as UTF-8';
 
-/** Files that people mistake for text, by their first bytes in hexadecimal. */
-const NOT_TEXT: readonly (readonly [head: RegExp, problem: string])[] = [
-  [/^(?:fffe0000|0000feff|..000000|000000..)/, `is UTF-32: ${SAVE_AS_UTF8}`],
+/** Packed files, by their first bytes in hexadecimal. */
+const PACKED: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^1f8b/, 'is compressed with gzip: unpack it first'],
   [/^28b52ffd/, 'is compressed with zstd: unpack it first'],
-  [/^504b0304/, 'is a zip archive or an office document: unpack it, or save it as text'],
+  [/^fd377a58/, 'is compressed with xz: unpack it first'],
+  [/^425a683[1-9]314159265359/, 'is compressed with bzip2: unpack it first'],
+  [/^504b0304/, 'is a zip archive or an office document: unpack it first, or save the document as text'],
+  [/^.{514}7573746172(?:00|202000)/, 'is a tar archive: unpack it first'],
 ];
+/** Bytes at the start of a file that reveal how it is packed. */
+export const PACKING_BYTES = 265;
+
+/** Returns the end of a sentence that says how a file is packed, or undefined if it is not. */
+export function packingOf(head: Buffer): string | undefined {
+  const hex = head.toString('hex', 0, PACKING_BYTES);
+  return PACKED.find(([pattern]) => pattern.test(hex))?.[1];
+}
+
+function notText(head: Buffer): string | undefined {
+  const isUtf32 = /^(?:fffe0000|0000feff|..000000|000000..)/.test(head.toString('hex', 0, HEAD_BYTES));
+  return packingOf(head) ?? (isUtf32 ? `is UTF-32: ${SAVE_AS_UTF8}` : undefined);
+}
 
 function refuseNotText(head: Buffer): void {
-  const hex = head.toString('hex', 0, HEAD_BYTES);
-  const [, problem] = NOT_TEXT.find(([pattern]) => pattern.test(hex)) ?? [];
+  const problem = notText(head);
   if (problem !== undefined) throw new TextFileError(problem);
+}
+
+/** Returns the text of a file of settings. Throws if the file is no text. */
+export function decodeSettings(bytes: Buffer): string {
+  const problem = notText(bytes);
+  if (problem !== undefined) throw new Error(`it ${problem}`);
+  return decodeTextFile(bytes);
 }
 
 /** Whether the text decoded cleanly. False if the file had invalid UTF-8, for example from a legacy code page. */

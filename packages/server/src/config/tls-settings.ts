@@ -26,7 +26,8 @@ export interface TlsConfig {
   readonly joinTokenProof: 'required' | 'optional';
 }
 
-const PATH = /^(?!(["'`]).*\1$)\P{Cc}+$/u;
+/** PEM, also in base64, is refused, because the error about a missing file would show the key. */
+const PATH = /^(?!(["'`]).*\1$|.*-----BEGIN |LS0tLS1CRUdJT)\P{Cc}+$/u;
 const file = text('the path of a file, without quotes around it', PATH);
 const TOKEN = /^[!-~]{16,256}$/;
 

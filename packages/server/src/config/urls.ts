@@ -45,7 +45,7 @@ export interface ListedMember {
 /** Parses a list of `name=URL` pairs. A name with several URLs is repeated. Example: `a=http://x:1,b=http://y:1,b=http://z:1`. */
 export function parseInitialCluster(list: string): readonly ListedMember[] | string {
   const byName = new Map<string, string[]>();
-  for (const part of list.split(',')) {
+  for (const part of list.replace(/(?<=[^,\s]),\s*$/, '').split(',')) {
     const [, name = '', url = ''] = /^\s*([^=]+)=(.+)$/.exec(part) ?? [];
     if (name === '') return `--initial-cluster: ${JSON.stringify(part)} is not of the form name=http://host:port`;
     const urls = parseUrls(url);

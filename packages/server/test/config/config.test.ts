@@ -100,9 +100,9 @@ test('an empty join token counts as not set, with a warning', () => {
 test('a root that could not log in is refused with the cause', () => {
   const fromFile = { QUORATE_ROOT_PASSWORD_FILE: 'root' };
   for (const [env, files, error] of [
-    [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE root: there is no such file$/],
-    [fromFile, { root: '\n' }, /QUORATE_ROOT_PASSWORD_FILE root/],
-    [fromFile, { root: 'two lines\nof text' }, /QUORATE_ROOT_PASSWORD_FILE root.*line/],
+    [fromFile, {}, /^QUORATE_ROOT_PASSWORD_FILE \(environment\): there is no such file$/],
+    [fromFile, { root: '\n' }, /QUORATE_ROOT_PASSWORD_FILE .*is empty/],
+    [fromFile, { root: 'two lines\nof text' }, /QUORATE_ROOT_PASSWORD_FILE .*several lines/],
     [{ ...fromFile, QUORATE_ROOT_PASSWORD: 'a password' }, { root: 'a password' }, /set only one of the two$/],
     [{ QUORATE_ROOT_PASSWORD: 'short' }, {}, /too short: at least 8 bytes/],
     [{ QUORATE_ROOT_CERTIFICATE: 'true' }, {}, /needs the CA of the clients/],
@@ -230,12 +230,12 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['bodyBytesMax', '10', 'a whole number of bytes from 1024'],
 ];
 
-test('a wrong value names the variable, where it came from, the value and what is allowed', () => {
+test('a wrong value names the variable, where it came from and what is allowed', () => {
   for (const [key, value, allowed] of WRONG) {
     const errors = refused({ flags: { [key]: value } });
     const [error = ''] = errors;
     assert.ok(/^[A-Z_]+ \(flag --[a-z-]+\): /.test(error), error);
-    assert.ok(error.includes(JSON.stringify(value)) && error.includes(allowed), `${error}\nlacks ${allowed}`);
+    assert.ok(!error.includes(JSON.stringify(value)) && error.includes(allowed), `${error}\nlacks ${allowed}`);
   }
 });
 
@@ -243,7 +243,10 @@ test('all errors are reported together', () => {
   const file = 'SERVER_ADDRESS=nowhere\nSERVICE_RAFT_LEADER=maybe\nSERVICE_KEY_MAX_LEN=x\nQUORATE_LOG_LEVEL=loud\n';
   const errors = refused({ file });
   assert.equal(errors.length, 7);
-  assert.match(errors[1] ?? '', /^SERVICE_KEY_MAX_LEN \(\.env\): "x" is not allowed; allowed: a whole number of bytes/);
+  assert.match(
+    errors[1] ?? '',
+    /^SERVICE_KEY_MAX_LEN \(\.env line 3\): the value is not allowed; allowed: a whole number of bytes/,
+  );
 });
 
 test('relations between settings are checked', () => {
@@ -279,8 +282,8 @@ test('unknown variables in an env file are warned of, with a suggestion', () => 
   });
   assert.ok(result.ok);
   assert.deepEqual(result.warnings, [
-    '.env: QUORATE_UNHEARD_OF is not a setting and is ignored',
-    '.env: SERVICE_KEY_MAXLEN is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
+    '.env line 10 is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
+    '.env line 11 is not a setting and is ignored',
   ]);
 });
 
@@ -461,7 +464,7 @@ test('quotes, comments and line ends in the environment are no part of a value',
     const { raftStoreDir, raftNodeId, raftAddress } = result.config;
     assert.deepEqual([raftStoreDir, raftNodeId, raftAddress], ['/data', 'n1', 'a:1'], keep('x'));
     assert.equal(result.warnings.length, 3);
-    assert.match(result.warnings.join(), /^SERVICE_RAFT_STORE_DIR \(environment\): quotes, .* "\/data" is used/);
+    assert.match(result.warnings.join(), /^SERVICE_RAFT_STORE_DIR \(environment\): quotes, .* are left out/);
   }
   assert.deepEqual(accepted({ env: { SERVICE_RAFT_JOIN_ADDR: '""' } }).raftJoinAddresses, ['localhost:8888']);
   assert.equal(refused({ flags: { raftStoreDir: '"/data"' } }).length, 1, 'a shell has taken its quotes off');
@@ -484,7 +487,7 @@ test('a value that programs read differently is taken where only one reading is 
   const [error] = refused({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID=node#1\n` });
   assert.match(
     error ?? '',
-    /^SERVICE_RAFT_NODE_ID \(\.env line 10\) can mean "node" or "node#1": put quotes around it/,
+    /^SERVICE_RAFT_NODE_ID \(\.env line 10\) is valid with and without the part from # on: put quotes/,
   );
   assert.equal(accepted({ file: `${SEED_FILE}SERVICE_RAFT_NODE_ID="node#1"\n` }).raftNodeId, 'node#1');
 });
@@ -492,7 +495,7 @@ test('a value that programs read differently is taken where only one reading is 
 test('names in small letters are read', () => {
   assert.equal(accepted({ file: SEED_FILE.toLowerCase() }).raftNodeId, 'node2');
   assert.deepEqual(parse({ file: `${SEED_FILE}service_key_maxlen=5\n` }).warnings, [
-    '.env: SERVICE_KEY_MAXLEN is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
+    '.env line 10 is not a setting and is ignored; did you mean SERVICE_KEY_MAX_LEN?',
   ]);
 });
 
@@ -526,4 +529,39 @@ test('a terminal gets text, unless a format is set', () => {
   assert.equal(logFormatIn({}, true), 'text');
   assert.equal(logFormatIn({}, false), 'json');
   assert.equal(logFormatIn({ QUORATE_LOG_FORMAT: 'json' }, true), 'json');
+});
+
+test('a setting inside the value of another is refused, in a file and in the environment', () => {
+  const joined = 'data QUORATE_ROOT_PASSWORD=hush-hush';
+  for (const given of [
+    { file: `${SEED_FILE}SERVICE_RAFT_STORE_DIR=${joined}` },
+    { file: `${SEED_FILE}OTHER=${joined.toLowerCase()}` },
+    { file: `${SEED_FILE}OTHER="a\nQUORATE_ROOT_PASSWORD=hush-hush"` },
+    { env: { SERVICE_RAFT_STORE_DIR: joined } },
+    { env: { QUORATE_SETTINGS_FILE: joined } },
+  ]) {
+    assert.match(refused(given).join(), /^(?!.*hush).* holds QUORATE_ROOT_PASSWORD=, so a line end/);
+  }
+  const meant = 'OPTIONS="-e QUORATE_LOG_LEVEL=debug"\n# QUORATE_TLS_DIR=tls\nA=1 # or QUORATE_LOG_LEVEL=debug\n';
+  const { ok, warnings } = parse({ file: SEED_FILE + meant });
+  assert.deepEqual([ok, warnings], [true, []]);
+});
+
+test('a secret in the wrong place is refused and not shown', () => {
+  for (const line of [
+    'QUORATE_ROOT_PASSWORD_FILE=hush',
+    'QUORATE_AUTH_TOKEN=hush',
+    'SERVICE_RAFT_JOIN_ADDR=root:hush@127.0.0.1:1',
+    'QUORATE_JOIN_TOKENhushhushhush==',
+    'hush="',
+    'QUORATE_TLS_KEY_FILE=-----BEGIN PRIVATE KEY----- hush',
+  ]) {
+    const readFile = (path: string): string | undefined => (path === '.env' ? SEED_FILE + line : undefined);
+    assert.match(JSON.stringify(parseConfig({ flags: {}, env: {}, readFile })), /^(?!.*hush)\{"ok":false.*line 10/i);
+  }
+});
+
+test('a log level may be in capitals, and warn may be warning', () => {
+  const levels = ['INFO', 'Warn', 'warning'].map((logLevel) => accepted({ flags: { logLevel } }).logLevel);
+  assert.deepEqual(levels, ['info', 'warn', 'warn']);
 });

@@ -1,0 +1,112 @@
+/**
+ * Reads the files of a command's settings: env files, etcd's configuration file, and files of secrets. A file that may have lost its
+ * content is an error, because an empty file means a member without users or TLS.
+ */
+import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
+import { isatty } from 'node:tty';
+import { getSystemErrorMap } from 'node:util';
+import { decodeSettings } from '@quorate/server/config/text-file';
+
+/** Stops the read of a device or a pipe that never ends. */
+const BYTES_MAX = 16 * 1024 * 1024;
+const PIECE_BYTES = 64 * 1024;
+/** Time for the writer of a named pipe to open it again, after Node.js has read it. */
+const WRITER_MS = 3_000;
+const PAUSE_MS = 10;
+
+const EMPTY_PIPE = 'it is a pipe that gave nothing';
+const DRAINED_PIPE =
+  `${EMPTY_PIPE}. Node.js itself reads the file behind --env-file first, which empties a pipe: ` +
+  'name the pipe in QUORATE_SETTINGS_FILE instead';
+
+export class SettingsFiles {
+  /** The files that have been read, in order. */
+  readonly paths: Set<string> = new Set();
+  /** The texts of pipes. A second read would find no settings, or would block the member until somebody writes again. */
+  readonly #pipes = new Map<string, string>();
+  readonly #envFile: string | undefined;
+
+  /** `envFile` is the value of --env-file. */
+  constructor(envFile?: string) {
+    this.#envFile = envFile;
+  }
+
+  /** Returns the file's text, or undefined if there is no such file. An error omits the path, which may be a misplaced secret. */
+  readonly read = (path: string): string | undefined => {
+    try {
+      const text = this.#pipes.get(path) ?? this.#readAnew(path);
+      this.paths.add(path);
+      return text;
+    } catch (error) {
+      const { code, errno } = error as NodeJS.ErrnoException;
+      if (code === undefined) throw error;
+      if (code !== 'ENOENT')
+        throw new Error(
+          [
+            code,
+            ...(getSystemErrorMap()
+              .get(errno ?? 0)
+              ?.slice(1) ?? []),
+          ].join(': '),
+        );
+      if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw new Error('it is a link to a missing file');
+      return undefined;
+    }
+  };
+
+  #readAnew(path: string): string {
+    const isEnvFile = path === this.#envFile;
+    const isInherited = /^\/(?:dev\/(?:fd\/|stdin)|proc\/)/.test(path);
+    // A named pipe whose only writer has finished, for example by serving Node.js, would block the open for ever.
+    const descriptor = openSync(
+      path,
+      constants.O_RDONLY | (isEnvFile || isInherited ? (constants.O_NONBLOCK ?? 0) : 0),
+    );
+    try {
+      const stats = fstatSync(descriptor);
+      const mayGetWriter = isEnvFile && stats.isFIFO() && !isInherited;
+      const text = decodeSettings(readAll(descriptor, stats.isFile(), mayGetWriter ? WRITER_MS : 0));
+      if (stats.isFile()) return text;
+      // An empty device is no error: /dev/null is the usual way to name no file.
+      const isPipe = !stats.isCharacterDevice() || isatty(descriptor);
+      if (isPipe && text.trim() === '') throw new Error(isEnvFile ? DRAINED_PIPE : EMPTY_PIPE);
+      this.#pipes.set(path, text);
+      return text;
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+}
+
+/** Reads to the end. An end before the first byte counts only after `patienceMs`. */
+function readAll(descriptor: number, isFile: boolean, patienceMs: number): Buffer {
+  const deadlineMs = performance.now() + patienceMs;
+  const piece = Buffer.alloc(PIECE_BYTES);
+  const pieces: Buffer[] = [];
+  let total = 0;
+  for (;;) {
+    // The position is given, because /dev/stdin may share its own with the descriptor that Node.js has read.
+    const bytes = readReady(descriptor, piece, isFile ? total : null);
+    if (bytes === 0 && (total > 0 || performance.now() >= deadlineMs)) return Buffer.concat(pieces);
+    if (bytes === 0 || bytes === undefined) {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
+      continue;
+    }
+    pieces.push(Buffer.from(piece.subarray(0, bytes)));
+    total += bytes;
+    if (total > BYTES_MAX) throw new Error(`it has more than ${BYTES_MAX} bytes`);
+  }
+}
+
+/** Returns undefined while the writer of a pipe has not written yet. */
+function readReady(descriptor: number, piece: Buffer, position: number | null): number | undefined {
+  try {
+    return readSync(descriptor, piece, 0, piece.length, position);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'EAGAIN') return undefined;
+    // Windows reports the end of a pipe as an error.
+    if (code === 'EOF') return 0;
+    throw error;
+  }
+}

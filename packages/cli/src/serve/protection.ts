@@ -1,0 +1,34 @@
+/** Sums up how the settings protect a member, so that the first line of its log reveals a setting that got lost. */
+import { declaresRoot } from '@quorate/server/config/root-relations';
+import type { Config } from '@quorate/server/config/settings';
+import type { EtcdOptions } from '@quorate/server/run/etcd-options';
+import { tlsPlan } from '@quorate/server/tls/plan';
+
+/** `optional` means that the port also serves connections without TLS. */
+type TlsState = 'on' | 'optional' | 'off';
+
+export interface Protection {
+  readonly clientTls: TlsState;
+  readonly peerTls: TlsState;
+  /** Without root in the settings, the cluster's data decides, which has not been read yet. */
+  readonly users: 'on' | 'off unless enabled in the cluster';
+}
+
+export function protectionOf(config: Config, etcdOptions: EtcdOptions | undefined): Protection {
+  const { clients, members, selfSigned, offers } = etcdOptions?.tls ?? tlsPlan(config);
+  const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
+  const servesPlain = addresses.some((address) => offers?.get(address)?.plain ?? config.tlsPlain === 'allowed');
+  return {
+    clientTls: stateOf(clients !== undefined || selfSigned?.clients === true, servesPlain),
+    peerTls: stateOf(
+      members !== undefined || selfSigned?.members === true,
+      (members?.plain ?? config.peerTlsPlain) === 'allowed',
+    ),
+    users: declaresRoot(config) ? 'on' : 'off unless enabled in the cluster',
+  };
+}
+
+function stateOf(hasTls: boolean, servesPlain: boolean): TlsState {
+  if (!hasTls) return 'off';
+  return servesPlain ? 'optional' : 'on';
+}

@@ -1,0 +1,183 @@
+/** Rewrites valid files of settings as people and their tools do. Each must give the same settings or a refusal, and show no secret. */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { closeSync, constants, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { parseConfig } from '@quorate/server/config/parse';
+import { configTable } from '@quorate/server/config/print';
+import * as fc from 'fast-check';
+import { SettingsFiles } from '../../src/common/settings-files.js';
+import { readConfigFile } from '../../src/etcd-command/config-file.js';
+import { planServer } from '../../src/etcd-command/plan.js';
+import { protectionOf } from '../../src/serve/protection.js';
+
+const SECRET = 'Zq7hushWv4Kp9Lm2xx';
+const ENV_LINES = [
+  'SERVER_ADDRESS=127.0.0.1:8888',
+  'SERVICE_RAFT_ADDR=127.0.0.1:8889',
+  'SERVICE_RAFT_NODE_ID=one',
+  'SERVICE_RAFT_LEADER=true',
+  'SERVICE_RAFT_STORE_DIR=données',
+  'QUORATE_TLS_DIR=tls',
+  'QUORATE_PASSWORD_MIN=12',
+  `QUORATE_ROOT_PASSWORD=${SECRET}`,
+  `QUORATE_JOIN_TOKEN=${SECRET}==`,
+];
+const YAML_BLOCKS = [
+  'name: one',
+  'data-dir: données',
+  'listen-client-urls: https://127.0.0.1:2379',
+  'client-transport-security:\n  cert-file: a.crt\n  key-file: a.key\n  client-cert-auth: true\n  trusted-ca-file: ca.crt',
+  'election-timeout: 5000',
+  `discovery-password: ${SECRET}`,
+];
+
+const folder = mkdtempSync(path.join(tmpdir(), 'quorate-settings-files-'));
+after(() => rmSync(folder, { recursive: true }));
+const fifo = path.join(folder, 'fifo');
+execFileSync('mkfifo', [fifo]);
+
+const ENCODINGS: Readonly<Record<string, (text: string) => Buffer>> = {
+  utf8: (text) => Buffer.from(text),
+  utf8WithMark: (text) => Buffer.from(`\ufeff${text}`),
+  utf16: (text) => Buffer.from(`\ufeff${text}`, 'utf16le'),
+  utf16BigWithoutMark: (text) => Buffer.from(text, 'utf16le').swap16(),
+  utf32: (text) => Buffer.from(Uint32Array.from(text, (char) => char.charCodeAt(0)).buffer),
+  codePage: (text) => Buffer.from(text.replace(/[\u2028\u2029\x85]/g, '\n'), 'latin1'),
+  // Windows PowerShell's >> appends UTF-16 to any file.
+  appended: (text) => Buffer.concat([Buffer.from('# settings'), Buffer.from(`\n${text}`, 'utf16le')]),
+};
+
+/** Mostly gives `usual`, so that many files have few slips. */
+function rarely<T>(usual: T, ...others: T[]): fc.Arbitrary<T> {
+  return fc.oneof({ arbitrary: fc.constant(usual), weight: 12 }, fc.constantFrom(...others));
+}
+
+/** A quote may close on its own line, on a later one, or never. */
+function rewritten(blocks: readonly string[], sign: string, joints: readonly string[]): fc.Arbitrary<Buffer> {
+  const slips = fc.record({
+    comment: rarely('', '# a note', '# für später'),
+    quote: rarely('', '"', "'"),
+    closesAfter: fc.constantFrom(0, 0, 1, 2, 99),
+    end: rarely<string | undefined>(undefined, '\r', '\r\n', '\u2028', '\u2029', '\x85', '\f', '\v'),
+    joint: rarely<string | undefined>(undefined, ...joints),
+  });
+  const count = blocks.join('\n').split('\n').length;
+  return fc
+    .record({
+      order: fc.shuffledSubarray([...blocks], { minLength: blocks.length }),
+      lineSlips: fc.array(slips, { minLength: count, maxLength: count }),
+      usualEnd: fc.constantFrom('\n', '\r\n', '\r'),
+      encoding: fc.constantFrom('utf8', 'utf8', ...Object.keys(ENCODINGS)),
+    })
+    .map(({ order, lineSlips, usualEnd, encoding }) => {
+      const lines = order.join('\n').split('\n');
+      let [text, open, closesAt] = ['', '', -1];
+      for (const [at, { comment, quote, closesAfter, end = usualEnd, joint }] of lineSlips.entries()) {
+        let line = lines[at] as string;
+        if (open === '' && line.includes(sign)) {
+          [line, open, closesAt] = [line.replace(sign, sign + quote), quote, at + closesAfter];
+        }
+        if (at === closesAt) [line, open] = [line + open, ''];
+        const beginsLine = text === '' || /[\r\n]$/.test(text);
+        text += `${comment !== '' && beginsLine ? comment + end : ''}${line}${at + 1 < count ? (joint ?? end) : usualEnd}`;
+      }
+      return ENCODINGS[encoding]?.(text) as Buffer;
+    });
+}
+
+type Way = 'file' | 'pipe' | 'drained pipe';
+const ways = rarely<Way>('file', 'pipe', 'pipe', 'drained pipe');
+
+/** Calls `read` with a path that delivers the bytes. */
+function delivered<T>(bytes: Buffer, way: Way, read: (file: string) => T): T {
+  if (way === 'file') {
+    writeFileSync(path.join(folder, 'file'), bytes);
+    return read(path.join(folder, 'file'));
+  }
+  const descriptor = openSync(fifo, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    writeFileSync(fifo, bytes);
+    if (way === 'drained pipe') readFileSync(descriptor);
+    return read(`/dev/fd/${descriptor}`);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+interface Outcome {
+  /** Undefined after a refusal. */
+  readonly settings: unknown;
+  readonly output: string;
+}
+
+function ofEnvFile(envFile: string): Outcome {
+  const result = parseConfig({ flags: {}, env: {}, envFile, readFile: new SettingsFiles(envFile).read });
+  const said = result.ok ? [configTable(result.entries.filter(({ origin }) => origin !== 'default'))] : result.errors;
+  return { settings: result.ok ? result.config : undefined, output: [...result.warnings, ...said].join('\n') };
+}
+
+function ofConfigFile(file: string): Outcome {
+  const read = readConfigFile(file, new Map());
+  if (read.kind === 'wrong') return { settings: undefined, output: read.errors.join('\n') };
+  const plan = planServer(read.values, () => false, {}, read);
+  const output = [...read.warnings, ...plan.warnings, ...(plan.ok ? [] : plan.errors)].join('\n');
+  return { settings: plan.ok ? [plan.config, plan.etcdOptions] : undefined, output };
+}
+
+for (const [name, read, blocks, sign, joints] of [
+  ['an env file', ofEnvFile, ENV_LINES, '=', [' ', '', '\t', ';', '\\n']],
+  ['a configuration file of etcd', ofConfigFile, YAML_BLOCKS, ': ', [' ', '', '\t', '\\n']],
+] as const) {
+  test(`${name} that was rewritten gives the same settings or a refusal, and shows no secret`, () => {
+    const original = Buffer.from(blocks.join('\n'));
+    const { settings: wanted } = delivered(original, 'file', read);
+    assert.notEqual(wanted, undefined);
+    assert.deepEqual(delivered(original, 'pipe', read).settings, wanted);
+    const property = fc.property(rewritten(blocks, sign, joints), ways, (bytes, way) => {
+      const { settings, output } = delivered(bytes, way, read);
+      const shown = `${JSON.stringify(bytes.toString().replaceAll('\0', ''))}\n${output}`;
+      assert.doesNotMatch(output, /hush/i, shown);
+      if (settings !== undefined) assert.deepEqual(settings, wanted, shown);
+    });
+    fc.assert(property, { numRuns: 600 });
+  });
+}
+
+test('a comment that has swallowed a protecting setting is warned of', () => {
+  const text = ENV_LINES.join('\n').replace('\nQUORATE_ROOT', ' # a note QUORATE_ROOT');
+  const { output } = delivered(Buffer.from(text), 'file', ofEnvFile);
+  assert.match(output, /^\S+ line 7: QUORATE_ROOT_PASSWORD= is part of a comment/);
+});
+
+test("a value that has swallowed another program's variable is warned of", () => {
+  const { output } = delivered(
+    Buffer.from(`${ENV_LINES.join('\n').replace('=tls', '=tls TZ=UTC')}`),
+    'file',
+    ofEnvFile,
+  );
+  assert.match(output, /^\S+ line 6: the value of QUORATE_TLS_DIR seems to include another variable/);
+});
+
+test('a source that may have lost its settings is refused, and /dev/null is not', () => {
+  const { output } = delivered(Buffer.from('A=1'), 'drained pipe', ofEnvFile);
+  assert.match(output, /pipe that gave nothing.* QUORATE_SETTINGS_FILE/);
+  symlinkSync('missing', path.join(folder, 'link'));
+  const files = new SettingsFiles();
+  assert.throws(() => files.read(path.join(folder, 'link')), /link to a missing file/);
+  assert.throws(() => files.read('/dev/zero'), /more than 16777216 bytes/);
+  assert.deepEqual([files.read('/dev/null'), [...files.paths]], ['', ['/dev/null']]);
+});
+
+test('the summary for the log tells whether TLS and users are on', () => {
+  const summaryOf = (env: Record<string, string>): unknown => {
+    const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
+    const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
+    return result.ok && Object.values(protectionOf(result.config, undefined));
+  };
+  assert.deepEqual(summaryOf({}), ['off', 'off', 'off unless enabled in the cluster']);
+  const secure = { QUORATE_TLS_DIR: 'tls', QUORATE_TLS_PLAIN: 'allowed', QUORATE_ROOT_PASSWORD: SECRET };
+  assert.deepEqual(summaryOf(secure), ['optional', 'on', 'on']);
+});
