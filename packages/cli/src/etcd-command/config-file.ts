@@ -144,9 +144,10 @@ function readEntry(key: string, { name, line, items }: Entry, reading: Reading):
 
 /** Returns etcd's keys in a value. A colon without a space counts only behind a key with a dash, because `proxy:2379` may be a host. */
 function keysIn(text: string): readonly string[] {
-  const words = [...text.matchAll(/(?:^|\s)([\w-]+):(?=(\s|$)?)/g)];
-  const keys = words.filter(([, word = '', space]) => space !== undefined || word.includes('-'));
-  return keys.map(([, word = '']) => word.toLowerCase()).filter((word) => KEY_NAMES.has(word));
+  const spaced = ` ${text.toLowerCase().replace(/\s/g, ' ')} `;
+  return [...KEY_NAMES].filter(
+    (key) => spaced.includes(`${key}: `) || (key.includes('-') && spaced.includes(` ${key}:`)),
+  );
 }
 
 function isSection(key: string): boolean {

@@ -131,7 +131,7 @@ const SUPPORTED: readonly Row[] = [
   ['experimental-warning-apply-duration', 'duration', '100ms', 'the former name'],
   ['warning-unary-request-duration', 'duration', '300ms', 'a longer request is logged'],
   ['experimental-warning-unary-request-duration', 'duration', '300ms', 'the former name'],
-  ['log-level', 'text', 'info', 'debug, info, warn, error, panic, fatal'],
+  ['log-level', 'text', 'info', 'debug, info, warn, error, panic, fatal, in capital or small letters'],
   ['log-format', 'text', 'json', 'json or console'],
   ['version', 'boolean', 'false'],
 ];
