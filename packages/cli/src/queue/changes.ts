@@ -4,6 +4,7 @@ import { printable } from '@quorate/server/common/printable';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
+import { changedNumberIn } from './json-numbers.js';
 import { requireQueue } from './reports.js';
 
 export interface AddOptions extends ClientOptions {
@@ -36,6 +37,11 @@ export async function add(io: CliIo, name: string, json: string, options: AddOpt
     value = JSON.parse(json);
   } catch {
     throw new CliFailure(EXIT.usage, `the value is not JSON; write a text in double quotes, such as '"hello"'`);
+  }
+  const changed = changedNumberIn(json);
+  if (changed !== undefined) {
+    const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot hold it`;
+    throw new CliFailure(EXIT.usage, `${problem}; put double quotes around it`);
   }
   const settings = { priority, delayMs: delay ?? 0, ...(id !== undefined && { id }), ...(attempts && { attempts }) };
   const result = await withStore(io, options, (store) => store.queue(name).add(value, settings));

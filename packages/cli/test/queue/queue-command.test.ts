@@ -1,9 +1,11 @@
 /** Tests `quorate queue`. */
 import assert from 'node:assert/strict';
+import { test } from 'node:test';
 import { connect } from '@quorate/client';
 import { waitUntil } from '@quorate/testkit';
 import type { Ran } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
+import { changedNumberIn } from '../../src/queue/json-numbers.js';
 
 testModes('the queue commands show and change jobs', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
@@ -57,6 +59,7 @@ testModes('the queue commands refuse mistakes, and print stored text as text', a
   assert.equal((await run('get', 'mail', 'a')).code, 3);
   for (const argv of [
     ['add', 'q', 'hello'],
+    ['add', 'q', '{"order":1234567890123456789}'],
     ['remove', 'q'],
     ['retry', 'q', 'a', '--all'],
     ['jobs', 'q', '--state', 'x'],
@@ -76,4 +79,12 @@ testModes('the queue commands refuse mistakes, and print stored text as text', a
     assert.match(out + err, /a\\x1b\[2J\\x9b\\u202e/);
     assert.doesNotMatch((out + err).replaceAll('\n', ''), /[^ -~]/);
   }
+});
+
+test('a number counts as changed only if its value is', () => {
+  for (const number of ['9007199254740993', '1e400', '1e-400', '0.12345678901234567890']) {
+    assert.equal(changedNumberIn(`{"a":[1,${number}]}`), number);
+  }
+  const kept = '[0,-0.0,1.50,1E3,1e21,9007199254740992,0.10000000000000001,"\\"1234567890123456789"]';
+  assert.equal(changedNumberIn(kept), undefined);
 });
