@@ -1,8 +1,7 @@
 /** Signal handling: the first signal starts a graceful shutdown, and a second signal exits immediately. */
+import { constants } from 'node:os';
 
-const SIGNAL_NUMBERS = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
-
-export type StopSignal = keyof typeof SIGNAL_NUMBERS;
+export type StopSignal = NodeJS.Signals;
 
 /**
  * Signals that arrive within this interval count as one. A single Ctrl-C can arrive twice: once from the terminal, and once forwarded by
@@ -22,7 +21,7 @@ export function onStopSignals(signals: readonly StopSignal[], stop: (signal: Sto
       if (askedAtMs === undefined) {
         askedAtMs = nowMs;
         stop(signal);
-      } else if (nowMs - askedAtMs > SAME_REQUEST_MS) process.exit(128 + SIGNAL_NUMBERS[signal]);
+      } else if (nowMs - askedAtMs > SAME_REQUEST_MS) process.exit(128 + constants.signals[signal]);
     };
     process.on(signal, handler);
     return () => process.off(signal, handler);

@@ -14,7 +14,28 @@ import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
 import { CommandProcesses } from './holding-processes.js';
 
-const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+/**
+ * The signals that would end this process and leave the command running without the lock. Those of a crash, such as SIGSEGV, cannot be
+ * handled safely, and runtimes use SIGPROF and SIGPWR themselves.
+ */
+const STOP_SIGNALS = (
+  [
+    'SIGINT',
+    'SIGTERM',
+    'SIGHUP',
+    'SIGQUIT',
+    'SIGUSR2',
+    'SIGALRM',
+    'SIGVTALRM',
+    'SIGXCPU',
+    'SIGABRT',
+    'SIGTRAP',
+    'SIGSYS',
+    'SIGIO',
+    'SIGSTKFLT',
+    'SIGBREAK',
+  ] as const
+).filter((signal) => signal in constants.signals);
 
 export interface HoldOptions extends ClientOptions {
   readonly ttl: number;

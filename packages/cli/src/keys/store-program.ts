@@ -96,6 +96,7 @@ function ttlOption(): Option {
 
 const PROCESSES_HELP = `
 When the lock is lost or quorate is stopped, all processes of the command get SIGTERM, and SIGKILL after 5s.
+If quorate itself gets SIGKILL or crashes, the command goes on beside the next holder.
 Processes that a finished command leaves in the background go on without the lock.`;
 
 function addHolding(program: Command, io: CliIo, exit: Exit): void {

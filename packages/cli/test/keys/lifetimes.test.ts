@@ -21,6 +21,7 @@ function isRunning(pid: number): boolean {
 
 for (const [command, cause, code] of [
   ['elect', 'SIGTERM', 143],
+  ['lock', 'SIGQUIT', 143],
   ['lock', 'a lost lock', 1],
   ['lock', 'the exit of the shell', 0],
 ] as const) {
@@ -35,7 +36,7 @@ for (const [command, cause, code] of [
       });
       const exited = once(holder, 'exit');
       const [key = '', ...pids] = String(await once(holder.stdout, 'data')).split(' ');
-      if (cause === 'SIGTERM') holder.kill();
+      if (cause === 'SIGTERM' || cause === 'SIGQUIT') holder.kill(cause);
       else if (cause === 'a lost lock') await quorate(['del', key, '-e', address]);
       else holder.stdin.write('\n');
       const [exitCode] = await exited;
