@@ -5,7 +5,9 @@
  * tie would produce two winners. Lock and election keys always have leases. Two leased keys therefore share a transaction only if they had
  * the same revision in the source.
  */
-import type { Operation } from '@quorate/client';
+import { ClientError, type Operation } from '@quorate/client';
+import { printable } from '@quorate/server/common/printable';
+import { MigrationFailure } from './failure.js';
 import type { Target } from './target.js';
 
 /**
@@ -61,7 +63,9 @@ export class Batch {
     const isAlone = operation.requestPut !== undefined && bytes > REQUEST_BYTES_MAX - MARK_BYTES_MAX;
     if (!this.isEmpty && (isAlone || isFull || isApart || this.#keys.has(name))) await this.flush();
     if (isAlone && operation.requestPut !== undefined) {
-      await this.#target.applyAlone(operation.requestPut);
+      await this.#target.applyAlone(operation.requestPut).catch((error: unknown) => {
+        throw isTooLarge(error) ? tooLarge(key, bytes, error) : error;
+      });
       return;
     }
     this.#keys.add(name);
@@ -84,4 +88,17 @@ export class Batch {
     this.#bytes = 0;
     this.#isOrdered = false;
   }
+}
+
+/** The target's limit is etcd's own, or that of gRPC for a still larger request. */
+function isTooLarge(error: unknown): boolean {
+  return error instanceof ClientError && /request is too large|message larger than max/.test(error.message);
+}
+
+function tooLarge(key: Buffer, bytes: number, cause: unknown): MigrationFailure {
+  return new MigrationFailure(
+    `the key ${printable(key.toString())} has ${bytes} bytes with its value, and the target refuses so large a request ` +
+      `(Quorate takes at most ${REQUEST_BYTES_MAX}): shrink or delete it at the source, and run the migration again`,
+    { cause },
+  );
 }

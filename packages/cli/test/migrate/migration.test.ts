@@ -4,13 +4,15 @@
  */
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
-import { Client, type KeyValue } from '@quorate/client';
+import { Client, type KeyValue, op } from '@quorate/client';
 import type { Member, MemberDoor } from '@quorate/replica';
 import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
 import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
+import { Batch } from '../../src/migrate/batch.js';
 import { Difference, type SourceKey, type TargetKey } from '../../src/migrate/difference.js';
 import { Migration, type MigrationOptions } from '../../src/migrate/migration.js';
 import type { Replacement } from '../../src/migrate/replacement.js';
+import { Target } from '../../src/migrate/target.js';
 
 /** Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for keys. */
 function otherEtcd(door: MemberDoor): MemberDoor {
@@ -308,4 +310,14 @@ describe('the difference of two clusters', () => {
     const { value } = await next;
     assert.equal(value?.keyValue.modRevision, revision);
   });
+});
+
+test('a value that the target refuses for its size fails the migration with its key', async (t) => {
+  const batch = new Batch(await Target.open((await pair(t)).target, 2n, async () => {}));
+  const key = Buffer.from('reports/yearly');
+  for (const bytes of [1_800_000, 3_000_000]) {
+    const change = { key, operation: op.put(key, Buffer.alloc(bytes)), bytes, revision: 2, isOrdered: false };
+    const message = new RegExp(`reports/yearly has ${bytes} bytes.*1572864`);
+    await assert.rejects(batch.add(change), { name: 'MigrationFailure', message });
+  }
 });

@@ -5,7 +5,9 @@ import { type FileHandle, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { BCRYPT_COSTS } from '../adapters/system/passwords.js';
+import { COMMAND_BYTES_MAX } from '../core/common/limits.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { EtcdFileError } from './bolt-format.js';
 import { LOG_ADVICE, requireApplied } from './etcd-log.js';
@@ -14,6 +16,7 @@ import { EtcdDatabase } from './from-etcd.js';
 import { DIGEST_BYTES, hasDigestSize, sealed } from './seal.js';
 
 const TRANSFER_BYTES = 1024 * 1024;
+const NAMED_KEYS_MAX = 10;
 const DATABASE = ['member', 'snap', 'db'];
 
 export interface EtcdBackup {
@@ -95,9 +98,21 @@ async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBa
   }
 }
 
-function warningsOf({ orphans, members, isCorrupt, lockedOut }: EtcdDatabase, isSnapshot: boolean): readonly string[] {
+function warningsOf(
+  { orphans, members, isCorrupt, lockedOut, oversized }: EtcdDatabase,
+  isSnapshot: boolean,
+): readonly string[] {
   const warnings: string[] = [];
   if (orphans > 0) warnings.push(`${orphans} keys name a lease that etcd does not have; they get none`);
+  if (oversized.length > 0) {
+    const names = oversized
+      .slice(0, NAMED_KEYS_MAX)
+      .map((key) => inspect(Buffer.from(key, 'latin1').toString(), { maxStringLength: 200, breakLength: Infinity }));
+    const rest = oversized.length > names.length ? ', …' : '';
+    warnings.push(
+      `${oversized.length} keys are larger than the ${COMMAND_BYTES_MAX} bytes of a request, so they can be read, but not written or imported again at that size: ${names.join(', ')}${rest}`,
+    );
+  }
   if (isCorrupt) warnings.push('etcd has the alarm CORRUPT: the member that wrote this may have wrong data');
   if (lockedOut > 0) {
     warnings.push(`${lockedOut} users need a new password: their hashes have a bcrypt cost above ${BCRYPT_COSTS.max}`);

@@ -69,6 +69,11 @@ export class EtcdDatabase {
     return this.#history.orphans;
   }
 
+  /** The keys that are too large to be written again, in Latin-1. They are known after pieces(). */
+  get oversized(): readonly string[] {
+    return this.#history.oversized;
+  }
+
   /**
    * Reads all but the values, and pauses after each slice. etcd's files name no cluster, so the ids and the key for tokens come from the
    * file's SHA-256: members that restore the same file agree on them, and those that restore another file do not.

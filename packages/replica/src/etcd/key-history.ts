@@ -3,6 +3,7 @@
  * stay in the file, and are read again when their key's turn comes.
  */
 import { NO_LEASE, type StateWriter } from '@quorate/store';
+import { COMMAND_BYTES_MAX } from '../core/common/limits.js';
 import { type BoltRow, damaged } from './bolt-reader.js';
 import type { FileWindow } from './file-window.js';
 import { decodeKeyRow, isDeletion, revisionIn } from './key-rows.js';
@@ -22,6 +23,8 @@ export class KeyHistory {
   count = 0;
   /** Number of keys whose lease is missing, and which therefore never expire at etcd either. */
   orphans = 0;
+  /** The keys whose present value no request can carry. */
+  readonly oversized: string[] = [];
   readonly #file: FileWindow;
   readonly #blocks: Float64Array[] = [];
   readonly #newest: Map<string, number>[] = [new Map()];
@@ -77,6 +80,7 @@ export class KeyHistory {
         if (isOrphan) this.orphans++;
         hasOlder = modRevision > compactRevision && isVisible(this.#number(change, OLDER));
         const { createRevision, version, value } = row;
+        if (change === newest && key.length + value.length > COMMAND_BYTES_MAX) this.oversized.push(key);
         writer.version(
           { createRevision, modRevision, version, value, order, lease: isOrphan ? NO_LEASE : row.lease },
           hasOlder,

@@ -190,6 +190,16 @@ it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", asy
   assert.match(backup.warnings().join('\n'), /^etcd has the alarm CORRUPT: .*\n1 users need a new password/);
 });
 
+it('names the keys whose values are too large to be written again', async () => {
+  const state = sampleState(1, 0);
+  const large = 'a'.repeat(1_600_000);
+  for (const write of [put('large', large), put('shrunk', large), put('shrunk', 'a')]) apply(state.store, write);
+  const backup = await spoolEtcdBackup(sealed(etcdDatabaseOf(IDS, state.freeze())));
+  await inspectSnapshot(backup.pieces());
+  await backup.close();
+  assert.match(backup.warnings().join(), /^1 keys are larger than the 1572864 bytes of a request.*: 'large'$/);
+});
+
 describe('a damaged file of etcd', () => {
   it('is refused by its SHA-256, or if it is cut off', async () => {
     const pieces: Uint8Array[] = [];
