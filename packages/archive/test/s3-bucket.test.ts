@@ -81,6 +81,16 @@ test('a listing follows its tokens, also through an empty page', async (t) => {
   );
 });
 
+test('a listing in another order is read whole and sorted, or fails if names have been passed over', async (t) => {
+  const pages = [page(['4', '2'], more('t')), page(['0', '3'])];
+  const { bucket, requests } = await scripted(t, [page(['4', '2']), ...pages, ...pages]);
+  assert.deepEqual(await namesIn(bucket, '', '1'), ['2', '3', '4']);
+  assert.deepEqual(await namesIn(bucket, '', '2'), ['3', '4']);
+  assert.equal(requests.filter(({ url }) => url?.includes('start-after')).length, 1);
+  const late = [page(['2'], more('t')), page(['1'])];
+  await assert.rejects(namesIn((await scripted(t, [...late, ...late])).bucket), /does not list names in order/);
+});
+
 test('no other response passes for a short listing, a missing file or a stored one', async (t) => {
   const endless = page([], '<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>');
   for (const one of [reply(200, '<html></html>'), page(['1'], '<IsTruncated>true</IsTruncated>'), endless])

@@ -53,6 +53,8 @@ export class S3Bucket implements Bucket {
   readonly #options: S3Options;
   /** The signer's derived keys, one for each day and secret. */
   readonly #signingKeys = new Map<string, ArrayBuffer>();
+  /** Whether a listing has come out of order. */
+  #isUnsorted = false;
 
   constructor(location: S3Location, options: S3Options) {
     this.url = location.url;
@@ -77,7 +79,31 @@ export class S3Bucket implements Bucket {
     return (await this.#attempt(call)).status !== 404;
   }
 
+  /** Some services, such as Storj, list in an order of their own. There, `start-after` is useless, and the whole folder is sorted here. */
   async *list(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
+    let [seen, last, count] = ['', after, 0];
+    let isSorted = !this.#isUnsorted;
+    for await (const page of isSorted ? this.#pages(folder, after, signal) : []) {
+      isSorted = page.every(({ name }, at) => name >= (page[at - 1]?.name ?? seen));
+      if (!isSorted) break;
+      const wanted = page.filter(({ name }) => name > after);
+      [seen, last, count] = [page.at(-1)?.name ?? seen, wanted.at(-1)?.name ?? last, count + wanted.length];
+      yield wanted;
+    }
+    if (isSorted) return;
+    this.#isUnsorted = true;
+    const all: ListedFile[] = [];
+    for await (const page of this.#pages(folder, '', signal)) all.push(...page.filter(({ name }) => name > after));
+    const rest = all.filter(({ name }) => name > last).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+    // A retry would go on behind the names that the caller has missed.
+    if (all.length - rest.length > count) {
+      const problem = 'the service does not list names in order, which showed too late; try again';
+      throw new BucketError('unavailable', this.#message(`listing ${folder || 'the prefix'}`, problem));
+    }
+    yield rest;
+  }
+
+  async *#pages(folder: string, after: string, signal?: AbortSignal): AsyncGenerator<readonly ListedFile[]> {
     const { prefix } = this.#location;
     const what = `listing ${folder || 'the prefix'}`;
     const query = `${this.#location.base.split('/').length > 3 ? '' : '/'}?list-type=2&prefix=${escaped(prefix + folder)}`;
@@ -102,7 +128,7 @@ export class S3Bucket implements Bucket {
           this.#message(what, 'the response is not a listing of S3: check the endpoint'),
         );
       yield listing.files
-        .filter(({ name }) => name.startsWith(prefix + folder) && name > prefix + after)
+        .filter(({ name }) => name.startsWith(prefix + folder))
         .map(({ name, bytes }) => ({ name: name.slice(prefix.length), bytes }));
       if (next === undefined) return;
       from = next;
