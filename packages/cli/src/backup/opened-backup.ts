@@ -14,6 +14,7 @@ import { restoreConverted } from '@quorate/replica/member/start/restore';
 import { WalError } from '@quorate/replica/wal/format/errors';
 import type { SnapshotHeader } from '@quorate/replica/wal/format/snapshot-header';
 import { SnapshotUnframer } from '@quorate/replica/wal/format/snapshot-stream';
+import { packingOf } from '@quorate/server/config/text-file';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type Progress, withProgress } from '../common/progress.js';
 import { readFileStream, startsAsBolt, understood } from './snapshot-file.js';
@@ -88,14 +89,17 @@ async function sizeOf(file: string): Promise<number> {
 /** Reads only the beginning of the file, without verifying the rest. */
 async function readHeader(file: string): Promise<SnapshotHeader> {
   const reader = new SnapshotUnframer(nodePlatform, 'the snapshot', () => undefined);
+  let packing: string | undefined;
   try {
     for await (const piece of readFileStream(file)) {
+      packing ??= packingOf(piece);
       reader.push(piece);
       if (reader.header !== undefined) break;
     }
     return reader.header ?? reader.finish();
   } catch (error) {
     if (!(error instanceof WalError)) throw error;
-    throw new QuorateError('invalid-argument', 'invalid', `the snapshot cannot be used: ${error.message}`);
+    const problem = packing === undefined ? `cannot be used: ${error.message}` : packing;
+    throw new QuorateError('invalid-argument', 'invalid', `the snapshot ${problem}`);
   }
 }

@@ -19,6 +19,7 @@ import path from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { gzipSync } from 'node:zlib';
 import { Client } from '@quorate/client';
 import type { EtcdServers } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
@@ -127,6 +128,8 @@ function suite(mode: Mode): void {
     altered[bytes.length - 100] = (altered[bytes.length - 100] ?? 0) ^ 1;
     assert.match(await status(altered), /SHA-256|checksum/);
     assert.match(await status(Buffer.from('something else altogether, which is no backup')), /not a snapshot file/);
+    assert.match(await status(gzipSync(readFileSync(backup))), /is compressed with gzip: unpack it first/);
+    assert.match(await status(Buffer.from(`${'backup.db'.padEnd(257, '\0')}ustar\0`)), /is a tar archive/);
     assert.match(await status(new Uint8Array(0)), /ends early/);
     assert.match((await quorate('snapshot', 'status', path.join(folder, 'nowhere'))).err, /no such file/);
     assert.equal(existsSync(path.join(folder, 'never')), false);

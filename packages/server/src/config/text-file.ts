@@ -30,11 +30,11 @@ const PACKED: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^28b52ffd/, 'is compressed with zstd: unpack it first'],
   [/^fd377a58/, 'is compressed with xz: unpack it first'],
   [/^425a683[1-9]314159265359/, 'is compressed with bzip2: unpack it first'],
-  [/^504b0304/, 'is a zip archive or an office document: unpack it first, or save the document as text'],
+  [/^504b0304/, 'is a zip archive or an office document: unpack it, or save it as text'],
   [/^.{514}7573746172(?:00|202000)/, 'is a tar archive: unpack it first'],
 ];
 /** Bytes at the start of a file that reveal how it is packed. */
-export const PACKING_BYTES = 265;
+const PACKING_BYTES = 265;
 
 /** Returns the end of a sentence that says how a file is packed, or undefined if it is not. */
 export function packingOf(head: Buffer): string | undefined {
