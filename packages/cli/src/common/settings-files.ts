@@ -38,19 +38,9 @@ export class SettingsFiles {
       this.paths.add(path);
       return text;
     } catch (error) {
-      const { code, errno } = error as NodeJS.ErrnoException;
-      if (code === undefined) throw error;
-      if (code !== 'ENOENT')
-        throw new Error(
-          [
-            code,
-            ...(getSystemErrorMap()
-              .get(errno ?? 0)
-              ?.slice(1) ?? []),
-          ].join(': '),
-        );
-      if (lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw new Error('it is a link to a missing file');
-      return undefined;
+      const problem = problemOf(error as NodeJS.ErrnoException, path);
+      if (problem === undefined) return undefined;
+      throw problem;
     }
   };
 
@@ -76,6 +66,14 @@ export class SettingsFiles {
       closeSync(descriptor);
     }
   }
+}
+
+/** Returns an error without the system's own message, which holds the path. Returns undefined if there is simply no such file. */
+function problemOf(error: NodeJS.ErrnoException, path: string): Error | undefined {
+  const { code, errno = 0 } = error;
+  if (code === undefined) return error;
+  if (code !== 'ENOENT') return new Error(getSystemErrorMap().get(errno)?.join(': ') ?? code);
+  return lstatSync(path, { throwIfNoEntry: false }) && new Error('it is a link to a missing file');
 }
 
 /** Reads to the end. An end before the first byte counts only after `patienceMs`. */

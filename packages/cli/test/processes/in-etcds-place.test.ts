@@ -104,6 +104,8 @@ describe('quorate-etcd', () => {
           { evidence: () => member.logText(20) },
         );
         assert.equal(text, `--ready --pid=${member.pid ?? 0} /run/notify`);
+        const lines = /settings read[^]*ready to serve client requests/;
+        await waitUntil(() => lines.test(member.logText(100)), "the log has the settings' summary and etcd's words");
         const exit = await member.kill('SIGTERM');
         assert.deepEqual(exit, { code: 0, signal: null });
       } finally {

@@ -153,11 +153,7 @@ test('a comment that has swallowed a protecting setting is warned of', () => {
 });
 
 test("a value that has swallowed another program's variable is warned of", () => {
-  const { output } = delivered(
-    Buffer.from(`${ENV_LINES.join('\n').replace('=tls', '=tls TZ=UTC')}`),
-    'file',
-    ofEnvFile,
-  );
+  const { output } = delivered(Buffer.from(ENV_LINES.join('\n').replace('=tls', '=tls TZ=UTC')), 'file', ofEnvFile);
   assert.match(output, /^\S+ line 6: the value of QUORATE_TLS_DIR seems to include another variable/);
 });
 
@@ -171,12 +167,13 @@ test('a source that may have lost its settings is refused, and /dev/null is not'
   assert.deepEqual([files.read('/dev/null'), [...files.paths]], ['', ['/dev/null']]);
 });
 
+function summaryOf(env: Record<string, string>): unknown {
+  const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
+  const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
+  return result.ok && Object.values(protectionOf(result.config, undefined));
+}
+
 test('the summary for the log tells whether TLS and users are on', () => {
-  const summaryOf = (env: Record<string, string>): unknown => {
-    const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
-    const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
-    return result.ok && Object.values(protectionOf(result.config, undefined));
-  };
   assert.deepEqual(summaryOf({}), ['off', 'off', 'off unless enabled in the cluster']);
   const secure = { QUORATE_TLS_DIR: 'tls', QUORATE_TLS_PLAIN: 'allowed', QUORATE_ROOT_PASSWORD: SECRET };
   assert.deepEqual(summaryOf(secure), ['optional', 'on', 'on']);
