@@ -53,7 +53,7 @@ export class JsonObjects {
         if (byte !== OPEN) return 'not-an-object';
         start = at;
         this.#depth = 1;
-      } else if (this.#isInString) this.#inString(byte);
+      } else if (this.#isInString) at = this.#skipText(chunk, at);
       else if (byte === QUOTE) this.#isInString = true;
       else if (byte === OPEN) this.#depth += 1;
       else if (byte === CLOSE) {
@@ -66,10 +66,23 @@ export class JsonObjects {
     return this.#depth === 0 || this.#keep(chunk.subarray(start)) ? 'ok' : 'too-large';
   }
 
-  #inString(byte: number): void {
-    if (this.#isEscaped) this.#isEscaped = false;
-    else if (byte === BACKSLASH) this.#isEscaped = true;
-    else if (byte === QUOTE) this.#isInString = false;
+  /**
+   * Reads on in a string up to its next quote or the chunk's end, and returns the index of the last byte read. A native search keeps
+   * megabytes of base64 from holding up other clients.
+   */
+  #skipText(chunk: Uint8Array, from: number): number {
+    if (this.#isEscaped) {
+      this.#isEscaped = false;
+      return from;
+    }
+    const quote = chunk.indexOf(QUOTE, from);
+    const end = quote === -1 ? chunk.length : quote;
+    let first = end;
+    while (first > from && chunk[first - 1] === BACKSLASH) first -= 1;
+    const isEscaped = (end - first) % 2 === 1;
+    if (quote === -1) this.#isEscaped = isEscaped;
+    else this.#isInString = isEscaped;
+    return Math.min(end, chunk.length - 1);
   }
 
   #keep(part: Uint8Array): boolean {
