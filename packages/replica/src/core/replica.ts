@@ -70,7 +70,7 @@ export class Replica implements NetworkInput {
   readonly #wal: Wal;
   readonly #requests: Requests;
   readonly #reads: Reads;
-  readonly #window: LogWindow;
+  readonly window: LogWindow;
   readonly #snapshots: Snapshots;
   readonly #duties: LeaderDuties;
   readonly #storeDuties: StoreDuties;
@@ -114,11 +114,11 @@ export class Replica implements NetworkInput {
     this.#requests = new Requests(1 + seams.random.stream('forward-ids').integer(FORWARD_ID_BOUND));
     this.#reads = new Reads(seams.random.stream('read-contexts').integer(READ_CONTEXT_BOUND), owner);
     const limits = { ...REPLICA_LIMITS, ...options.limits };
-    this.#window = new LogWindow(limits.logMemoryStepBytes);
+    this.window = new LogWindow(limits.logMemoryStepBytes);
     this.#raft = openMemberRaft(options, limits, seams, recovered.initial, () => this.#state);
     this.directories = new DirectoryMarks(options, this);
     this.#raft.core.firstEntry = () => this.directories.firstEntry(this.#peers.marks);
-    this.#window.appendedAll(recovered.initial.entries);
+    this.window.appendedAll(recovered.initial.entries);
     this.#persistence = new Persistence({
       raft: this.#raft,
       wal: this.#wal,
@@ -193,7 +193,7 @@ export class Replica implements NetworkInput {
       owner: this.#owner,
       raft: this.#raft,
       wal: this.#wal,
-      window: this.#window,
+      window: this.window,
       requests: this.#requests,
       peers: this.#peers,
       outbox: this.#outbox,
@@ -223,10 +223,6 @@ export class Replica implements NetworkInput {
 
   get raft(): Raft {
     return this.#raft;
-  }
-
-  get window(): LogWindow {
-    return this.#window;
   }
 
   get snapshots(): Snapshots {
@@ -395,7 +391,7 @@ export class Replica implements NetworkInput {
     this.checks.tick(this.#nowTick);
     this.quarantine.tick();
     this.turns.keysSwept = this.#storeDuties.maintenance.tick();
-    this.#window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
+    this.window.compact(this.#raft, this.#snapshots.floorIndex, this.#state.appliedIndex);
     if (this.#peers.isUpdateDue(this.#nowTick)) this.#updatePeers();
     if (this.#raft.leader !== NO_MEMBER) this.#publishing.tick(this.#state.directory);
     this.#snapshots.tick();
@@ -484,7 +480,7 @@ export class Replica implements NetworkInput {
     if (ready.softState !== undefined) this.#roleChanged(ready.softState.leader);
     this.#outbox.sendReady(ready, this.#nowTick);
     const installed = ready.snapshot && this.#install(ready.snapshot.index);
-    this.#window.appendedAll(ready.entries);
+    this.window.appendedAll(ready.entries);
     this.#persistence.write(ready, () => {
       if (installed !== undefined) this.#snapshots.installed(installed);
     });
@@ -500,7 +496,7 @@ export class Replica implements NetworkInput {
     const arrived = this.#snapshots.takeArrived(index);
     this.#state.store.readers.abortAll();
     this.#state = arrived.state;
-    this.#window.reset();
+    this.window.reset();
     this.#requests.skippedTo(index);
     this.#requests.release(index);
     this.time.follow(this.#state.store.timeMs, false);
