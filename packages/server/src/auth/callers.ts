@@ -3,14 +3,12 @@
  *
  * Clients send user names as UTF-8. The store keeps them as latin1 strings, one character per byte.
  */
-import { createHmac, randomBytes } from 'node:crypto';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Caller, ServedDoor, StoreRights } from '@quorate/replica';
-import { hashPassword, isPassword } from '@quorate/replica/adapters/system/passwords';
+import { hashPassword } from '@quorate/replica/adapters/system/passwords';
 import { ClientGate, type ClientGateOptions } from '@quorate/replica/core/requests/client-gate';
 import { NO_AUTH } from '@quorate/store';
-import { FailedLogins } from './failed-logins.js';
 import { Jwt, type JwtOptions } from './jwt.js';
+import { PasswordChecks, type Refused, type Verdict } from './password-checks.js';
 import { SignedTokens } from './signed-tokens.js';
 
 export interface CallerOptions extends ClientGateOptions {
@@ -36,19 +34,14 @@ export interface Credentials {
   readonly certificateName: string | undefined;
 }
 
-/** A failed login. `refused` means that the user is unknown or the password is wrong. */
-export type Refused =
-  | { readonly outcome: 'refused' | 'disabled' }
-  | { readonly outcome: 'wait'; readonly waitMs: number };
-export type Verdict = { readonly outcome: 'ok' } | Refused;
+/** The verdict on a request's password. `limited` means that the password is right, and its user has sent too many requests. */
+export type Checked = Verdict | { readonly outcome: 'limited'; readonly waitMs: number };
 
 export type Login = { readonly outcome: 'ok'; readonly token: string | undefined } | Refused;
 
 const BEARER = /^bearer /i;
 const BASIC = /^basic +/i;
-/** Maximum size of the cache of verified credentials. */
-const CHECKED_MAX = 10_000;
-const SALT_BYTES = 32;
+const LOGGED_OUT_MAX = 10_000;
 
 export function nameOf(text: string): string {
   return Buffer.from(text, 'utf8').toString('latin1');
@@ -73,16 +66,15 @@ function signedPartOf(token: string): string {
 export class Callers {
   /** Returns true while the member gives way to a second cluster. The gates then admit no call for data. */
   isYielding: () => boolean = () => false;
+  /** Counts a request against its user's rate limit, or returns the milliseconds to wait. RequestLimits sets it. */
+  countRequest: (user: string) => number | undefined = () => undefined;
   readonly #rights: () => StoreRights;
   readonly #options: CallerOptions;
   readonly #tokens: SignedTokens;
   readonly #jwt: Jwt | undefined;
-  readonly #failures = new FailedLogins();
-  /** Cache of verified Basic headers: maps a header's digest to its user and password revision. */
-  readonly #checked = new Map<string, { readonly user: string; readonly passwordRevision: number }>();
+  readonly #passwords = new PasswordChecks(() => this.#rights().auth);
   /** The signed parts of tokens whose users have logged out at this member. */
   readonly #loggedOut = new Set<string>();
-  readonly #salt = randomBytes(SALT_BYTES);
 
   /** Tokens name the cluster that `clusterId` returns. Throws if the keys for JSON Web Tokens cannot be used. */
   constructor(rights: () => StoreRights, options: CallerOptions = CALLER_DEFAULTS, clusterId: () => number = () => 0) {
@@ -110,8 +102,13 @@ export class Callers {
    * - undefined: the caller is anonymous.
    * - `invalid`: the token is bad.
    * - `unchecked`: the password is not verified yet. Call check() with the same header, and then call identify() again.
+   *
+   * Pass the client's `address` whenever the client can learn the result, so that the throttle applies. Leave it out after check().
    */
-  identify({ authorization, certificateName }: Credentials): Caller | 'invalid' | 'unchecked' | undefined {
+  identify(
+    { authorization, certificateName }: Credentials,
+    address?: string,
+  ): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {
       // A certificate without a name leaves the caller anonymous.
       return certificateName ? { user: nameOf(certificateName), revision: undefined } : undefined;
@@ -120,9 +117,10 @@ export class Callers {
     // Fast path: gRPC clients send a bare token, and searching for a space is cheaper than the two regular expressions.
     const hasScheme = authorization.includes(' ');
     if (hasScheme && BASIC.test(authorization)) {
-      const known = this.#checked.get(this.#digest(authorization));
-      const isPresent = known !== undefined && auth.users.get(known.user)?.passwordRevision === known.passwordRevision;
-      return isPresent ? { ...known, revision: undefined } : 'unchecked';
+      const basic = basicOf(authorization);
+      const user = nameOf(basic?.name ?? '');
+      if (basic === undefined || !this.#passwords.isKnown(user, basic.password, address)) return 'unchecked';
+      return { user, revision: undefined, passwordRevision: auth.users.get(user)?.passwordRevision };
     }
     const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
     if (this.#loggedOut.size > 0 && this.#loggedOut.has(signedPartOf(token))) return 'invalid';
@@ -146,21 +144,21 @@ export class Callers {
   /** Makes this member refuse a valid token until its next start. Other members accept the token until it expires. */
   logOut(authorization: string): void {
     const [oldest = ''] = this.#loggedOut;
-    if (this.#loggedOut.size >= CHECKED_MAX) this.#loggedOut.delete(oldest);
+    if (this.#loggedOut.size >= LOGGED_OUT_MAX) this.#loggedOut.delete(oldest);
     this.#loggedOut.add(signedPartOf(authorization.replace(BEARER, '')));
   }
 
-  /** Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. */
-  async check(authorization: string, address: string, isWanted?: () => boolean): Promise<Verdict> {
+  /**
+   * Verifies a Basic header for which identify() returned `unchecked`. May reject with a PasswordsBusyError. The rate limit did not know
+   * the request's user before, so the request counts now, if `isLimited`.
+   */
+  async check(authorization: string, address: string, isLimited: boolean, isWanted?: () => boolean): Promise<Checked> {
     const basic = basicOf(authorization);
     if (basic === undefined) return { outcome: 'refused' };
     const user = nameOf(basic.name);
-    const verdict = await this.#verify(user, basic.password, address, isWanted);
-    const passwordRevision = this.#rights().auth.users.get(user)?.passwordRevision;
-    if (verdict.outcome !== 'ok' || passwordRevision === undefined) return verdict;
-    if (this.#checked.size >= CHECKED_MAX) this.#checked.clear();
-    this.#checked.set(this.#digest(authorization), { user, passwordRevision });
-    return verdict;
+    const verdict = await this.#passwords.verify({ user, password: basic.password, address, isWanted });
+    const waitMs = isLimited && verdict.outcome === 'ok' ? this.countRequest(user) : undefined;
+    return waitMs === undefined ? verdict : { outcome: 'limited', waitMs };
   }
 
   /**
@@ -169,43 +167,14 @@ export class Callers {
    */
   async login(name: string, password: string, address: string, isWanted?: () => boolean): Promise<Login> {
     const user = nameOf(name);
-    const verdict = await this.#verify(user, password, address, isWanted);
+    const verdict = await this.#passwords.verify({ user, password, address, isWanted });
     if (verdict.outcome !== 'ok') return verdict;
+    this.#passwords.forgive(user, address);
     const { auth } = this.#rights();
     const token = this.#jwt === undefined ? this.#tokens.issue(auth, user) : this.#jwt.issue(name, auth.revision);
     // Two JSON Web Tokens that a user gets within one second are equal.
     if (token !== undefined) this.#loggedOut.delete(signedPartOf(token));
     return { outcome: 'ok', token };
-  }
-
-  async #verify(user: string, password: string, address: string, isWanted?: () => boolean): Promise<Verdict> {
-    const host = address.slice(0, address.lastIndexOf(':'));
-    let waitMs = 0;
-    const isThrottled = (): boolean => {
-      waitMs ||= this.#failures.waitMs(user, host);
-      return waitMs > 0;
-    };
-    if (isThrottled()) return { outcome: 'wait', waitMs };
-    const pauseMs = this.#failures.pauseMs(host);
-    if (pauseMs > 0) await delay(pauseMs);
-    for (;;) {
-      const { auth } = this.#rights();
-      if (!auth.isEnabled) return { outcome: 'disabled' };
-      const hash = auth.users.get(user)?.passwordHash;
-      // Earlier logins may fail and trigger throttling while this login waits for its turn to hash the password. In that case, skip the
-      // hashing and do not reveal whether the password was correct.
-      const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
-      const isRight = await isPassword(password, hash, isDue, host).catch((error: unknown) => {
-        if (!isThrottled()) throw error;
-        return false;
-      });
-      if (isThrottled()) return { outcome: 'wait', waitMs };
-      // Verify again if the user's password was changed during this verification.
-      if (this.#rights().auth.users.get(user)?.passwordHash !== hash) continue;
-      if (isRight) this.#failures.succeeded(user, host);
-      else this.#failures.failed(user, host);
-      return { outcome: isRight ? 'ok' : 'refused' };
-    }
   }
 
   /** Hashes a new password, or returns the reason why the password is refused. May reject with a PasswordsBusyError. */
@@ -215,10 +184,5 @@ export class Callers {
       return { refusal: `the password is too short: it needs ${passwordBytesMin} bytes` };
     }
     return { hash: await hashPassword(password, this.#options.bcryptCost?.()) };
-  }
-
-  /** Hashes the header, so that the cache contains no plaintext passwords. */
-  #digest(authorization: string): string {
-    return createHmac('sha256', this.#salt).update(authorization).digest('base64');
   }
 }

@@ -34,13 +34,14 @@ export class FailedLogins {
   readonly #failures = new Map<string, Failures>();
   readonly #nowMs: () => number;
 
-  constructor(nowMs: () => number = Date.now) {
+  constructor(nowMs: () => number = () => Date.now()) {
     this.#nowMs = nowMs;
   }
 
   /** Milliseconds until the user may retry from this host, or 0 if there is no wait. */
   waitMs(user: string, host: string): number {
-    const failures = this.#failures.get(keyOf(user, host));
+    // Every request with a cached password asks, and most members have seen no failure.
+    const failures = this.#failures.size === 0 ? undefined : this.#failures.get(keyOf(user, host));
     if (failures === undefined || failures.count < FREE) return 0;
     const waitMs = Math.min(WAIT_MS_MAX, WAIT_MS_MIN * 2 ** (failures.count - FREE));
     return Math.max(0, failures.lastMs + waitMs - this.#nowMs());

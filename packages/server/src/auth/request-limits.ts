@@ -6,6 +6,7 @@
  */
 import type { AuthConfig } from '../config/auth-settings.js';
 import type { Callers, Credentials } from './callers.js';
+import { hostOf } from './password-checks.js';
 
 export interface RequestLimitsOptions {
   /** Maximum number of requests per second, or undefined for no limit. */
@@ -63,6 +64,7 @@ export class RequestLimits {
     this.#callers = callers;
     this.#nowMs = nowMs;
     this.configure(options);
+    callers.countRequest = (user) => this.#countFor(user);
   }
 
   /** Replaces the limits. Every caller begins with a full burst again. */
@@ -79,8 +81,8 @@ export class RequestLimits {
   refuseFor(credentials: Credentials, address: string): number | undefined {
     if (this.isOff) return undefined;
     const nowMs = this.#nowMs();
-    const host = address.slice(0, address.lastIndexOf(':'));
-    const caller = this.#users && this.#callers.isNeeded ? this.#callers.identify(credentials) : undefined;
+    const host = hostOf(address);
+    const caller = this.#users && this.#callers.isNeeded ? this.#callers.identify(credentials, address) : undefined;
     // Count a request against a user only after the password is verified. Otherwise anyone could exhaust that user's limit.
     const user = typeof caller === 'object' ? caller.user : undefined;
     const ofAddressMs = this.#addresses?.waitMs(host, nowMs) ?? 0;
@@ -93,5 +95,14 @@ export class RequestLimits {
       return undefined;
     }
     return Math.max(ofAddressMs, ofUserMs);
+  }
+
+  /** Like refuseFor(), for a request that has passed the limit of its address before its password was verified. */
+  #countFor(user: string): number | undefined {
+    const nowMs = this.#nowMs();
+    const waitMs = this.#users?.waitMs(user, nowMs) ?? 0;
+    if (waitMs > 0) this.refused.user += 1;
+    else this.#users?.count(user, nowMs);
+    return waitMs > 0 ? waitMs : undefined;
   }
 }

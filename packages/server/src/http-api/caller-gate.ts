@@ -100,15 +100,18 @@ export class CallerGate {
     return result.code === 'stopped' ? answers.STOPPING : answers.NO_LEADER;
   }
 
-  #judge(request: HttpRequest, need: Need, serve: Serve): Answer {
+  #judge(request: HttpRequest, need: Need, serve: Serve, isChecked = false): Answer {
     const { callers } = this.#options;
     const authorization = authorizationOf(request.headers);
     const certificateName = request.peer?.certificateName;
+    const address = request.peer?.address ?? '';
     // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
-    const caller = callers.isNeeded ? callers.identify({ authorization, certificateName }) : undefined;
+    const caller = callers.isNeeded
+      ? callers.identify({ authorization, certificateName }, isChecked ? undefined : address)
+      : undefined;
     if (caller === 'invalid') return { ...refused(401, 'invalid auth token'), headers: CHALLENGE };
     if (caller === 'unchecked') {
-      return this.#check(authorization ?? '', request.peer?.address ?? '', () => this.#judge(request, need, serve));
+      return this.#check(authorization ?? '', address, () => this.#judge(request, need, serve, true));
     }
     const handlers = this.#byCaller.of(caller);
     const code = handlers.door.refusalOf(USER);
@@ -129,8 +132,9 @@ export class CallerGate {
 
   async #check(authorization: string, address: string, then: () => Answer): Promise<HttpResponse> {
     try {
-      const verdict = await this.#options.callers.check(authorization, address);
+      const verdict = await this.#options.callers.check(authorization, address, true);
       if (verdict.outcome === 'ok' || verdict.outcome === 'disabled') return await then();
+      if (verdict.outcome === 'limited') return answers.tooMany(verdict.waitMs);
       if (verdict.outcome !== 'wait') {
         return { ...refused(401, 'authentication failed, invalid user ID or password'), headers: CHALLENGE };
       }

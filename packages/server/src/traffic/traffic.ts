@@ -105,8 +105,8 @@ export class Traffic {
   }
 
   /** Returns only verified names, because a name that a caller merely claims may be a password in the wrong field. */
-  #userOf(credentials: Credentials): string | undefined {
-    const caller = this.#callers.isNeeded ? this.#callers.identify(credentials) : undefined;
+  #userOf(sender: Sender): string | undefined {
+    const caller = this.#callers.isNeeded ? this.#callers.identify(sender, sender.address) : undefined;
     return typeof caller === 'object' ? caller.user.slice(0, NAME_BYTES_MAX) : undefined;
   }
 

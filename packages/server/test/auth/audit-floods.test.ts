@@ -5,8 +5,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
+import { SYSTEM } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit';
-import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, doorWith, runEtcd, Watching } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
 
@@ -127,6 +128,15 @@ test('an exception in a write that has waited for capacity or for a password is 
       }),
   });
   const { root } = await guard(server);
+  // This user has never logged in, so the member does not know the password yet.
+  for (const operation of [
+    { kind: 'auth', change: 'add-user', user: 'new', passwordHash: CHEAP_HASH },
+    { kind: 'auth', change: 'grant-role', user: 'new', role: 'root' },
+  ] as const) {
+    await new Promise((resolve) =>
+      server.member.door.execute({ operation, limits: undefined, author: SYSTEM }, resolve),
+    );
+  }
   isBroken = true;
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
   const reserve = t.mock.method(auditLog, 'reserve');
@@ -135,7 +145,7 @@ test('an exception in a write that has waited for capacity or for a password is 
   release();
   await assert.rejects(waiting, /INTERNAL: internal error/u);
   assert.deepEqual(server.faults.splice(0), [fault]);
-  const authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;
+  const authorization = `Basic ${btoa(`new:${PASSWORD}`)}`;
   await assert.rejects(call(server, Put, { key: bytes('a') }, { authorization }), /INTERNAL: internal error/u);
   assert.deepEqual(server.faults.splice(0), [fault]);
   isBroken = false;

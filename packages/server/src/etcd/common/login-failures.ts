@@ -1,12 +1,14 @@
 /** Maps login failures to gRPC errors. */
 import { GRPC_CODES } from '@quorate/proto';
 import { PasswordsBusyError } from '@quorate/replica/adapters/system/passwords';
-import type { Refused } from '../../auth/callers.js';
+import type { Refused } from '../../auth/password-checks.js';
 import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';
 
 /** Prefix of the error message for a throttled login. */
 export const THROTTLED = 'etcdserver: too many failed logins';
+
+export const TOO_MANY: RpcFailure = { ...etcdFailure('TooManyRequests'), code: GRPC_CODES.RESOURCE_EXHAUSTED };
 
 export function loginFailure(verdict: Refused): RpcFailure {
   if (verdict.outcome === 'disabled') return etcdFailure('AuthNotEnabled');

@@ -10,10 +10,9 @@ import { type Audit, type AuditEntry, whoOf } from '../../auth/audit.js';
 import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
 import type { Callers } from '../../auth/callers.js';
 import { INTERNAL } from '../common/errors.js';
-import { THROTTLED } from '../common/login-failures.js';
+import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from '../common/service.js';
 import { txnMessage } from '../common/translate.js';
-import { TOO_MANY } from './limited.js';
 import { Reservation } from './reservation.js';
 import { authorizationOf } from './services-by-caller.js';
 

@@ -1,11 +1,8 @@
 /** Applies the per-user and per-address rate limits to etcd calls. */
-import { GRPC_CODES } from '@quorate/proto';
 import type { RequestLimits } from '../../auth/request-limits.js';
-import { etcdFailure } from '../common/errors.js';
+import { TOO_MANY } from '../common/login-failures.js';
 import type { CallContext, Duplex, RpcFailure, Served } from '../common/service.js';
 import { authorizationOf } from './services-by-caller.js';
-
-export const TOO_MANY: RpcFailure = { ...etcdFailure('TooManyRequests'), code: GRPC_CODES.RESOURCE_EXHAUSTED };
 
 export function limited(served: readonly Served[], limits: RequestLimits): readonly Served[] {
   const refusalOf = (call: CallContext): RpcFailure | undefined => {

@@ -15,7 +15,7 @@ import { ByCaller } from '../../auth/by-caller.js';
 import type { Callers } from '../../auth/callers.js';
 import { isLocalCaller } from '../../auth/local-caller.js';
 import { etcdFailure, INTERNAL, memberFailure, storeFailure } from '../common/errors.js';
-import { loginFailure, passwordFailure } from '../common/login-failures.js';
+import { loginFailure, passwordFailure, TOO_MANY } from '../common/login-failures.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { CallContext, DirectCall, Duplex, Reply, RpcFailure, Served } from '../common/service.js';
 import { SortedLists } from '../common/sorted-lists.js';
@@ -42,6 +42,8 @@ interface Waiting {
   readonly right: Right;
   readonly request: unknown;
   readonly call: CallContext;
+  /** Whether the call counts against rate limits (limited.ts). */
+  readonly isLimited: boolean;
   serve(services: Services): void;
   fail(failure: RpcFailure): void;
 }
@@ -97,7 +99,7 @@ export class ServicesByCaller {
     };
     const direct = (request: Uint8Array, call: DirectCall): boolean => {
       if (!this.#gate.isOpen) return false;
-      const services = this.#servicesFor(call);
+      const services = this.#servicesFor(call, call.address ?? '');
       return 'served' in services && ownOf(services).direct?.(request, call) === true;
     };
     return {
@@ -114,6 +116,7 @@ export class ServicesByCaller {
           right,
           request,
           call,
+          isLimited: true,
           serve: (admitted) => serve(admitted, request, call, reply),
           fail: (failure) => reply.fail(failure),
         });
@@ -135,7 +138,7 @@ export class ServicesByCaller {
           if (path === WATCH && failure === INVALID_TOKEN) serve(this.#byCaller.anonymous);
           else stream.refuse(failure);
         };
-        this.#admit({ right, request: undefined, call, serve, fail });
+        this.#admit({ right, request: undefined, call, isLimited: anonymous.method.kind !== 'duplex', serve, fail });
         stream.wait();
       },
     };
@@ -158,22 +161,22 @@ export class ServicesByCaller {
     const { purpose = 'data' } = waiting.right;
     const isLocalBackup = purpose === 'backup' && !this.#gate.isOpen && isLocalCaller(waiting.call.address);
     this.#gate.pass(isLocalBackup ? 'local-backup' : purpose, (result) => {
-      if (result.ok) this.#judge(waiting, false);
+      if (result.ok) this.#judge(waiting, 'first');
       else waiting.fail(memberFailure(result));
     });
   }
 
-  /** `isFinal` is set once the member has caught up or verified the password for this call. */
-  #judge(waiting: Waiting, isFinal: boolean): void {
+  /** `step` says whether the member has caught up for this call, or has verified its password. */
+  #judge(waiting: Waiting, step: 'first' | 'caught-up' | 'checked'): void {
     const { right, request, call } = waiting;
-    const services = this.#authorized(right, request, call);
+    const services = this.#authorized(right, request, call, step === 'checked');
     if ('served' in services) waiting.serve(services);
-    else if (isFinal) waiting.fail(services);
-    else if (services === UNCHECKED) this.#checkPassword(waiting);
+    else if (services === UNCHECKED && step !== 'checked') this.#checkPassword(waiting);
+    else if (step !== 'first') waiting.fail(services);
     else {
       // A refusal is not sent yet, because this member may lack a recent grant or password.
       this.#owner.door.read('linearizable', (result) => {
-        if (result.ok) this.#judge(waiting, true);
+        if (result.ok) this.#judge(waiting, 'caught-up');
         else waiting.fail(memberFailure(result));
       });
     }
@@ -183,10 +186,11 @@ export class ServicesByCaller {
   #checkPassword(waiting: Waiting): void {
     const { call } = waiting;
     this.#callers
-      .check(authorizationOf(call) ?? '', call.address ?? '', () => !call.isCancelled)
+      .check(authorizationOf(call) ?? '', call.address ?? '', waiting.isLimited, () => !call.isCancelled)
       .then(
         (verdict) => {
-          if (verdict.outcome === 'ok') this.#judge(waiting, true);
+          if (verdict.outcome === 'ok') this.#judge(waiting, 'checked');
+          else if (verdict.outcome === 'limited') waiting.fail({ ...TOO_MANY, retryAfterMs: verdict.waitMs });
           else waiting.fail(loginFailure(verdict));
         },
         (error: unknown) => waiting.fail(passwordFailure(error)),
@@ -198,16 +202,16 @@ export class ServicesByCaller {
   }
 
   /** Checks the caller's permission for the request. Returns the caller's service instances, or the error to send. */
-  #authorized(right: Right, request: unknown, call: CallContext): Services | RpcFailure {
+  #authorized(right: Right, request: unknown, call: CallContext, isChecked = false): Services | RpcFailure {
     if (right.isForAnyone) return this.#byCaller.anonymous;
-    const services = this.#servicesFor(call);
+    const services = this.#servicesFor(call, isChecked ? undefined : (call.address ?? ''));
     if (!('served' in services) || right.before === undefined) return services;
     return refusalOf(services.door, right.before(request as never)) ?? services;
   }
 
   /** Returns the service instances that belong to the caller, or an error if authentication fails. */
-  #servicesFor(call: Credentialed): Services | RpcFailure {
-    const caller = this.#callerOf(call);
+  #servicesFor(call: Credentialed, address: string | undefined): Services | RpcFailure {
+    const caller = this.#callerOf(call, address);
     if (caller === 'invalid') return INVALID_TOKEN;
     return caller === 'unchecked' ? UNCHECKED : this.#byCaller.of(caller);
   }
@@ -217,10 +221,13 @@ export class ServicesByCaller {
     return this.#callerOf(call) === 'invalid' ? INVALID_TOKEN : undefined;
   }
 
-  #callerOf(call: Credentialed): ReturnType<Callers['identify']> {
+  #callerOf(call: Credentialed, address?: string): ReturnType<Callers['identify']> {
     // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
     if (!this.#callers.isNeeded) return undefined;
-    return this.#callers.identify({ authorization: authorizationOf(call), certificateName: call.certificateName });
+    return this.#callers.identify(
+      { authorization: authorizationOf(call), certificateName: call.certificateName },
+      address,
+    );
   }
 }
 

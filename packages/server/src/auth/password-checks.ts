@@ -1,0 +1,165 @@
+/**
+ * Verifies passwords for every protocol: the throttle first, then the cache of right passwords, and last the hash.
+ *
+ * The cache must not let a guess avoid the throttle. So the passwords of one user from one address take turns, and a cached password
+ * waits for its turn like any other. Requests with equal credentials share a turn and a hash, but each of them counts as an attempt.
+ */
+import { createHmac, randomBytes } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isPassword } from '@quorate/replica/adapters/system/passwords';
+import type { AuthState } from '@quorate/store';
+import { FailedLogins } from './failed-logins.js';
+
+/** A failed login. `refused` means that the user is unknown or the password is wrong. */
+export type Refused =
+  | { readonly outcome: 'refused' | 'disabled' }
+  | { readonly outcome: 'wait'; readonly waitMs: number };
+export type Verdict = { readonly outcome: 'ok' } | Refused;
+
+export interface Attempt {
+  readonly user: string;
+  readonly password: string;
+  /** The client's host:port. */
+  readonly address: string;
+  /** Returns false once the client has stopped waiting. */
+  readonly isWanted?: (() => boolean) | undefined;
+}
+
+/** The attempts with one password that are in progress for a user at a host. */
+interface Turn {
+  readonly digest: string;
+  attempts: number;
+  readonly waiting: (() => void)[];
+}
+
+interface Hashing {
+  readonly isRight: Promise<boolean>;
+  /** One function for each attempt that shares the hash. The hash is skipped if all return false. */
+  readonly wishes: (() => boolean)[];
+}
+
+const SALT_BYTES = 32;
+
+export function hostOf(address: string): string {
+  return address.slice(0, address.lastIndexOf(':'));
+}
+
+export class PasswordChecks {
+  readonly #auth: () => AuthState;
+  readonly #failures = new FailedLogins();
+  /** The digest of each user's right password, and the stored hash that it has matched. */
+  readonly #known = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
+  readonly #turns = new Map<string, Turn>();
+  readonly #hashings = new Map<string, Hashing>();
+  readonly #salt = randomBytes(SALT_BYTES);
+
+  constructor(auth: () => AuthState) {
+    this.#auth = auth;
+  }
+
+  /** Whether the password is cached. With an `address`, the result is false whenever a wrong password from there would have to wait. */
+  isKnown(user: string, password: string, address: string | undefined): boolean {
+    const digest = this.#digest(user, password);
+    if (this.#rightDigest(user) !== digest) return false;
+    if (address === undefined) return true;
+    const host = hostOf(address);
+    return this.#failures.waitMs(user, host) === 0 && (this.#turns.get(`${host} ${user}`)?.digest ?? digest) === digest;
+  }
+
+  /** Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would cover for guesses beside it. */
+  forgive(user: string, address: string): void {
+    this.#failures.succeeded(user, hostOf(address));
+  }
+
+  /** May reject with a PasswordsBusyError. */
+  async verify(attempt: Attempt): Promise<Verdict> {
+    const key = `${hostOf(attempt.address)} ${attempt.user}`;
+    const digest = this.#digest(attempt.user, attempt.password);
+    let turn = this.#turns.get(key);
+    for (; turn !== undefined && turn.digest !== digest; turn = this.#turns.get(key)) {
+      const { waiting } = turn;
+      await new Promise<void>((resolve) => waiting.push(resolve));
+    }
+    turn ??= { digest, attempts: 0, waiting: [] };
+    this.#turns.set(key, turn);
+    turn.attempts += 1;
+    try {
+      return await this.#judge(attempt, digest);
+    } finally {
+      turn.attempts -= 1;
+      if (turn.attempts === 0) {
+        this.#turns.delete(key);
+        for (const wake of turn.waiting) wake();
+      }
+    }
+  }
+
+  async #judge({ user, password, address, isWanted }: Attempt, digest: string): Promise<Verdict> {
+    const host = hostOf(address);
+    let waitMs = 0;
+    const isThrottled = (): boolean => {
+      waitMs ||= this.#failures.waitMs(user, host);
+      return waitMs > 0;
+    };
+    if (isThrottled()) return { outcome: 'wait', waitMs };
+    const pauseMs = this.#rightDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
+    if (pauseMs > 0) await delay(pauseMs);
+    for (;;) {
+      const { isEnabled, users } = this.#auth();
+      if (!isEnabled) return { outcome: 'disabled' };
+      if (isThrottled()) return { outcome: 'wait', waitMs };
+      if (this.#rightDigest(user) === digest) return { outcome: 'ok' };
+      const hash = users.get(user)?.passwordHash;
+      const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
+      const isRight = await this.#hash(password, digest, hash, host, isDue).catch((error: unknown) => {
+        if (isThrottled()) return false;
+        // The cached password would have passed without a hash, so even an attempt that gets none tells the caller something.
+        if ((this.#rightDigest(user) ?? digest) !== digest) this.#failures.failed(user, host);
+        throw error;
+      });
+      if (isThrottled()) return { outcome: 'wait', waitMs };
+      // The user's password may have been changed during the hash.
+      if (this.#auth().users.get(user)?.passwordHash !== hash) continue;
+      if (isRight) {
+        this.#failures.succeeded(user, host);
+        this.#remember(user, digest, hash);
+      } else this.#failures.failed(user, host);
+      return { outcome: isRight ? 'ok' : 'refused' };
+    }
+  }
+
+  #hash(
+    password: string,
+    digest: string,
+    hash: string | undefined,
+    host: string,
+    wish: () => boolean,
+  ): Promise<boolean> {
+    const key = `${digest} ${hash}`;
+    const running = this.#hashings.get(key);
+    running?.wishes.push(wish);
+    if (running !== undefined) return running.isRight;
+    const wishes = [wish];
+    const isDue = (): boolean => wishes.some((one) => one());
+    const isRight = isPassword(password, hash, isDue, host).finally(() => this.#hashings.delete(key));
+    this.#hashings.set(key, { isRight, wishes });
+    return isRight;
+  }
+
+  #remember(user: string, digest: string, hash: string | undefined): void {
+    const { users } = this.#auth();
+    this.#known.set(user, { digest, hash });
+    if (this.#known.size <= 2 * users.size) return;
+    for (const name of this.#known.keys()) if (!users.has(name)) this.#known.delete(name);
+  }
+
+  #rightDigest(user: string): string | undefined {
+    const [known, stored] = [this.#known.get(user), this.#auth().users.get(user)];
+    return stored !== undefined && known?.hash === stored.passwordHash ? known?.digest : undefined;
+  }
+
+  /** Hashes credentials, so that the cache contains no plaintext passwords. */
+  #digest(user: string, password: string): string {
+    return createHmac('sha256', this.#salt).update(`${user.length} ${user}${password}`).digest('base64');
+  }
+}

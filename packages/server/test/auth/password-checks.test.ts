@@ -1,0 +1,84 @@
+/** The cache of passwords and shared checks let nobody past the throttle or the rate limit. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { SERVICES } from '@quorate/proto';
+import { NO_AUTH } from '@quorate/store';
+import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { bytes, call, runEtcd } from '@quorate/testkit/servers/server';
+import { Callers, NO_RIGHTS } from '../../src/auth/callers.js';
+import { RequestLimits } from '../../src/auth/request-limits.js';
+
+const HERE = '10.0.0.1:1';
+
+const basic = (name: string, password: string): string => `Basic ${btoa(`${name}:${password}`)}`;
+
+function annasCallers(): Callers {
+  const users = new Map([['anna', { name: 'anna', passwordHash: CHEAP_HASH, passwordRevision: 1, roles: [] }]]);
+  return new Callers(() => ({ ...NO_RIGHTS, auth: { ...NO_AUTH, isEnabled: true, users } }));
+}
+
+/** Treats a request as the gates do. */
+async function ask(callers: Callers, password: string, address: string, isWanted = true): Promise<string> {
+  const authorization = basic('anna', password);
+  if (callers.identify({ authorization, certificateName: undefined }, address) !== 'unchecked') return 'ok';
+  const checked = callers.check(authorization, address, true, () => isWanted);
+  return (await checked.catch(() => ({ outcome: 'busy' }))).outcome;
+}
+
+test('more equal credentials than the queue holds share one check, from any address', async () => {
+  const callers = annasCallers();
+  const asked = Array.from({ length: 400 }, (_, index) => ask(callers, PASSWORD, `10.0.0.${index % 200}:1`));
+  assert.deepEqual(new Set(await Promise.all(asked)), new Set(['ok']));
+});
+
+test('each request that shares the check of a wrong password counts as a failure', async () => {
+  const callers = annasCallers();
+  const outcomes = await Promise.all(Array.from({ length: 7 }, () => ask(callers, 'wrong', HERE)));
+  assert.deepEqual(outcomes, [...Array.from({ length: 5 }, () => 'refused'), 'wait', 'wait']);
+});
+
+test('a request counts against its user once the shared check has named the user', async () => {
+  const callers = annasCallers();
+  const limits = new RequestLimits(callers, { perUser: 3, perAddress: undefined }, () => 0);
+  const outcomes = await Promise.all(Array.from({ length: 5 }, () => ask(callers, PASSWORD, HERE)));
+  assert.deepEqual([outcomes, limits.refused.user], [['ok', 'ok', 'ok', 'limited', 'limited'], 2]);
+});
+
+test('a cached password does not overtake the guesses before it, even if their clients have left', async () => {
+  for (const isWanted of [true, false]) {
+    const callers = annasCallers();
+    assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
+    const guesses = Array.from({ length: 200 }, (_, index) => ask(callers, `guess ${index}`, HERE, isWanted));
+    const outcomes = await Promise.all([...guesses, ask(callers, PASSWORD, HERE)]);
+    assert.deepEqual(new Set(outcomes.slice(5)), new Set(['wait']));
+    assert.equal(await ask(callers, PASSWORD, '10.0.0.2:1'), 'ok');
+  }
+});
+
+test('every protocol limits the rate of Basic requests, and throttles the right password too', async (t) => {
+  const server = await runEtcd(t, {
+    limits: (callers) => new RequestLimits(callers, { perUser: 3, perAddress: undefined }, () => 0),
+  });
+  await guard(server);
+  // The clock stands still, so that the throttle lasts.
+  const nowMs = Date.now();
+  t.mock.method(Date, 'now', () => nowMs);
+  const http = async (path: string, authorization: string, body?: string): Promise<string> => {
+    const init = { headers: { authorization }, ...(body !== undefined && { method: 'POST', body }) };
+    return await (await fetch(`http://${server.address}${path}`, init)).text();
+  };
+  const protocols: Record<string, (authorization: string) => Promise<string>> = {
+    reader: (authorization) => http('/key/shared', authorization),
+    writer: (authorization) => http('/v3/kv/range', authorization, '{"key":"c2hhcmVk"}'),
+    root: (token) =>
+      call(server, SERVICES['etcdserverpb.KV'].Range, { key: bytes('shared') }, { token }).then(() => '', String),
+  };
+  for (const [name, read] of Object.entries(protocols)) {
+    const burst = await Promise.all(Array.from({ length: 10 }, () => read(basic(name, PASSWORD))));
+    assert.ok(burst.filter((text) => text.includes('too many requests')).length >= 7, name);
+    for (let guess = 0; guess < 20; guess += 1) if ((await read(basic(name, 'wrong'))).includes('failed logins')) break;
+    const wrong = await read(basic(name, 'wrong'));
+    assert.match(wrong, /too many failed logins/);
+    assert.equal(await read(basic(name, PASSWORD)), wrong);
+  }
+});
