@@ -10,6 +10,8 @@ const Base: typeof session.Store = session.Store;
 /** Keeps the sessions of express-session: `session({ store: new SessionStore(store), ... })`. */
 export class SessionStore extends Base {
   readonly #sessions: Sessions<SessionData>;
+  /** The id under which each object was found or saved. Saving such an object again must not undo a logout. */
+  readonly #storedAs = new WeakMap<object, string>();
 
   constructor(store: Store | PromiseLike<Store>, options?: SessionStoreOptions) {
     super();
@@ -17,11 +19,18 @@ export class SessionStore extends Base {
   }
 
   override get(id: string, callback: (error: unknown, data?: SessionData | null) => void): void {
-    report(this.#sessions.get(id), callback);
+    report(this.#get(id), callback);
+  }
+
+  /** express-session calls this method for a session that it has loaded, and never for a new one. */
+  override createSession(...given: Parameters<session.Store['createSession']>): session.Session & SessionData {
+    const loaded = super.createSession(...given);
+    this.#storedAs.set(loaded, loaded.id);
+    return loaded;
   }
 
   override set(id: string, data: SessionData, callback?: (error?: unknown) => void): void {
-    report(this.#sessions.set(id, data), callback);
+    report(this.#set(id, data), callback);
   }
 
   /** Prolongs a session. Only the cookie is replaced, because another request may have changed the rest. */
@@ -43,5 +52,18 @@ export class SessionStore extends Base {
 
   override clear(callback?: (error?: unknown) => void): void {
     report(this.#sessions.keys.clear(''), callback);
+  }
+
+  async #get(id: string): Promise<SessionData | null> {
+    const data = await this.#sessions.get(id);
+    if (typeof data === 'object' && data !== null) this.#storedAs.set(data, id);
+    return data;
+  }
+
+  async #set(id: string, data: SessionData): Promise<void> {
+    if (this.#storedAs.get(data) === id) return await this.#sessions.replace(id, data);
+    await this.#sessions.set(id, data);
+    // A request may save its new session early, and again at its end. Only the session of a request has an `id`.
+    if ((data as Partial<session.Session>).id === id) this.#storedAs.set(data, id);
   }
 }

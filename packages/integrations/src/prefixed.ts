@@ -1,6 +1,6 @@
 /** The base of all adapters: a store that may still be opening, and the prefix of their keys in it. */
 import type { Store, StoreError } from '@quorate/api';
-import type { Table } from '@quorate/api/arguments/checks';
+import { STORED_MS_MAX, type Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';
 
 export interface AdapterOptions {
@@ -77,7 +77,7 @@ export class Prefixed {
   }
 }
 
-/** Returns the options of a put whose key lives for `ttlMs`. */
+/** Returns the options of a put whose key lives for `ttlMs`. A time beyond the longest lease, 285 years, means for ever. */
 export function expiry(ttlMs: number): { readonly ttlMs?: number } {
-  return ttlMs === Infinity ? {} : { ttlMs: Math.ceil(ttlMs) };
+  return ttlMs > STORED_MS_MAX ? {} : { ttlMs: Math.ceil(ttlMs) };
 }

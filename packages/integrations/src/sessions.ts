@@ -1,5 +1,5 @@
 /** Web sessions as JSON, one key each. A key expires with its session's cookie. */
-import type { Store } from '@quorate/api';
+import { op, type Store, when } from '@quorate/api';
 import type { Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';
 import { ADAPTER, type AdapterOptions, expiry, Prefixed } from './prefixed.js';
@@ -49,6 +49,14 @@ export class Sessions<Session extends StoredSession> {
     await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session), repeat);
   }
 
+  /** Like set(), but a session that has been destroyed or has expired stays so. Its end then counts as the later event. */
+  async replace(id: string, session: Session): Promise<void> {
+    const key = this.keys.prefix + id;
+    const ttlMs = this.#ttlMsOf(session);
+    const change = ttlMs <= 0 ? op.delete(key) : op.put(key, JSON.stringify(session), expiry(ttlMs));
+    await this.keys.write((store) => store.txn().when(when.exists(key)).do(change).commit());
+  }
+
   /**
    * Replaces a session with what `change` makes of it, unless that is undefined, and resolves with whether it did. A session that another
    * request has destroyed meanwhile stays destroyed.
@@ -70,7 +78,14 @@ export class Sessions<Session extends StoredSession> {
 
   async all(): Promise<Record<string, Session>> {
     const all: [string, Session][] = [];
-    for await (const [id, value] of this.keys.scan('')) all.push([id, this.#parse(value)]);
+    for await (const [id, value] of this.keys.scan('')) {
+      try {
+        all.push([id, this.#parse(value)]);
+      } catch {
+        // The key is not named, because a session's id is a secret.
+        warn(new Error(`a key below ${this.keys.prefix} is not JSON, and was left out of the list`));
+      }
+    }
     return Object.fromEntries(all);
   }
 

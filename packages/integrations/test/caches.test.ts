@@ -60,3 +60,12 @@ test("unstorage's ttl counts in seconds, and replaces the driver's ttlMs", async
   await store.clock.advance(15_000);
   assert.deepEqual(await storage.getKeys(), []);
 });
+
+test('a KeyvStore refuses a second Keyv with another namespace, and lets a single Keyv change its own', async (t) => {
+  const store = new KeyvStore(storeForUser(t, 'keyv/'));
+  const pages = new Keyv(store, { throwOnErrors: true });
+  pages.namespace = 'pages';
+  await pages.set('a', 1, Number.MAX_SAFE_INTEGER);
+  assert.throws(() => new Keyv(store, { namespace: 'tokens' }), /give each Keyv its own KeyvStore/);
+  assert.deepEqual([await pages.get('a'), await new Keyv(store, { namespace: 'pages' }).get('a')], [1, 1]);
+});

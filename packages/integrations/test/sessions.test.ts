@@ -109,3 +109,34 @@ testAtBoth('@fastify/session keeps a session, and a slow request cannot undo a l
   await app.inject({ url: '/', cookies });
   assert.equal((await store.kv.range({ prefix: 'sessions/' })).count, 0);
 });
+
+test('a request does not bring back a session that has ended under it, and new sessions are stored', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  const adapter = new SessionStore(store);
+  const sessions = promised(adapter);
+  const load = async (id: string): Promise<SessionData> =>
+    (await promisify(adapter.load.bind(adapter))(id)) as SessionData;
+  for (const id of ['kept', 'destroyed']) await sessions.set(id, sessionOf('ada', HOUR_MS));
+  await sessions.set('expired', sessionOf('ada', 10_000));
+  const loaded = new Map<string, SessionData>();
+  for (const id of ['kept', 'destroyed', 'expired']) loaded.set(id, await load(id));
+  const early = Object.defineProperty(sessionOf('ada'), 'id', { value: 'early' });
+  await sessions.set('early', early);
+  loaded.set('early', early);
+
+  for (const id of ['destroyed', 'early']) await sessions.destroy(id);
+  await store.clock.advance(12_000);
+  for (const [id, data] of loaded) await sessions.set(id, Object.assign(data, sessionOf('bob', HOUR_MS)));
+  await sessions.set('copy', loaded.get('destroyed') as SessionData);
+  assert.deepEqual(Object.keys((await sessions.all()) ?? {}), ['copy', 'kept']);
+  assert.equal(await sessions.user('kept'), 'bob');
+});
+
+test('a session that expires in 9999 is stored, and is listed beside a key that is no session', async (t) => {
+  const store = storeForUser(t, 'sessions/');
+  const sessions = promised(new SessionStore(store));
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  await sessions.set('far', sessionOf('ada', Date.UTC(9999, 0) - Date.now()));
+  await store.kv.put('sessions/bad', '{');
+  assert.deepEqual([Object.keys((await sessions.all()) ?? {}), warn.mock.callCount()], [['far'], 1]);
+});

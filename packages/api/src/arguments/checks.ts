@@ -18,7 +18,7 @@ export type Shape<Fields> = {
 };
 
 /** Longest time to live of a lease, in milliseconds. */
-const STORED_MS_MAX = 9e12;
+export const STORED_MS_MAX = 9e12;
 const BYTES = 'a string or a Uint8Array, such as a Buffer';
 const NO_OPTIONS = Object.freeze({});
 
