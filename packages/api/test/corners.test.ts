@@ -6,6 +6,7 @@ import path from 'node:path';
 import { describe, test } from 'node:test';
 import { op, when } from '@quorate/api';
 import { open } from '@quorate/replica';
+import { testStore } from '@quorate/replica/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { z } from 'zod';
 import { MODES, openClients, openMember, testStoreIn } from './stores.js';
@@ -388,3 +389,18 @@ for (const mode of MODES) {
     });
   });
 }
+
+test('a write to the empty key is invalid at every store, with the released codes', async (t) => {
+  const opened = await openClients(QUORATE_ETCD, MODES[0] ?? assert.fail());
+  t.after(() => opened.close());
+  await assert.rejects(opened.store.kv.put('', 'x'), { kind: 'invalid', code: 'invalid-argument' });
+  const member = await openMember(MODES[0] ?? assert.fail());
+  t.after(() => member.close());
+  await assert.rejects(member.store.kv.put('', 'x'), { kind: 'invalid', code: 'key-empty' });
+});
+
+test('a delay below one millisecond is rounded up', async () => {
+  const queue = testStore().queue('mail');
+  const { id } = await queue.add('a', { delayMs: 0.5 });
+  assert.equal((await queue.get(id))?.state, 'delayed');
+});

@@ -240,7 +240,9 @@ export function withCrashes(job: StoredJob, { alone, shared }: Crashes): StoredJ
 /** Returns the operation that delays a job, if the delay is not 0. */
 export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs: number): readonly Operation[] {
   if (delayMs === 0) return [];
-  return [op.put(keys.of('delays', id), String(Math.ceil(store.clock.dateMs() + delayMs)), { ttlMs: delayMs })];
+  return [
+    op.put(keys.of('delays', id), String(Math.ceil(store.clock.dateMs() + delayMs)), { ttlMs: Math.ceil(delayMs) }),
+  ];
 }
 
 /** Returns the operation that deletes the mark of a job's priority, if the job has one. */
