@@ -29,6 +29,7 @@ import { changesOf, type KeyChange } from './history/key-changes.js';
 import { checkKeyspace } from './keyspace/invariants.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { compareByDeadline } from './keyspace/leases.js';
+import type { MarkerUse } from './keyspace/marker-account.js';
 import { Readers } from './keyspace/readers.js';
 import { SLAB_BYTES_DEFAULT } from './keyspace/slabs.js';
 import type { Node } from './keyspace/tree.js';
@@ -238,6 +239,10 @@ export class Store {
 
   leaseCountOf(user: string): number {
     return this.#control.leases.countOf(user);
+  }
+
+  markersOf(user: string): Readonly<MarkerUse> {
+    return this.#control.leases.markersOf(user);
   }
 
   /** See Control.abandoned(). */

@@ -7,6 +7,7 @@
  *     quorate/queues/KEY          belongs to KEY, from cluster version 5 on
  *     quorate/once/RANGES#ID      belongs to all RANGES together; markers.ts in @quorate/api describes the name
  */
+import { MARKERS } from '../keyspace/marker-account.js';
 import { LIMITS_PREFIX } from '../keyspace/slots.js';
 import type { Key, KeyRange } from '../model/types.js';
 
@@ -17,7 +18,6 @@ const QUEUE_KEYS_VERSION = 5;
 
 const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
 const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
-const MARKERS = 'quorate/once/';
 
 /** Returns the prefixes below which a record belongs to the rest of its key. */
 export function mirrorsAt(clusterVersion: number): readonly Key[] {

@@ -92,3 +92,9 @@ function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let at = 0; at < text.length; at++) if (bytes[start + at] !== text.charCodeAt(at)) return false;
   return true;
 }
+
+/** Whether the key of a command that plainPutKeyBytes() accepts begins with `prefix`. */
+export function plainPutKeyStartsWith(bytes: Uint8Array, prefix: string): boolean {
+  const keyLength = readVarint(bytes, HEAD_BYTES, bytes.length);
+  return keyLength >= prefix.length && isAt(bytes, HEAD_BYTES + varintBytes(keyLength), prefix);
+}

@@ -119,7 +119,9 @@ export class Keyspace {
     this.changes.push(next, revision);
     this.slots.changed(key, 'written');
     // Give the lease the table's string, so that a long key is not in memory twice.
-    if (leaseBefore !== lease) this.leases.move(versions.key(next), leaseBefore, lease);
+    if (lease !== NO_LEASE || leaseBefore !== NO_LEASE) {
+      this.leases.move(leaseBefore === lease ? key : versions.key(next), leaseBefore, lease, end - offset);
+    }
     return next;
   }
 
@@ -129,7 +131,7 @@ export class Keyspace {
     this.bytes += VERSION_OVERHEAD_BYTES;
     this.workBytes += DELETE_WORK_BYTES;
     this.historyBytes += deletedBytes(key.length, this.record.recordBytes);
-    this.leases.move(key, this.record.lease, NO_LEASE);
+    this.leases.move(key, this.record.lease, NO_LEASE, 0);
     const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);
     this.changes.push(tombstone, revision);
     this.slots.changed(key, 'deleted');
@@ -181,7 +183,8 @@ export class Keyspace {
     const key = this.versions.key(undone);
     const head = this.versions.previous(undone);
     if (this.tree.locate(key) !== undone) throw new Error('a change to be undone is not there');
-    this.leases.move(key, this.#leaseOf(undone), this.#leaseOf(head));
+    const [from, to] = [this.#leaseOf(undone), this.#leaseOf(head)];
+    this.leases.move(key, from, to, to === NO_LEASE ? 0 : this.record.recordBytes);
     this.changes.pop();
     this.slots.changed(key, 'undone');
     if (head === NO_VERSION) {

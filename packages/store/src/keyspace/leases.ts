@@ -14,6 +14,7 @@ import { NO_LEASE } from '../model/types.js';
 import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
 import { Heap } from './heap.js';
 import { PACKED_BYTES_MAX } from './key-table.js';
+import { MARKERS, MarkerAccount, type MarkerUse } from './marker-account.js';
 import { SortedKeys } from './sorted-keys.js';
 
 /** Longest time to live, in seconds [E27]. */
@@ -39,6 +40,8 @@ class Lease {
   position = 0;
   /** This lease's part of Leases.copiedBytes. */
   copiedBytes = 0;
+  /** Present once a lease that a user has asked for has had a marker of `once`. */
+  markers: MarkerAccount | undefined;
 
   constructor(info: LeaseInfo, grant: GrantPosition) {
     this.info = info;
@@ -58,7 +61,7 @@ export class Leases {
   /** The leases that were created for a key's TTL and have no key. */
   readonly #abandoned: Set<LeaseId> = new Set();
   /** Each user who has leases, and their number. All leases of a user share the string in `user`. */
-  readonly #holders: Map<string, { readonly user: string; leases: number }> = new Map();
+  readonly #holders: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUse }> = new Map();
   #attachments = 0;
   /** Total length of the attached keys that are short. The key table keeps such keys outside the heap, so a lease holds its own copy. */
   copiedBytes = 0;
@@ -172,9 +175,21 @@ export class Leases {
     return this.#holders.get(user)?.leases ?? 0;
   }
 
+  /** Returns the memory of the markers on the leases that `user` has asked for. */
+  markersOf(user: string): Readonly<MarkerUse> {
+    return this.#holders.get(user)?.markers ?? { bytes: 0, heapBytes: 0 };
+  }
+
+  /** Returns the account in which a key of this lease counts, if there is one. */
+  #accountOf(lease: Lease | undefined, key: Key): MarkerAccount | undefined {
+    if (lease?.info.user === undefined || !key.startsWith(MARKERS)) return undefined;
+    lease.markers ??= new MarkerAccount(this.markersOf(lease.info.user));
+    return lease.markers;
+  }
+
   /** Changes a user's number of leases, and returns the shared copy of the name. */
   #countFor(user: string, leases: number): string {
-    const holder = this.#holders.get(user) ?? { user, leases: 0 };
+    const holder = this.#holders.get(user) ?? { user, leases: 0, markers: { bytes: 0, heapBytes: 0 } };
     holder.leases += leases;
     if (holder.leases === 0) this.#holders.delete(user);
     else this.#holders.set(user, holder);
@@ -223,18 +238,26 @@ export class Leases {
     if (lease === undefined) return;
     const { size } = lease.keys;
     lease.keys.clear();
+    lease.markers?.clear();
     this.#count(lease, -size, -lease.copiedBytes);
   }
 
   /** Detaches a key from its lease without ending the lease. */
   detach(key: Key, from: LeaseId): void {
     const lease = this.#byId.get(from);
-    if (lease?.keys.delete(key) === true) this.#count(lease, -1, -copiedBytesOf(key));
+    if (lease?.keys.delete(key) !== true) return;
+    this.#count(lease, -1, -copiedBytesOf(key));
+    this.#accountOf(lease, key)?.remove(key);
   }
 
-  /** Moves `key` from one lease to another; either may be NO_LEASE. */
-  move(key: Key, from: LeaseId, to: LeaseId): void {
-    if (from === to) return;
+  /** Moves `key` from one lease to another; either may be NO_LEASE, and both may be the same. `recordBytes` is the key's new size. */
+  move(key: Key, from: LeaseId, to: LeaseId, recordBytes: number): void {
+    if (from === to) {
+      const account = to === NO_LEASE ? undefined : this.#accountOf(this.#byId.get(to), key);
+      account?.remove(key);
+      account?.add(key, recordBytes);
+      return;
+    }
     if (from !== NO_LEASE) {
       this.detach(key, from);
       if (this.get(from)?.ttlMs !== undefined && this.left.at(-1) !== from) this.left.push(from);
@@ -244,6 +267,7 @@ export class Leases {
       if (lease === undefined) throw new Error(`lease ${to} is not there to hold a key`);
       lease.keys.add(key);
       this.#count(lease, 1, copiedBytesOf(key));
+      this.#accountOf(lease, key)?.add(key, recordBytes);
     }
   }
 

@@ -12,10 +12,11 @@
  */
 
 import { commandIn } from '../codec/command.js';
-import { plainPutKeyBytes } from '../codec/plain-put.js';
+import { plainPutKeyBytes, plainPutKeyStartsWith } from '../codec/plain-put.js';
 import { LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
+import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
 import { SLOT_BYTES } from '../keyspace/slots.js';
-import { SYSTEM } from '../model/auth-types.js';
+import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
 
@@ -33,6 +34,12 @@ const SMALL_VALUE_BYTES_MAX = 4096;
 /** Work for each byte that a merge parses. */
 const MERGE_WORK_BYTES = 8;
 
+/** The markers of `once` that a user's command may put, in any branch. */
+export interface MarkerPuts extends MarkerUse {
+  readonly author: NamedAuthor;
+  readonly puts: PutOperation[];
+}
+
 /** Upper bounds on the cost of one command, or of several together. */
 export class Cost {
   /** Bytes added to Store.bytes; 0 if the command adds no data. */
@@ -43,6 +50,8 @@ export class Cost {
   workBytes = 0;
   /** The user who asks for a lease in a single command. A sum of costs has none. */
   leaseUser: string | undefined = undefined;
+  /** The markers of a single command. A sum of costs has none. */
+  markers: MarkerPuts | undefined = undefined;
   /** Whether a single command may use the reserve above the quota. */
   usesReserve = false;
   /** Length of the longest small value that is stored as it was sent. */
@@ -82,7 +91,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   const cost = new Cost();
   // The most common command is not decoded. Its length stands in for the lengths of its key and value.
   const keyBytes = plainPutKeyBytes(data);
-  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX) {
+  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX && !plainPutKeyStartsWith(data, MARKERS)) {
     cost.bytes = PUT_OVERHEAD_BYTES + data.length;
     cost.heapBytes = PUT_HEAP_BYTES + keyBytes;
     cost.sentValueBytes = data.length;
@@ -90,7 +99,10 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   }
   const { operation, author } = commandIn(platform, data) ?? {};
   cost.usesReserve = operation !== undefined && usesReserve(operation);
-  if (operation?.kind === 'put' || operation?.kind === 'txn') addOperation(cost, operation, presentBytes);
+  if (operation?.kind === 'put' || operation?.kind === 'txn') {
+    addOperation(cost, operation, presentBytes);
+    if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
+  }
   if (operation?.kind !== 'lease-grant') return cost;
   addLease(cost);
   if (author !== undefined && author !== SYSTEM) cost.leaseUser = author.user;
@@ -105,6 +117,19 @@ function addOperation(cost: Cost, operation: Operation, presentBytes: PresentByt
   for (const nested of operation.failure) addOperation(failure, nested, presentBytes);
   success.cover(failure);
   cost.add(success);
+}
+
+function addMarkers(cost: Cost, operation: Operation, author: NamedAuthor): void {
+  if (operation.kind === 'txn') {
+    for (const nested of operation.success) addMarkers(cost, nested, author);
+    for (const nested of operation.failure) addMarkers(cost, nested, author);
+  }
+  if (operation.kind !== 'put' || !operation.key.startsWith(MARKERS)) return;
+  const { bytes, heapBytes } = markerUseOf(operation.key, operation.value.length);
+  cost.markers ??= { author, puts: [], bytes: 0, heapBytes: 0 };
+  cost.markers.puts.push(operation);
+  cost.markers.bytes += bytes;
+  cost.markers.heapBytes += heapBytes;
 }
 
 function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes): void {

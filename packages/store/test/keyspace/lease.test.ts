@@ -245,6 +245,6 @@ test('frozen leases keep their content and order through thousands of changes', 
 test('the keys of a lease are not copied for a check of permissions', () => {
   const leases = new Leases();
   leases.grant(lastingMs(1n, 1000, 0));
-  leases.move('key', 0n, 1n);
+  leases.move('key', 0n, 1n, 0);
   assert.equal(leases.keysOf(1n), leases.keysOf(1n));
 });

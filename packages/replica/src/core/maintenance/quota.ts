@@ -82,6 +82,15 @@ export class Quota {
     return this.#heapBytesMax;
   }
 
+  /** Returns the room beside the `reserved` cost of pending writes. The history counts as room, because a compaction frees it. */
+  roomOf(store: Store, reserved: Amounts): Pick<Amounts, 'bytes' | 'heapBytes'> {
+    if (this.#bytesMax < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
+    return {
+      bytes: this.#bytesMax - store.bytes + store.historyBytes - reserved.bytes,
+      heapBytes: this.#heapBytesMax - store.heapBytes - reserved.heapBytes,
+    };
+  }
+
   /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
   check(store: Store, cost: Amounts & { readonly usesReserve?: boolean }, reserved: Amounts): QuotaVerdict {
     if (cost.bytes === 0) return 'fits';

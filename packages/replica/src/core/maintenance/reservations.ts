@@ -6,6 +6,7 @@
  */
 import type { Entry } from '@quorate/raft';
 import { Cost, costOf, type Key, type Store } from '@quorate/store';
+import type { MarkerUse } from '@quorate/store/keyspace/marker-account';
 import type { Platform } from '../../seams/index.js';
 import { containsCommand } from '../state/command-version.js';
 
@@ -13,6 +14,11 @@ export interface PendingLog {
   readonly applied: number;
   readonly lastIndex: number;
   entry(index: number): Entry;
+}
+
+/** One user's pending markers of `once`: their sum, and the part of each entry in the order of the log. */
+interface PendingMarkers extends MarkerUse {
+  readonly entries: (MarkerUse & { readonly index: number })[];
 }
 
 export class Reservations {
@@ -25,6 +31,7 @@ export class Reservations {
   #olderIndex = 0;
   /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
   readonly #grants = new Map<string, number[]>();
+  readonly #markers = new Map<string, PendingMarkers>();
 
   constructor(platform: Platform, store: () => Store) {
     this.#platform = platform;
@@ -52,12 +59,25 @@ export class Reservations {
     return indexes.length;
   }
 
+  /** Returns the memory of the markers that `user` may put in pending entries. */
+  markersOf(user: string, { applied, lastIndex }: PendingLog): MarkerUse {
+    const pending = this.#markers.get(user) ?? { entries: [], bytes: 0, heapBytes: 0 };
+    const drop = (entry: MarkerUse | undefined): void => {
+      pending.bytes -= entry?.bytes ?? 0;
+      pending.heapBytes -= entry?.heapBytes ?? 0;
+    };
+    while ((pending.entries[0]?.index ?? Number.POSITIVE_INFINITY) <= applied) drop(pending.entries.shift());
+    while ((pending.entries.at(-1)?.index ?? 0) > lastIndex) drop(pending.entries.pop());
+    return pending;
+  }
+
   /** Releases the cost of applied entries. In a new term, reserves the cost of the entries that earlier leaders have left. */
   follow(log: PendingLog, term: number): void {
     const isNew = term !== this.#term;
     if (!isNew && log.applied < this.#olderIndex) return;
     const isReleased = isNew || log.applied === log.lastIndex;
     if (isReleased && this.#grants.size > 0) this.#grants.clear();
+    if (isReleased && this.#markers.size > 0) this.#markers.clear();
     this.#older = isReleased ? new Cost() : this.#newer;
     this.#newer = new Cost();
     this.#olderIndex = log.lastIndex;
@@ -81,6 +101,14 @@ export class Reservations {
 
   #add(batch: Cost, cost: Cost, index: number): void {
     batch.add(cost);
+    if (cost.markers !== undefined) {
+      const { author, bytes, heapBytes } = cost.markers;
+      const pending = this.#markers.get(author.user) ?? { entries: [], bytes: 0, heapBytes: 0 };
+      pending.entries.push({ index, bytes, heapBytes });
+      pending.bytes += bytes;
+      pending.heapBytes += heapBytes;
+      this.#markers.set(author.user, pending);
+    }
     if (cost.leaseUser === undefined) return;
     const indexes = this.#grants.get(cost.leaseUser) ?? [];
     indexes.push(index);

@@ -14,6 +14,7 @@ import {
   type Store,
   SYSTEM,
 } from '@quorate/store';
+import type { MarkerPuts } from '@quorate/store/write/cost';
 import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
@@ -31,6 +32,7 @@ import { DateMarks } from './date-marks.js';
 import { HistoryKeeper, type HistoryRoom } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { Maintenance } from './maintenance.js';
+import { checkMarkerLeases, checkMarkerRoom } from './marker-limits.js';
 import { OverdueKeys } from './overdue-keys.js';
 import { NO_SPACE, Quota } from './quota.js';
 import { Reservations } from './reservations.js';
@@ -233,7 +235,7 @@ export class StoreDuties {
 
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
-   * active, a change to users or roles that exceeds their own memory limit, and a lease beyond its user's limit.
+   * active, a change to users or roles that exceeds their own memory limit, and a lease or a marker beyond its user's limit.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
@@ -254,12 +256,22 @@ export class StoreDuties {
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
+    const refusal = cost.markers && this.#checkMarkers(store, cost.markers);
+    if (refusal !== undefined) return refusal;
     const verdict = this.#quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;
     if (verdict === 'refused') return success(NO_SPACE);
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
     reservations.reserve(cost, raft.lastIndex + 1);
     return undefined;
+  }
+
+  #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
+    const { user } = markers.author;
+    const pending = this.#reservations.markersOf(user, this.#owner.raft.core.log);
+    if (!store.auth.isEnabled) return undefined;
+    const room = this.#quota.roomOf(store, this.#reservations);
+    return checkMarkerLeases(store, markers) ?? checkMarkerRoom(store, user, pending, room);
   }
 
   /** Leader only. Records which revisions the watchers on `member` need. */

@@ -100,8 +100,8 @@ it('a permission check skips the keys of a lease that a range deletion has not d
   assert.deepEqual([...store.keyspace.judgedLeases.keysOf(1n)], ['x']);
 });
 
-function guarded(): VirtualCluster {
-  const cluster = new VirtualCluster(3, { userLeasesMax: 5 });
+function guarded(options: { readonly quotaBytes?: number } = {}): VirtualCluster {
+  const cluster = new VirtualCluster(3, { userLeasesMax: 5, ...options });
   const leader = cluster.theLeader;
   for (const user of ['root', 'anna', 'ben']) leader.ask({ kind: 'auth', change: 'add-user', user, passwordHash: '' });
   leader.ask({ kind: 'auth', change: 'grant-role', user: 'root', role: 'root' });
@@ -218,5 +218,52 @@ describe('the leases of a user', () => {
       { quotaBytes: 2048 * MiB, heapQuotaBytes: 30 * MiB },
     ];
     assert.deepEqual(quotas.map(userLeasesWithin), [100_000, 100_000, 1_024, 10_240]);
+  });
+});
+
+describe('the records of once', () => {
+  const record = (id: number, bytes: number, options: Partial<PutOperation> = { lease: 1n }): PutOperation =>
+    putOf(`quorate/once/k#${id}`, Buffer.alloc(bytes), options);
+
+  it('need a short lease of their own user', () => {
+    const cluster = guarded();
+    as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 100_000, timeMs: 0 }]);
+    as(cluster, 'ben', [grant(3n)]);
+    const withTtl = { lease: 9n, update: { computation: undefined, ttlMs: 1_000 } };
+    for (const options of [{}, { lease: 2n }, withTtl, { ignoreLease: true }, { lease: 1n, ignoreValue: true }]) {
+      for (const put of [record(0, 0, options), txn([], [], [record(0, 0, options)])]) {
+        assert.match(as(cluster, 'anna', [put]).join(), /is a record of once/);
+      }
+    }
+    assert.deepEqual(as(cluster, 'anna', [record(0, 1, { lease: 3n }), record(1, 1)]), ['error', 'put']);
+    assert.deepEqual(as(cluster, 'root', [record(2, 1, {})]), ['put']);
+  });
+
+  it('leave room for others, also if they are sent at once or to a new leader, and give it back when they end', () => {
+    const cluster = guarded({ quotaBytes: 2 * MiB });
+    as(cluster, 'anna', [grant(1n)]);
+    const outcomes = as(
+      cluster,
+      'anna',
+      Array.from({ length: 60 }, (_, id) => record(id, 50_000)),
+    );
+    assert.equal(outcomes.filter((outcome) => outcome === 'put').length, 21);
+    cluster.theLeader.kill();
+    assert.match(as(cluster, 'anna', [record(99, 1)]).join(), /this user's records of once take \d+ bytes/);
+    assert.deepEqual(as(cluster, 'root', [putOf('other', Buffer.alloc(500_000))]), ['put']);
+    as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, grant(2n)]);
+    assert.deepEqual(as(cluster, 'anna', [record(99, 1, { lease: 2n })]), ['put']);
+  });
+
+  it('have the same account after overwrites and deletions as in a loaded snapshot', () => {
+    const cluster = guarded();
+    as(cluster, 'anna', [grant(1n), grant(2n)]);
+    as(cluster, 'anna', [record(1, 500), record(2, 900), record(3, 5), record(4, 700)]);
+    as(cluster, 'anna', [record(1, 5), record(3, 2_000), record(2, 300, { lease: 2n }), del('quorate/once/k#4')]);
+    const { store } = cluster.theLeader;
+    assert.deepEqual(store.markersOf('anna'), load(serialise(store.freeze())).markersOf('anna'));
+    assert.ok(store.markersOf('anna').bytes > 2_300);
+    as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, del('quorate/once/k#2')]);
+    assert.deepEqual(store.markersOf('anna'), { bytes: 0, heapBytes: 0 });
   });
 });

@@ -1,0 +1,53 @@
+/**
+ * The leader's rules for the markers of `once`. A permission on a single key lets a user put any number of that key's markers. So these
+ * markers must end, and no user's markers may take more memory than the store has left for everybody else.
+ *
+ * The state machine does not enforce the rules, because existing logs must replay with the same results.
+ */
+import { type ErrorResponse, putOf, ROOT, type Store } from '@quorate/store';
+import { MARKERS, type MarkerUse } from '@quorate/store/keyspace/marker-account';
+import { LEASE_USER_VERSION } from '@quorate/store/write/control';
+import type { MarkerPuts } from '@quorate/store/write/cost';
+import { type Failure, failure, type Result, success } from '../common/failure.js';
+
+/** Longest time to live of a marker's lease. Every release of the client asks for 20 minutes. */
+const TTL_SECONDS_MAX = 3_600;
+/** No key owns this key, so only a permission that names the markers covers it. */
+const ANY_MARKER = putOf(MARKERS, new Uint8Array(0));
+
+const MUST_END = failure(
+  'invalid-argument',
+  'invalid',
+  `a key below ${MARKERS} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
+);
+
+/** Every release of the client answers this error by asking for a lease of its own, as it must after authentication was enabled. */
+const NO_OWN_LEASE: Result<ErrorResponse> = success({ kind: 'error', code: 'lease-not-found' });
+
+/** Refuses markers that would not end, or would not count for their author. A user who was granted the markers' prefix may put any key there. */
+export function checkMarkerLeases(store: Store, { author, puts }: MarkerPuts): Result<ErrorResponse> | undefined {
+  if (store.refusalOf({ ...author, revision: store.auth.revision }, ANY_MARKER) === undefined) return undefined;
+  for (const { lease, update, ignoreValue } of puts) {
+    if (lease === 0n || update !== undefined || ignoreValue) return MUST_END;
+    const info = store.lease(lease);
+    const isOwn = info?.user === author.user || store.clusterVersion < LEASE_USER_VERSION;
+    if (info === undefined || !isOwn) return NO_OWN_LEASE;
+    if (info.ttlSeconds > TTL_SECONDS_MAX) return MUST_END;
+  }
+  return undefined;
+}
+
+/** Refuses a user whose markers, with the `pending` ones, take more than is `free`. A lone user thus gets half of the room. */
+export function checkMarkerRoom(store: Store, user: string, pending: MarkerUse, free: MarkerUse): Failure | undefined {
+  if (store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
+  // A store that is full refuses everybody, with the error that applications expect.
+  if (store.alarms().some(({ alarm }) => alarm === 'no-space')) return undefined;
+  for (const kind of ['bytes', 'heapBytes'] as const) {
+    const [used, left] = [store.markersOf(user)[kind] + pending[kind], Math.max(0, Math.floor(free[kind]))];
+    if (used <= left) continue;
+    const limit = kind === 'bytes' ? 'quota' : 'heap limit';
+    const message = `this user's records of once take ${used} bytes, and may take as much as the ${limit} has left, ${left} bytes: they end within 20 minutes; use once with smaller values, or raise the ${limit}`;
+    return failure('invalid-argument', 'invalid', message);
+  }
+  return undefined;
+}
