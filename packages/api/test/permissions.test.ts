@@ -55,7 +55,7 @@ describe('users who share a cluster', () => {
     await assert.rejects(anna.kv.range({ prefix: 'quorate/once/app/' }), DENIED);
     const { lease } = (await root.kv.get('quorate/once/pay/salary#first')) ?? assert.fail();
     await assert.rejects(anna.leases.revoke(lease), DENIED);
-    await anna.kv.put('quorate/once/app/log#intruder', '1', { lease });
+    await assert.rejects(anna.kv.put('quorate/once/app/log#intruder', '1', { lease }), { code: 'lease-not-found' });
     await write('second');
     await write('second');
     assert.equal(String((await bob.kv.get('pay/salary'))?.value), '1024');

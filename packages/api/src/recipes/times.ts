@@ -1,6 +1,12 @@
 /** Evaluates cron patterns. Schedules load this module lazily. */
-import { Cron } from 'croner';
+import { Cron, CronDate, CronPattern } from 'croner';
 import { invalid } from '../common/errors.js';
+import { TEXT_CHARS_MAX } from '../common/records.js';
+
+/** Number of years that are searched for a stored pattern's next time. Weekdays and leap years repeat after 28. */
+const YEARS_MAX = 29;
+/** Longest field of years in a stored pattern. Each of its ranges takes a loop over thousands of years. */
+const YEAR_CHARS_MAX = 40;
 
 /** Parses a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
 export function timesOf(pattern: string, timeZone: string): Cron {
@@ -12,4 +18,38 @@ export function timesOf(pattern: string, timeZone: string): Cron {
     throw invalid(`the schedule "${pattern}": ${error instanceof Error ? error.message : String(error)}`, error);
   }
   throw invalid(`the schedule "${pattern}" has no time that is still to come`);
+}
+
+/**
+ * Returns the first time after each date, for a pattern that anybody may have stored, or why the pattern is not evaluated. The work is a few
+ * milliseconds at most. timesOf() may take seconds for a short pattern that never matches.
+ */
+export function storedTimesAfter(
+  pattern: string,
+  timeZone: string,
+  datesMs: readonly number[],
+): readonly (number | undefined)[] | string {
+  const years = pattern.trim().split(/\s+/)[6] ?? '';
+  if (pattern.length >= TEXT_CHARS_MAX || years.length > YEAR_CHARS_MAX)
+    return 'the pattern is too long to work out its next time';
+  try {
+    const times = new Cron(pattern, { timezone: timeZone });
+    const isDate = times.getOnce() !== null;
+    return datesMs.map((dateMs) => {
+      const date = new Date(dateMs);
+      return isDate || hasTimeSoon(times, pattern, timeZone, date) ? times.nextRun(date)?.getTime() : undefined;
+    });
+  } catch {
+    return 'the pattern is wrong, or this runtime lacks its time zone';
+  }
+}
+
+/** Whether the pattern has a time in the first YEARS_MAX years that it allows after `date`. */
+function hasTimeSoon({ options }: Cron, pattern: string, timeZone: string, date: Date): boolean {
+  const near = new CronPattern(pattern, timeZone);
+  let end = Math.max(0, date.getUTCFullYear() - 1);
+  for (let left = YEARS_MAX + 1; left > 0 && end < near.year.length; end += 1) if (near.year[end] === 1) left -= 1;
+  near.year = near.year.slice(0, end);
+  near.starYear = false;
+  return new CronDate(date, timeZone).increment(near, options, false) !== null;
 }

@@ -67,15 +67,16 @@ export async function jobs(io: CliIo, name: string, options: JobsOptions): Promi
         break;
       }
       count += 1;
-      if (json === true) io.out(`${JSON.stringify(job)}\n`);
-      else rows.push(jobRow(job));
+      if (json === true) io.out(`${JSON.stringify(printed(job))}\n`);
+      else rows.push(jobRow(printed(job)));
     }
     if (json !== true) io.out(count === 0 ? 'no jobs\n' : table(rows));
   });
 }
 
 export async function get(io: CliIo, name: string, id: string, options: ClientOptions): Promise<void> {
-  const job = await withStore(io, options, (store) => store.queue(name).get(id));
+  const found = await withStore(io, options, (store) => store.queue(name).get(id));
+  const job = found && printed(found);
   if (job === undefined) throw new CliFailure(EXIT.notFound, `${printable(name)} has no job ${printable(id)}`);
   const fields = {
     id: job.id,
@@ -108,6 +109,16 @@ async function mayBeListed(store: ClientStore, name: string): Promise<boolean> {
   } catch (error) {
     if (error instanceof StoreError && error.kind === 'denied') return true;
     throw error;
+  }
+}
+
+/** JSON.parse() takes deeper values than JSON.stringify(), which runs out of stack. One such job must not end a list. */
+function printed(job: QueuedJob<unknown>): QueuedJob<unknown> {
+  try {
+    JSON.stringify([[job]]);
+    return job;
+  } catch {
+    return { ...job, value: '(a value that is nested too deeply to be shown)' };
   }
 }
 

@@ -39,6 +39,7 @@ export async function show(io: CliIo, name: string, options: ClientOptions): Pro
     [PROCESSES_HEAD, ...status.processes.map(processRow)],
   ].filter((rows) => rows.length > 1);
   print(io, options, status, tables.map(table).join('\n'));
+  if (status.problem !== undefined) io.err(`${printable(status.problem)}\n`);
 }
 
 export async function requireSchedule(store: ClientStore, name: string): Promise<ScheduleStatus> {
@@ -47,7 +48,8 @@ export async function requireSchedule(store: ClientStore, name: string): Promise
   return status;
 }
 
-function stateOf({ running, interrupted, paused, pattern, processes }: ScheduleStatus): string {
+function stateOf({ running, interrupted, paused, pattern, processes, problem }: ScheduleStatus): string {
+  if (problem !== undefined) return 'bad record';
   if (running !== undefined) return 'running';
   if (interrupted !== undefined) return 'interrupted';
   if (paused) return 'paused';

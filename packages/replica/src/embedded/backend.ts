@@ -28,6 +28,7 @@ import {
   NO_LEASE,
   type PutOperation,
   putOf,
+  type RangeOperation,
   type Response,
   rangeOf,
   type Store,
@@ -59,6 +60,8 @@ export interface MemberBackendOptions {
   readonly newLeaseId?: () => bigint;
   /** Whether the order of responses must not depend on real time, as in a test store. Default: false. */
   readonly isSimulated?: boolean;
+  /** Runs in the turn of each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
+  readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
 }
 
 /** The options of a write. `limits` comes from the dialect of MemberKv. */
@@ -78,6 +81,7 @@ export class MemberBackend implements Backend {
   readonly #door: ServedDoor;
   readonly #newLeaseId: () => bigint;
   readonly #fairShare: FairShare | undefined;
+  readonly #checkRead: MemberBackendOptions['checkRead'];
   readonly #closed = new AbortController();
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
@@ -87,6 +91,7 @@ export class MemberBackend implements Backend {
     this.random = random;
     this.reads = reads;
     this.#door = door;
+    this.#checkRead = options.checkRead;
     this.#newLeaseId = newLeaseId;
     this.#fairShare = options.isSimulated === true ? undefined : new FairShare();
     const owner = {
@@ -123,6 +128,7 @@ export class MemberBackend implements Backend {
       const operation = rangeOperation(request);
       await this.#catchUp(request.serializable === true ? 'serializable' : 'linearizable', {});
       this.reads.total += 1;
+      this.#checkRead?.(operation);
       return await inSlices(this.#door.store(), operation, call.signal);
     });
   }
@@ -215,6 +221,7 @@ export class MemberBackend implements Backend {
   /** Runs a transaction that only reads, without a log entry. */
   async #query(operation: TxnOperation): Promise<TxnResult> {
     await this.#catchUp('linearizable', {});
+    this.#checkRead?.(operation);
     const answer = this.#door.store().longQuery(operation);
     return 'walks' in answer ? await longTxnResultOf(answer, queryResultsMax()) : txnResultOf(answer);
   }

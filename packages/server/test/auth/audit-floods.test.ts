@@ -113,6 +113,18 @@ test('a write whose client leaves while it waits for capacity is not applied, an
   );
 });
 
+/** Adds the administrator `new`, who has never logged in, so the member does not know the password yet. */
+async function addNewUser(server: Awaited<ReturnType<typeof runEtcd>>): Promise<void> {
+  for (const operation of [
+    { kind: 'auth', change: 'add-user', user: 'new', passwordHash: CHEAP_HASH },
+    { kind: 'auth', change: 'grant-role', user: 'new', role: 'root' },
+  ] as const) {
+    await new Promise((resolve) =>
+      server.member.door.execute({ operation, limits: undefined, author: SYSTEM }, resolve),
+    );
+  }
+}
+
 test('an exception in a write that has waited for capacity or for a password is reported, and fails only that write', async (t) => {
   const { auditLog, lines } = openLog(t);
   const fault = new Error('a bug');
@@ -128,15 +140,7 @@ test('an exception in a write that has waited for capacity or for a password is 
       }),
   });
   const { root } = await guard(server);
-  // This user has never logged in, so the member does not know the password yet.
-  for (const operation of [
-    { kind: 'auth', change: 'add-user', user: 'new', passwordHash: CHEAP_HASH },
-    { kind: 'auth', change: 'grant-role', user: 'new', role: 'root' },
-  ] as const) {
-    await new Promise((resolve) =>
-      server.member.door.execute({ operation, limits: undefined, author: SYSTEM }, resolve),
-    );
-  }
+  await addNewUser(server);
   isBroken = true;
   const release = (await auditLog.reserve(LONG, 0)) ?? assert.fail();
   const reserve = t.mock.method(auditLog, 'reserve');
@@ -229,5 +233,18 @@ test('a backup that is denied is not recorded as begun', async (t) => {
       ['outsider', 'etcdserver: permission denied'],
       ['root', 'begun'],
     ],
+  );
+});
+
+test('each request that shares the check of a password has its own line, with its user', async (t) => {
+  const { auditLog, lines } = openLog(t);
+  const server = await runEtcd(t, { auditLog });
+  await guard(server);
+  await addNewUser(server);
+  const authorization = `Basic ${btoa(`new:${PASSWORD}`)}`;
+  await Promise.all(Array.from({ length: 8 }, () => call(server, Put, { key: bytes('a') }, { authorization })));
+  assert.deepEqual(
+    (await lines()).slice(-8).map(({ user }) => user),
+    Array(8).fill('new'),
   );
 });

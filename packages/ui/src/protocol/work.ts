@@ -25,6 +25,8 @@ export interface QueueRow extends Readonly<Record<JobState, number>> {
   readonly paused: boolean;
   /** The oldest waiting job. `isExact` is false in a large queue, which may have an older one. */
   readonly oldest?: { readonly addedAt: number; readonly isExact: boolean } | undefined;
+  /** What is wrong with a stored record of the queue. */
+  readonly problem?: string | undefined;
 }
 
 export interface Worker {
@@ -76,6 +78,8 @@ export interface Schedule {
   /** Newest first. */
   readonly runs: readonly Run[];
   readonly processes: readonly { readonly process: string; readonly startedAt: number; readonly pattern: string }[];
+  /** What is wrong with a stored record of the schedule. */
+  readonly problem?: string;
 }
 
 export interface LeaseTimes {

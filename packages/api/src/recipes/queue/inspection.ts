@@ -1,6 +1,7 @@
 /** The reads that show a queue to people: counts, jobs and workers. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
+import { clipped, type Fields, fieldsOf, recordIn } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
@@ -53,6 +54,19 @@ export interface QueuedJob<Type> {
 
 /** Number of jobs that a listing reads at a time. */
 const READ_AHEAD = 16;
+/** Most workers that are read. */
+const WORKERS_MAX = 10_000;
+
+const WORKER: Fields<QueueWorker> = {
+  process: 'string',
+  startedAt: 'number',
+  parallel: 'number',
+  ttlMs: 'number',
+  attempts: 'number',
+  retryAfterMs: 'number',
+  retryAfterMaxMs: 'number',
+  keepFailedMs: 'number',
+};
 
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
   const kinds = ['jobs', 'claims', 'delays', 'failed'] as const;
@@ -72,6 +86,7 @@ export async function jobOf<Type>(
   keys: QueueKeys,
   id: string,
   call: CallOptions,
+  parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
 ): Promise<QueuedJob<Type> | undefined> {
   const kinds = ['jobs', 'failed', 'claims', 'delays'] as const;
   const { results } = await store
@@ -80,7 +95,7 @@ export async function jobOf<Type>(
     .commit(call);
   const [queued, failed, claim, delay, alone] = results.map(firstOf);
   const found = queued ?? failed;
-  const job = found && jobIn(found.value);
+  const job = found && parse(found.value);
   if (job === undefined) return undefined;
   const state = queued === undefined ? 'failed' : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = alone === undefined ? 0 : alone.version - (alone.modRevision === claim?.createRevision ? 1 : 0);
@@ -91,7 +106,7 @@ export async function jobOf<Type>(
     addedAt,
     failedAt,
     dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,
-    process: state === 'running' ? textOf((claim as KeyValue).value) : undefined,
+    process: state === 'running' ? clipped(textOf((claim as KeyValue).value)) : undefined,
   };
   return {
     id,
@@ -144,13 +159,16 @@ export async function workersOf(
   keys: QueueKeys,
   call: CallOptions,
 ): Promise<readonly QueueWorker[]> {
-  const { keyValues } = await store.kv.range({ prefix: keys.workers, sort: { by: 'create' }, ...call });
-  return keyValues.flatMap(({ value }) => {
-    try {
-      const worker = JSON.parse(textOf(value)) as QueueWorker;
-      return typeof worker.process === 'string' ? [worker] : [];
-    } catch {
-      return [];
-    }
-  });
+  return (await workerRecordsOf(store, keys, call)).filter((worker) => worker !== undefined);
+}
+
+/** Returns the oldest workers, and undefined for each record that describes none. */
+export async function workerRecordsOf(
+  store: BasicStore,
+  keys: QueueKeys,
+  call: CallOptions,
+): Promise<readonly (QueueWorker | undefined)[]> {
+  const range = { prefix: keys.workers, sort: { by: 'create' }, limit: WORKERS_MAX } as const;
+  const { keyValues } = await store.kv.range({ ...range, ...call });
+  return keyValues.map(({ value }) => fieldsOf(recordIn(value), WORKER, ['process']));
 }

@@ -19,6 +19,7 @@
  * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
+import { clipped, isNumber, outlineOf } from '../../common/records.js';
 
 /** A job as it is stored. */
 export interface StoredJob {
@@ -42,11 +43,40 @@ export const CRASHED = 'the process ended before the job did';
 /** Stands in for the error of a job that is stored without one. */
 export const NO_ROOM_FOR_ERROR = 'the job is too large to be stored with its error';
 
+/** Deepest value of a job, as in a request. Deeper JSON takes seconds to parse, and add() cannot write it. */
+const DEPTH_MAX = 10_000;
+/** Most arrays, objects and commas in a job beside its value. Later releases may add fields. */
+const OTHER_PARTS_MAX = 1_000;
+
 /** Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a queue's name. */
 export function jobIn(bytes: Uint8Array): StoredJob | undefined {
+  const text = textOf(bytes);
+  return text.length > DEPTH_MAX && outlineOf(text, 'value').depth > DEPTH_MAX ? undefined : parsed(text);
+}
+
+/**
+ * Like jobIn(), but `value` is the value's JSON, which is not parsed. A parsed value can take thirty times the memory of its text, and
+ * only a job's handler needs it.
+ */
+export function unparsedJobIn(bytes: Uint8Array): (StoredJob & { readonly value: string }) | undefined {
+  const text = textOf(bytes);
+  const { span, otherParts } = outlineOf(text, 'value');
+  if (span === undefined || otherParts > OTHER_PARTS_MAX) return undefined;
+  // A short job costs little, so its value is checked too.
+  const job = parsed(text.length <= DEPTH_MAX ? text : `${text.slice(0, span.from)}0${text.slice(span.to)}`);
+  return job && { ...job, value: text.slice(span.from, span.to).trim() };
+}
+
+/** A numeric field with another value counts as absent. Unknown fields are kept. */
+function parsed(text: string): StoredJob | undefined {
   try {
-    const job = JSON.parse(textOf(bytes)) as StoredJob;
-    return job.value !== undefined && Number.isInteger(job.failures) ? job : undefined;
+    const job = JSON.parse(text) as Record<keyof StoredJob, unknown>;
+    if (job.value === undefined || !Number.isInteger(job.failures)) return undefined;
+    for (const name of ['excused', 'priority', 'attempts', 'addedAt', 'failedAt'] as const) {
+      if (name in job && !isNumber(job[name])) job[name] = undefined;
+    }
+    if ('error' in job) job.error = typeof job.error === 'string' ? clipped(job.error) : 'the stored error is no text';
+    return job as StoredJob;
   } catch {
     return undefined;
   }

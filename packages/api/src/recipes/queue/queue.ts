@@ -31,7 +31,7 @@ import {
   type QueuedJob,
   workersOf,
 } from './inspection.js';
-import { jobIn, QueueKeys } from './keys.js';
+import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
   ADD,
   type JobWork,
@@ -150,9 +150,10 @@ export class Queue<Type> {
     const left = budget(this.#store.clock, checks.optionsOf('retry', options, CALL));
     const at = this.#keys.of('failed', checks.name('id', id));
     const found = await this.#store.kv.get(at, left());
-    const job = found && jobIn(found.value);
+    const job = found && unparsedJobIn(found.value);
     if (found === undefined || job === undefined) return false;
-    const fresh = JSON.stringify({ ...job, failures: 0, excused: undefined, error: undefined, failedAt: undefined });
+    const { value, excused: _excused, error: _error, failedAt: _failedAt, ...kept } = job;
+    const fresh = `{"value":${value},${JSON.stringify({ ...kept, failures: 0 }).slice(1)}`;
     const operations = [op.delete(at), ...this.#queueing(id, fresh, job.priority ?? 0)];
     const isSame = when.modRevision(at, '=', found.modRevision);
     return (await commit(this.#store, [isSame], operations, [], left())).succeeded;
@@ -173,7 +174,7 @@ export class Queue<Type> {
     const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
     const queued = firstOf(read.results[0]);
     const deletions = [...homes, ...others].map((key) => op.delete(key));
-    deletions.push(...unranking(keys, id, queued && jobIn(queued.value)?.priority));
+    deletions.push(...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority));
     const { results } = await commit(this.#store, [], deletions, [], left());
     return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
   }

@@ -5,9 +5,8 @@
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
-import type { SelectionOptions } from '../../arguments/selection.js';
-import { textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
+import { wholeTextOf } from '../../common/records.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -55,18 +54,14 @@ export function unregistering(store: BasicStore, name: string): Operation {
 
 export async function queues(store: BasicStore, options?: QueuesOptions): Promise<readonly string[]> {
   const { prefix = '', ...call } = checks.optionsOf('queues', options, QUEUES);
-  return await queuesIn(store, { prefix: PREFIX + prefix }, call);
+  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  return keyValues.flatMap(({ key }) => queueIn(key) ?? []).toSorted();
 }
 
-/** Returns the names in a part of the list. `keys` must be below PREFIX. */
-export async function queuesIn(
-  store: BasicStore,
-  keys: SelectionOptions,
-  call: CallOptions,
-): Promise<readonly string[]> {
-  const { keyValues } = await store.kv.range({ ...keys, keysOnly: true, ...call });
-  const names = keyValues.map(({ key }) => textOf(key).slice(PREFIX.length, -1));
-  return names.filter((name) => name !== '').toSorted();
+/** Returns the name in a key of the list, or undefined if no queue can have written the key. */
+export function queueIn(key: Uint8Array): string | undefined {
+  const text = wholeTextOf(key);
+  return text?.endsWith('/') === true ? text.slice(PREFIX.length, -1) || undefined : undefined;
 }
 
 /** Returns a listed queue whose keys begin with one of the prefixes, if there is one and the user may read the list. */

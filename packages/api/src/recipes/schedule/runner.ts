@@ -16,10 +16,8 @@ import { isPassingSomeDay, persist } from '../retry.js';
 import type { Run } from './options.js';
 import { isLastWrong } from './plan.js';
 import { withLease } from './presence.js';
-import { type BegunRun, type EndedRun, type ScheduleKeys, type ScheduleState, startedOf } from './state.js';
+import { type BegunRun, type EndedRun, RUNS_MAX, type ScheduleKeys, type ScheduleState, startedOf } from './state.js';
 
-/** Number of ended runs that are kept. */
-const RUNS_MAX = 10;
 const CRASHED = 'the process ended before the run did';
 
 export interface Participant {

@@ -2,10 +2,10 @@
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
-import type { SelectionOptions } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
+import { clipped } from '../../common/records.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
@@ -50,21 +50,14 @@ export interface ScheduleStatus {
   readonly runs: readonly EndedRun[];
   /** The processes that take part, oldest first. A process that has died stays for up to a minute. */
   readonly processes: readonly ScheduleProcess[];
+  /** What is wrong with a stored record. The other fields leave that record out. */
+  readonly problem?: string;
 }
 
 export async function schedules(store: BasicStore, options?: SchedulesOptions): Promise<readonly string[]> {
   const { prefix = '', ...call } = checks.optionsOf('schedules', options, SCHEDULES);
-  return await schedulesIn(store, { prefix: PREFIX + prefix }, call);
-}
-
-/** Returns the names of the schedules among some keys. `keys` must be below PREFIX. */
-export async function schedulesIn(
-  store: BasicStore,
-  keys: SelectionOptions,
-  call: CallOptions,
-): Promise<readonly string[]> {
-  const { keyValues } = await store.kv.range({ ...keys, keysOnly: true, ...call });
-  return [...new Set(keyValues.flatMap(({ key }) => nameIn(textOf(key)) ?? []))].toSorted();
+  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  return [...new Set(keyValues.flatMap(({ key }) => nameIn(key) ?? []))].toSorted();
 }
 
 export class Schedule {
@@ -81,24 +74,26 @@ export class Schedule {
 
   /** Reads the schedule's settings, processes and runs. Returns undefined if no schedule has this name. */
   async status(options?: CallOptions): Promise<ScheduleStatus | undefined> {
-    const state = await stateOf(this.#store, this.#keys, checks.optionsOf('status', options, CALL));
-    const { holder, paused, triggeredAt, runs, processes } = state;
+    const state = await stateOf(this.#store, this.#keys, checks.optionsOf('status', options, CALL), true);
+    const { holder, paused, triggeredAt, runs, processes, badKeys } = state;
     const settings = processes.at(-1) ?? state.settings;
-    if ((settings ?? state.last ?? holder) === undefined) return undefined;
+    if ((settings ?? state.last ?? holder ?? badKeys[0]) === undefined) return undefined;
     const begun = state.begun && startedOf(state.begun);
     const nowMs = this.#store.clock.dateMs();
     const isDeserted = processes.length === 0 && holder === undefined;
     const sinceMs = Math.max(state.lastMs || 0, begun?.plannedAt ?? 0, settings?.startedAt ?? 0);
     const dates = isDeserted ? [nowMs, sinceMs] : [nowMs];
-    const [nextAt, dueAt] = settings === undefined || paused ? [] : await timesAfter(settings, dates);
+    const times = settings === undefined || paused ? [] : await timesAfter(settings, dates);
+    const [nextAt, dueAt] = typeof times === 'string' ? [] : times;
     const optional = {
       pattern: settings?.pattern,
       timeZone: settings?.timeZone,
       nextAt,
       missedAt: dueAt !== undefined && dueAt < nowMs ? dueAt : undefined,
       triggeredAt,
-      running: holder && ((state.isBegunHeld ? begun : undefined) ?? { process: textOf(holder.value) }),
+      running: holder && ((state.isBegunHeld ? begun : undefined) ?? { process: clipped(textOf(holder.value)) }),
       interrupted: state.isBegunHeld ? undefined : begun,
+      problem: problemOf(badKeys) ?? (typeof times === 'string' ? times : undefined),
     };
     const present = Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined));
     return { name: this.#name, ...present, paused, runs, processes };
@@ -134,8 +129,8 @@ export class Schedule {
     const left = budget(store.clock, checks.optionsOf('destroy', options, CALL));
     const deletions = [op.delete(keys.last), op.delete({ prefix: keys.own })];
     for (;;) {
-      const { holder, processes, unchanged } = await stateOf(store, keys, left());
-      const process = holder === undefined ? processes[0]?.process : textOf(holder.value);
+      const { holder, processes, unchanged } = await stateOf(store, keys, left(), true);
+      const process = holder === undefined ? processes[0]?.process : clipped(textOf(holder.value));
       if (process !== undefined) {
         throw new StoreError(
           'conflict',
@@ -152,17 +147,14 @@ export class Schedule {
   }
 }
 
-/** Returns the pattern's first time after each date. */
+function problemOf([first, ...others]: readonly Uint8Array[]): string | undefined {
+  const more = others.length === 0 ? '' : `, like ${others.length} more of its keys`;
+  return first && `the value of ${clipped(textOf(first))} is too large or is no record of a schedule${more}`;
+}
+
 async function timesAfter(
   { pattern, timeZone }: ScheduleProcess,
   datesMs: readonly number[],
-): Promise<(number | undefined)[]> {
-  const { timesOf } = await import('../times.js');
-  try {
-    const times = timesOf(pattern, timeZone);
-    return datesMs.map((dateMs) => times.nextRun(new Date(dateMs))?.getTime());
-  } catch {
-    // The pattern has no further time, or this runtime lacks the time zone.
-    return [];
-  }
+): Promise<readonly (number | undefined)[] | string> {
+  return (await import('../times.js')).storedTimesAfter(pattern, timeZone, datesMs);
 }

@@ -16,6 +16,7 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
+import { type Fields, fieldsOf, isNumber, RECORD_BYTES_MAX, recordIn, wholeTextOf } from '../../common/records.js';
 import type { Condition, KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -93,9 +94,33 @@ export function keysOf(
 }
 
 /** Returns the name of the schedule whose existence a key shows. */
-export function nameIn(key: string): string | undefined {
-  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(key.slice(PREFIX.length))?.[1];
+export function nameIn(key: Uint8Array): string | undefined {
+  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(wholeTextOf(key)?.slice(PREFIX.length) ?? '')?.[1];
 }
+
+/** Number of ended runs that are kept. */
+export const RUNS_MAX = 10;
+/** Most processes that are read. */
+const PROCESSES_MAX = 1_000;
+
+const STARTED: Fields<StartedRun> = {
+  plannedAt: 'number',
+  startedAt: 'number',
+  process: 'string',
+  attempt: 'number',
+  triggered: 'boolean',
+};
+const ENDED: Fields<EndedRun> = { ...STARTED, durationMs: 'number', error: 'string' };
+const BEGUN: Fields<Omit<BegunRun, 'key'>> = { ...STARTED, counted: 'number', lastVersion: 'number' };
+const OF_EVERY_RUN = ['plannedAt', 'startedAt', 'attempt', 'process'] as const;
+const PROCESS: Fields<ScheduleProcess> = {
+  process: 'string',
+  startedAt: 'number',
+  pattern: 'string',
+  timeZone: 'string',
+  ttlMs: 'number',
+  attempts: 'number',
+};
 
 /** A schedule at one revision. A value that is not understood counts as absent. */
 export interface ScheduleState {
@@ -115,40 +140,56 @@ export interface ScheduleState {
   readonly triggeredAt: number | undefined;
   readonly paused: boolean;
   readonly settings: ScheduleProcess | undefined;
-  /** Oldest first. */
+  /** Oldest first. Empty unless `withProcesses` was asked for. */
   readonly processes: readonly ScheduleProcess[];
+  /** The keys whose values were not understood. */
+  readonly badKeys: readonly Uint8Array[];
 }
 
-export async function stateOf(store: BasicStore, keys: ScheduleKeys, call: CallOptions): Promise<ScheduleState> {
-  const ranges = [{ key: keys.last }, { from: `${keys.lock}/0`, to: `${keys.lock}/g` }, { prefix: keys.own }];
+/** Reads only the keys that a schedule writes, so that other keys below its name cost nothing. */
+export async function stateOf(
+  store: BasicStore,
+  keys: ScheduleKeys,
+  call: CallOptions,
+  withProcesses: boolean = false,
+): Promise<ScheduleState> {
+  const line = { from: `${keys.lock}/0`, to: `${keys.lock}/g` };
+  const singles = [keys.last, keys.begun, keys.runs, keys.trigger, keys.settings].map((key) => op.get(key));
+  const listed = withProcesses ? [op.range({ prefix: keys.processes, limit: PROCESSES_MAX })] : [];
   const { results, revision } = await store
     .txn()
-    .do(...ranges.map((range) => op.range(range)))
+    .do(op.range(line), op.range({ key: keys.paused, keysOnly: true }), ...singles, ...listed)
     .commit(call);
-  const [[last] = [], places = [], own = []] = results.map((result) =>
-    result.kind === 'range' ? result.keyValues : [],
-  );
-  const at = (key: string): KeyValue | undefined => own.find((found) => textOf(found.key) === key);
-  const [holder] = queueOf(keys.lock, places);
+  const found = results.map((result) => (result.kind === 'range' ? result.keyValues : []));
+  const [paused, last, begunKey, runsKey, trigger, settings] = found.slice(1).map(([first]) => first);
+  const badKeys: Uint8Array[] = [];
+  const read = <Value>(at: KeyValue | undefined, parse: (record: unknown) => Value | undefined): Value | undefined => {
+    // The record of a run names a key, and JSON may spell a character with six.
+    const value = at && parse(recordIn(at.value, RECORD_BYTES_MAX + 6 * keys.lock.length));
+    if (at !== undefined && value === undefined) badKeys.push(at.key);
+    return value;
+  };
+  const [holder] = queueOf(keys.lock, found[0] ?? []);
   const lastMs = last === undefined ? Number.NaN : Date.parse(textOf(last.value));
-  const [begun, runs, triggeredAt, settings] = [keys.begun, keys.runs, keys.trigger, keys.settings].map(at).map(parsed);
+  const begun = read(begunKey, begunOf);
   return {
-    unchanged: ranges.map((range) => when.modRevision(range, '<', revision + 1)),
+    unchanged: [{ key: keys.last }, line, { prefix: keys.own }].map((range) =>
+      when.modRevision(range, '<', revision + 1),
+    ),
     last,
     lastMs,
-    isLastAnEnd: last?.modRevision === at(keys.runs)?.modRevision,
+    isLastAnEnd: last?.modRevision === runsKey?.modRevision,
     holder,
-    begun: isBegun(begun) && !wasRepeated(begun, last?.version ?? 0, lastMs) ? begun : undefined,
-    isBegunHeld: holder !== undefined && isBegun(begun) && textOf(holder.key) === begun.key,
-    runs: Array.isArray(runs) ? runs.filter(isRun) : [],
-    triggeredAt: typeof triggeredAt === 'number' ? triggeredAt : undefined,
-    paused: at(keys.paused) !== undefined,
-    settings: isProcess(settings) ? settings : undefined,
-    processes: own
-      .filter(({ key }) => textOf(key).startsWith(keys.processes))
+    begun: begun !== undefined && !wasRepeated(begun, last?.version ?? 0, lastMs) ? begun : undefined,
+    isBegunHeld: holder !== undefined && textOf(holder.key) === begun?.key,
+    runs: read(runsKey, runsOf) ?? [],
+    triggeredAt: read(trigger, (record) => (isNumber(record) ? record : undefined)),
+    paused: paused !== undefined,
+    settings: read(settings, processOf),
+    processes: (found[2 + singles.length] ?? [])
       .toSorted((one, other) => one.createRevision - other.createRevision)
-      .map(parsed)
-      .filter(isProcess),
+      .flatMap((process) => read(process, processOf) ?? []),
+    badKeys,
   };
 }
 
@@ -161,28 +202,19 @@ function wasRepeated(begun: BegunRun, lastVersion: number, lastMs: number): bool
   return !begun.triggered && (writes > 1 || (writes === 1 && lastMs === begun.plannedAt));
 }
 
-function parsed(found: KeyValue | undefined): unknown {
-  try {
-    return found && JSON.parse(textOf(found.value));
-  } catch {
-    return undefined;
-  }
+function runsOf(record: unknown): readonly EndedRun[] | undefined {
+  if (!Array.isArray(record)) return undefined;
+  return record.slice(0, RUNS_MAX).flatMap((run: unknown) => fieldsOf(run, ENDED, OF_EVERY_RUN) ?? []);
 }
 
-function has(value: unknown, type: 'string' | 'number', ...fields: readonly string[]): boolean {
-  return fields.every((field) => typeof (value as Record<string, unknown> | null | undefined)?.[field] === type);
+function begunOf(record: unknown): BegunRun | undefined {
+  const begun = fieldsOf(record, BEGUN, [...OF_EVERY_RUN, 'counted', 'lastVersion']);
+  const key = (record as Partial<BegunRun> | null | undefined)?.key;
+  return begun && { ...begun, key: typeof key === 'string' ? key : '' };
 }
 
-function isRun(value: unknown): value is EndedRun {
-  return has(value, 'number', 'plannedAt', 'startedAt', 'attempt') && has(value, 'string', 'process');
-}
-
-function isBegun(value: unknown): value is BegunRun {
-  return isRun(value) && has(value, 'number', 'counted', 'lastVersion');
-}
-
-function isProcess(value: unknown): value is ScheduleProcess {
-  return has(value, 'string', 'process', 'pattern', 'timeZone');
+function processOf(record: unknown): ScheduleProcess | undefined {
+  return fieldsOf(record, PROCESS, ['process', 'pattern', 'timeZone']);
 }
 
 /** Leaves out the fields that only the schedule itself needs. */

@@ -11,7 +11,7 @@ import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
 import { NAMES } from './pages.js';
 import { addJob, changeFailed, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
-import { changeSchedule, listSchedules } from './schedules.js';
+import { changeSchedule, listSchedules, showSchedule } from './schedules.js';
 
 const { name } = checks;
 const after = checks.optional(checks.text);
@@ -62,9 +62,9 @@ export const WORK_CALLS: Table<WorkCalls> = {
     addJob,
   ),
 
-  schedules: read(NAMES, listSchedules),
-  schedule: read({ name }, async (given, { store, signal }) => ({
-    schedule: await store.scheduled(given.name).status({ signal }),
+  schedules: read(NAMES, listSchedules, { isSlow: true }),
+  schedule: read({ name }, async (given, context) => ({
+    schedule: await showSchedule(given.name, context),
   })),
   'schedule/change': write({ name, change: checks.oneOf('trigger', 'pause', 'resume') }, (given, context) =>
     done(changeSchedule(given, context)),

@@ -3,7 +3,7 @@
  * the user who asked for it.
  */
 import type { Key, LeaseId } from '@quorate/store';
-import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
+import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonKey } from '../common/bytes.js';
 import type { CallContext } from '../common/call.js';
@@ -56,7 +56,7 @@ function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: CallCo
 function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView): Sliced<boolean> {
   for (const key of view.keyspace.leases.keysNow(id)) {
     if (matches(key)) return true;
-    if (view.spend(1)) yield;
+    if (view.spend(1 + key.length / BYTES_PER_WORK)) yield;
   }
   return false;
 }

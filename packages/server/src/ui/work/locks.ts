@@ -4,7 +4,7 @@
  */
 import { participantIn } from '@quorate/api/recipes/participant';
 import type { Key, KeyValue, LeaseId } from '@quorate/store';
-import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
+import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Interval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { Lock, NamesRequest, Paged, Place } from '@quorate/ui/protocol/work';
@@ -69,7 +69,7 @@ function* walk(
     for (const key of leases.keysNow(lease)) {
       const name = key.endsWith(ending) ? key.slice(0, -ending.length) : undefined;
       if (name !== undefined && isWanted(name)) look(key, name, lease);
-      if (view.spend(1)) yield;
+      if (view.spend(1 + key.length / BYTES_PER_WORK)) yield;
     }
   }
 }

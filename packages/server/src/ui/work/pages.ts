@@ -1,14 +1,19 @@
 /** Cuts lists of names into pages, and finds the names of the queues and schedules that the visitor may read. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { SelectionOptions } from '@quorate/api';
 import type { Shape } from '@quorate/api/arguments/index';
 import type { Key } from '@quorate/store';
+import { BYTES_PER_WORK } from '@quorate/store/browse/view';
 import { type Interval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { checks } from '../common/arguments.js';
 import type { CallContext } from '../common/call.js';
+import { unlessBad } from './bounded-store.js';
+import { inSlices } from './slices.js';
 
 export const PAGE_ROWS = 50;
+/** Length to which a longer name is cut. A list keeps a page of names in memory, and a key can have a megabyte. */
+const NAME_CHARS_MAX = 4_096;
 
 export const NAMES: Shape<NamesRequest> = { filter: checks.optional(checks.text), after: checks.optional(checks.text) };
 
@@ -31,8 +36,11 @@ export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest)
 }
 
 /** Maps names to rows, a few at a time. Reads that run together share a request to the leader, but also a turn. */
-export async function rowsOf<Row>(names: readonly string[], read: (name: string) => Promise<Row>): Promise<Row[]> {
-  const together = 5;
+export async function rowsOf<Row>(
+  names: readonly string[],
+  read: (name: string) => Promise<Row>,
+  together: number = 5,
+): Promise<Row[]> {
   const rows: Row[] = [];
   for (let from = 0; from < names.length; from += together) {
     rows.push(...(await Promise.all(names.slice(from, from + together).map(read))));
@@ -45,26 +53,62 @@ export function mayRead({ door }: CallContext, keys: Interval): boolean {
   return door.refusalOf({ kind: 'watch', ...keyRangeOf(keys) }) === undefined;
 }
 
-export interface Registry {
+export interface Registry<Row> {
   /** The prefix of the keys that hold the names. */
   readonly prefix: string;
-  readonly namesIn: (keys: SelectionOptions) => Promise<readonly string[]>;
+  /** Returns the name in a key. Exactly one key must give each name. */
+  readonly nameIn: (key: Buffer) => string | undefined;
   /** The prefix of the keys that a visitor must be able to read in order to see a name. */
   readonly homeOf: (name: string) => string;
+  /** Number of rows that are read at a time. */
+  readonly together: number;
+  /** Returns undefined if the name has gone meanwhile. */
+  readonly rowOf: (name: string) => Promise<Row | undefined>;
+  readonly badRowOf: (name: string, problem: string) => Row;
 }
 
-/** The store refuses a list unless the visitor may read all of it, so this function asks for each readable part. */
-export async function readableNames(context: CallContext, { prefix, namesIn, homeOf }: Registry): Promise<Set<string>> {
-  const view = context.door.store().browse();
-  const parts = view.shown([prefixInterval(prefix)]);
-  view.release();
-  const names = new Set<string>();
-  for (const part of parts) {
-    // The store refuses the prefix's own end to a user who has inherited the permission. No name in UTF-8 reaches the byte 0xff.
-    const keys = { from: part.from, end: part.end.startsWith(prefix) ? part.end : `${prefix}\xff` };
-    if (!mayRead(context, keys)) continue;
-    const found = await namesIn({ from: Buffer.from(keys.from, 'latin1'), to: Buffer.from(keys.end, 'latin1') });
-    for (const name of found) if (mayRead(context, prefixInterval(keyOf(homeOf(name))))) names.add(name);
-  }
-  return names;
+/** Returns a page of the rows that the visitor may read. A row whose records are too large says so, and the others are served. */
+export async function listRows<Row>(
+  request: NamesRequest,
+  context: CallContext,
+  registry: Registry<Row>,
+): Promise<Paged<Row>> {
+  // The empty transaction waits until this member has all earlier writes.
+  await context.store.txn().commit({ signal: context.signal });
+  const page = await namesOf(request, context, registry);
+  const read = async (name: string): Promise<Row | undefined> => {
+    const bad = (problem: string): Row => registry.badRowOf(name, problem);
+    if (name.length > NAME_CHARS_MAX) return bad(`the name is too long to show; allowed: ${NAME_CHARS_MAX} characters`);
+    return await unlessBad(registry.rowOf(name), bad);
+  };
+  const rows = await rowsOf(page.rows, read, registry.together);
+  return { ...page, rows: rows.filter((row) => row !== undefined) };
+}
+
+/** Walks over the names in slices, and keeps only those of the page. */
+function namesOf(
+  { filter, after }: NamesRequest,
+  context: CallContext,
+  { prefix, nameIn, homeOf }: Pick<Registry<unknown>, 'prefix' | 'nameIn' | 'homeOf'>,
+): Promise<Paged<string>> {
+  const matches = matcherOf(filter);
+  return inSlices(context, function* (view) {
+    /** The smallest names so far, in order: those of the page, and one more. */
+    const names: string[] = [];
+    let total = 0;
+    const keys = view.walk(view.shown([prefixInterval(prefix)]), view.revision);
+    for (let key = keys.key; key !== undefined; keys.next(), key = keys.key) {
+      if (view.spend(4 + key.length / BYTES_PER_WORK)) yield;
+      if ((yield* view.versionAt(keys.head, view.revision)) === NO_VERSION) continue;
+      const whole = nameIn(Buffer.from(key, 'latin1'));
+      if (whole === undefined || !matches(whole) || !mayRead(context, prefixInterval(keyOf(homeOf(whole))))) continue;
+      const name = whole.length > NAME_CHARS_MAX ? `${Buffer.from(whole.slice(0, NAME_CHARS_MAX)).toString()}…` : whole;
+      total += 1;
+      if ((after !== undefined && name <= after) || name > (names[PAGE_ROWS] ?? name) || names.includes(name)) continue;
+      names.splice(names.findLastIndex((other) => other < name) + 1, 0, name);
+      names.splice(PAGE_ROWS + 1);
+    }
+    const rows = names.slice(0, PAGE_ROWS);
+    return { rows, next: names.length > PAGE_ROWS ? rows.at(-1) : undefined, total };
+  });
 }

@@ -1,15 +1,16 @@
 /** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { op, type QueuedJob, when } from '@quorate/api';
-import { idsOf } from '@quorate/api/recipes/queue/inspection';
-import { QueueKeys } from '@quorate/api/recipes/queue/keys';
-import { PREFIX, queuesIn } from '@quorate/api/recipes/queue/registry';
+import { op, type Store, when } from '@quorate/api';
+import { idsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
+import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
+import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
 import { windowOf } from '@quorate/api/recipes/queue/windows';
 import type { Job, NamesRequest, Paged, QueueRow, WorkCalls } from '@quorate/ui/protocol/work';
 import type { CallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
+import { boundedStore, unlessBad } from './bounded-store.js';
 import { timesOf } from './leases.js';
-import { PAGE_ROWS, pageOf, readableNames, rowsOf } from './pages.js';
+import { listRows, PAGE_ROWS } from './pages.js';
 
 type RequestOf<Name extends keyof WorkCalls> = WorkCalls[Name]['request'];
 type ResponseOf<Name extends keyof WorkCalls> = WorkCalls[Name]['response'];
@@ -25,78 +26,72 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 /** Number of characters of a value that a list has. */
 const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;
+/** Most bytes of one read. The largest job fits beside a failed one of the same id. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+/** Most bytes of the records of a queue's workers, which are all parsed. */
+const WORKERS_BYTES_MAX = 512 * 1024;
+const NO_JOB = 'this record is not a job, so no worker runs it';
 
 /** Begins the cursor of a sorted list, which is a position. The cursor of any other list is `>` and the last id. */
 const POSITION = '#';
 
-async function rowOf(name: string, { store, signal }: CallContext): Promise<QueueRow> {
+async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<QueueRow> {
   const queue = store.queue(name);
   const counts = await queue.counts({ signal });
   if (counts.waiting === 0) return { name, ...counts };
-  const { jobs, next } = await windowOf(store, new QueueKeys(name), { state: 'waiting', keysMax: SAMPLE_JOBS, signal });
-  const revision = Math.min(...jobs.map((job) => job.revision));
-  const first = jobs.find((job) => job.revision === revision);
-  const addedAt = first && (await queue.get(first.id, { signal }))?.addedAt;
-  return {
-    name,
-    ...counts,
-    oldest: typeof addedAt === 'number' ? { addedAt, isExact: next === undefined } : undefined,
+  const keys = new QueueKeys(name);
+  const findOldest = async (): Promise<Partial<QueueRow>> => {
+    const { jobs, next } = await windowOf(store, keys, { state: 'waiting', keysMax: SAMPLE_JOBS, signal });
+    const revision = Math.min(...jobs.map((job) => job.revision));
+    const first = jobs.find((job) => job.revision === revision);
+    const addedAt = first && (await storedJobOf(store, keys, first.id, { signal }, unparsedJobIn))?.addedAt;
+    return { oldest: addedAt === undefined ? undefined : { addedAt, isExact: next === undefined } };
   };
+  return { name, ...counts, ...(await unlessBad(findOldest(), (problem) => ({ problem }))) };
 }
 
-export async function listQueues(request: NamesRequest, context: CallContext): Promise<Paged<QueueRow>> {
-  const { store, signal } = context;
-  const names = await readableNames(context, {
+function badRowOf(name: string, problem: string): QueueRow {
+  return { name, running: 0, waiting: 0, delayed: 0, failed: 0, workers: 0, paused: false, problem };
+}
+
+export function listQueues(request: NamesRequest, context: CallContext): Promise<Paged<QueueRow>> {
+  const store = boundedStore(context, READ_BYTES_MAX);
+  return listRows(request, context, {
     prefix: PREFIX,
-    namesIn: (keys) => queuesIn(store, keys, { signal }),
+    nameIn: queueIn,
     homeOf: (name) => new QueueKeys(name).prefix,
+    together: 5,
+    rowOf: (name) => rowOf(name, store, context.signal),
+    badRowOf,
   });
-  const page = pageOf(names, request);
-  return { ...page, rows: await rowsOf(page.rows, (name) => rowOf(name, context)) };
 }
 
 export async function showQueue({ name }: RequestOf<'queue'>, context: CallContext): Promise<ResponseOf<'queue'>> {
-  const { store, signal } = context;
+  const { signal } = context;
   const { revision } = context.door.header;
-  const queue = await rowOf(name, context);
-  const workers = (await store.queue(name).workers({ signal })).slice(0, WORKERS_MAX);
+  const queue = await rowOf(name, boundedStore(context, READ_BYTES_MAX), signal);
+  const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), new QueueKeys(name), { signal });
+  const records = await unlessBad(read, () => [undefined]);
+  const workers = records.filter((worker) => worker !== undefined).slice(0, WORKERS_MAX);
+  const problem = `a value below ${name}/.queue/workers/ is too large or is no record of a worker`;
   return {
-    queue,
+    queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
     workers: workers.map(({ process, startedAt, parallel, attempts }) => ({ process, startedAt, parallel, attempts })),
   };
 }
 
-function numberOf(field: unknown): number | undefined {
-  return typeof field === 'number' ? field : undefined;
+/** Presents a record that is no job as a job with an error, so that the visitor can see and remove it. */
+function shownJobIn(bytes: Uint8Array): StoredJob {
+  const start = (): string => Buffer.from(bytes.subarray(0, PREVIEW_CHARS)).toString();
+  return unparsedJobIn(bytes) ?? { value: JSON.stringify(start()), failures: 0, error: NO_JOB };
 }
 
-function jsonOf(value: unknown): string {
-  try {
-    return JSON.stringify(value);
-  } catch {
-    // JSON.parse() takes any depth, but JSON.stringify() runs out of stack.
-    return '"(a value that is nested too deeply to be shown)"';
-  }
-}
-
-/** Any client can write a job's key, so each field may have any type. */
-function jobOf({ id, state, value, ...stored }: QueuedJob<unknown>): Job {
-  const json = jsonOf(value);
-  return {
-    id,
-    state,
-    json,
-    bytes: Buffer.byteLength(json),
-    priority: numberOf(stored.priority) ?? 0,
-    failures: stored.failures,
-    attempts: numberOf(stored.attempts),
-    error: typeof stored.error === 'string' ? stored.error.slice(0, 1_000) : undefined,
-    addedAt: numberOf(stored.addedAt),
-    failedAt: numberOf(stored.failedAt),
-    dueAt: stored.dueAt,
-    process: stored.process?.slice(0, 1_000),
-  };
+async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSignal): Promise<Job | undefined> {
+  const found = await storedJobOf<string>(store, keys, id, { signal }, shownJobIn);
+  if (found === undefined) return undefined;
+  const { value: json, ...job } = found;
+  return { ...job, json, bytes: Buffer.byteLength(json) };
 }
 
 interface Candidates {
@@ -106,7 +101,7 @@ interface Candidates {
   readonly after: (count: number) => string | undefined;
 }
 
-async function candidatesOf(request: RequestOf<'jobs'>, { store, signal }: CallContext): Promise<Candidates> {
+async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: AbortSignal): Promise<Candidates> {
   const { queue, state, after = '' } = request;
   const keys = new QueueKeys(queue);
   const counts = await store.queue(queue).counts({ signal });
@@ -130,20 +125,30 @@ async function candidatesOf(request: RequestOf<'jobs'>, { store, signal }: CallC
 }
 
 export async function listJobs(request: RequestOf<'jobs'>, context: CallContext): Promise<ResponseOf<'jobs'>> {
-  const { store, signal } = context;
-  const queue = store.queue(request.queue);
-  const { order, ids, after } = await candidatesOf(request, context);
+  const { signal } = context;
+  const [store, keys] = [boundedStore(context, READ_BYTES_MAX), new QueueKeys(request.queue)];
+  const { order, ids, after } = await candidatesOf(request, store, signal);
+  const jobOrBad = (id: string): Promise<Job | undefined> =>
+    unlessBad(jobOf(store, keys, id, signal), (error) => ({
+      id,
+      state: request.state,
+      json: 'null',
+      bytes: 0,
+      priority: 0,
+      failures: 0,
+      error,
+    }));
   const rows: Job[] = [];
   let [read, bytes] = [0, 0];
   while (read < Math.min(ids.length, PAGE_ROWS) && bytes < PAGE_BYTES) {
     // Small jobs are read together, and large ones each in a turn of its own.
     const together = read === 0 || bytes > 16_384 * read ? 1 : 7;
     const some = ids.slice(read, Math.min(read + together, PAGE_ROWS));
-    for (const found of await Promise.all(some.map((id) => queue.get(id, { signal })))) {
-      if (found?.state !== request.state) continue;
-      const job = jobOf(found);
+    for (const job of await Promise.all(some.map(jobOrBad))) {
+      if (job?.state !== request.state) continue;
       bytes += job.bytes;
-      rows.push({ ...job, json: job.json.slice(0, PREVIEW_CHARS) });
+      // A slice would keep the whole value in memory.
+      rows.push({ ...job, json: [...job.json.slice(0, PREVIEW_CHARS)].join('') });
     }
     read += some.length;
     await nextTurn();
@@ -153,10 +158,10 @@ export async function listJobs(request: RequestOf<'jobs'>, context: CallContext)
 
 export async function showJob({ queue, id }: RequestOf<'job'>, context: CallContext): Promise<ResponseOf<'job'>> {
   const { store, signal } = context;
-  const job = await store.queue(queue).get(id, { signal });
-  if (job?.state !== 'running') return { job: job && jobOf(job) };
+  const job = await jobOf(store, new QueueKeys(queue), id, signal);
+  if (job?.state !== 'running') return { job };
   const claim = await store.kv.get(new QueueKeys(queue).of('claims', id), { signal });
-  return { job: jobOf(job), lease: claim && timesOf(claim.lease, context) };
+  return { job, lease: claim && timesOf(claim.lease, context) };
 }
 
 /** `json` is the parsed value. */

@@ -1,21 +1,47 @@
 /** Reads and changes schedules. */
-import { schedulesIn } from '@quorate/api/recipes/schedule/schedule';
-import { keysOf, PREFIX } from '@quorate/api/recipes/schedule/state';
+import { keysOf, nameIn, PREFIX } from '@quorate/api/recipes/schedule/state';
 import type { NamesRequest, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
 import type { CallContext } from '../common/call.js';
 import { notFound } from '../common/errors.js';
-import { pageOf, readableNames, rowsOf } from './pages.js';
+import { boundedStore, unlessBad } from './bounded-store.js';
+import { keyOf, listRows, mayRead } from './pages.js';
 
-export async function listSchedules(request: NamesRequest, context: CallContext): Promise<Paged<Schedule>> {
-  const { store, signal } = context;
-  const names = await readableNames(context, {
+/** Most bytes that are read of one schedule. A thousand processes take a third of it. */
+const SCHEDULE_BYTES_MAX = 512 * 1024;
+/** Number of processes in a row of the list, which only shows whether there are any. */
+const LISTED_PROCESSES_MAX = 20;
+
+function badRowOf(name: string, problem: string): Schedule {
+  return { name, paused: false, runs: [], processes: [], problem };
+}
+
+export function listSchedules(request: NamesRequest, context: CallContext): Promise<Paged<Schedule>> {
+  const { door, signal } = context;
+  const store = boundedStore(context, SCHEDULE_BYTES_MAX);
+  return listRows<Schedule>(request, context, {
     prefix: PREFIX,
-    namesIn: (keys) => schedulesIn(store, keys, { signal }),
+    nameIn: (key) => {
+      const name = nameIn(key);
+      if (name === undefined || !key.toString('latin1').endsWith('/last')) return name;
+      // A schedule that has both keys counts with its settings.
+      const settings = keyOf(keysOf(name).settings);
+      const isDouble =
+        mayRead(context, { from: settings, end: `${settings}\0` }) && door.store().get(settings) !== undefined;
+      return isDouble ? undefined : name;
+    },
     homeOf: (name) => keysOf(name).prefix,
+    together: 2,
+    rowOf: async (name) => {
+      const status = await store.scheduled(name).status({ signal });
+      return status && { ...status, processes: status.processes.slice(-LISTED_PROCESSES_MAX) };
+    },
+    badRowOf,
   });
-  const page = pageOf(names, request);
-  const rows = await rowsOf(page.rows, (name) => store.scheduled(name).status({ signal }));
-  return { ...page, rows: rows.filter((row) => row !== undefined) };
+}
+
+export function showSchedule(name: string, context: CallContext): Promise<Schedule | undefined> {
+  const status = boundedStore(context, SCHEDULE_BYTES_MAX).scheduled(name).status({ signal: context.signal });
+  return unlessBad<Schedule | undefined>(status, (problem) => badRowOf(name, problem));
 }
 
 export async function changeSchedule(

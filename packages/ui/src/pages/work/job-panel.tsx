@@ -32,8 +32,17 @@ const DONE: Readonly<Record<JobChange, string>> = {
   remove: 'The job is removed.',
 };
 
+function indented(json: string): string {
+  try {
+    return JSON.stringify(JSON.parse(json), undefined, 2);
+  } catch {
+    // The member does not parse a long value, which may be wrong or nested too deeply.
+    return json;
+  }
+}
+
 function Value({ job: { json, bytes } }: { readonly job: Job }): VNode {
-  const text = useMemo(() => (json.length > DRAWN_MAX ? json : JSON.stringify(JSON.parse(json), undefined, 2)), [json]);
+  const text = useMemo(() => (json.length > DRAWN_MAX ? json : indented(json)), [json]);
   const isCut = text.length > DRAWN_MAX;
   return (
     <Section

@@ -69,6 +69,12 @@ function workerColumns(): readonly Column<Worker>[] {
 }
 
 function Problems({ queue }: { readonly queue: QueueRow }): VNode | null {
+  if (queue.problem !== undefined)
+    return (
+      <Notice tone="bad" title="A stored record is bad.">
+        {queue.problem}
+      </Notice>
+    );
   if (queue.paused)
     return (
       <Notice title="This queue is paused.">

@@ -36,6 +36,7 @@ const PROCESSES_MAX = 20;
 
 function State({ schedule }: { readonly schedule: Schedule }): VNode {
   const { running, interrupted, paused, missedAt, triggeredAt, pattern, processes, runs } = schedule;
+  if (schedule.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
   if (running) return <Status tone="accent">Running</Status>;
   if (interrupted) return <Pill tone="warn">Interrupted</Pill>;
   if (missedAt !== undefined) return <Pill tone="bad">Overdue</Pill>;
@@ -98,7 +99,13 @@ const COLUMNS: readonly Column<Schedule>[] = [
 ];
 
 function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
-  const { missedAt, interrupted, processes, pattern } = schedule;
+  const { missedAt, interrupted, processes, pattern, problem } = schedule;
+  if (problem !== undefined)
+    return (
+      <Notice tone="bad" title="A stored record is bad.">
+        {problem}
+      </Notice>
+    );
   if (pattern === undefined)
     return (
       <Notice>

@@ -1,0 +1,98 @@
+/**
+ * Reads the JSON records that recipes keep in keys. Any client can write such a key, so a record is input: its size is limited before it is
+ * parsed, and only fields of the expected type are passed on.
+ */
+
+/** Longest record that describes a process or its runs. Ten runs with the longest errors take about half of it. */
+export const RECORD_BYTES_MAX: number = 64 * 1024;
+/** Longer texts of a record are cut to this length. */
+export const TEXT_CHARS_MAX = 1_000;
+/** The range of a Date. Times, durations and counts all fit into it. */
+const NUMBER_MAX = 8.64e15;
+
+const DECODER = new TextDecoder();
+const STRICT_DECODER = new TextDecoder('utf-8', { fatal: true });
+
+type FieldType = 'string' | 'number' | 'boolean';
+
+/** The type of each field. */
+export type Fields<Value> = { readonly [Name in keyof Value]-?: FieldType };
+
+/** Returns undefined if the bytes are too many, or are not JSON. */
+export function recordIn(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX): unknown {
+  try {
+    return bytes.length > bytesMax ? undefined : JSON.parse(DECODER.decode(bytes));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns undefined unless the bytes are UTF-8. Any other key would get the name of a different one. */
+export function wholeTextOf(key: Uint8Array): string | undefined {
+  try {
+    return STRICT_DECODER.decode(key);
+  } catch {
+    return undefined;
+  }
+}
+
+export function isNumber(value: unknown): value is number {
+  return typeof value === 'number' && Math.abs(value) <= NUMBER_MAX;
+}
+
+export function clipped(text: string): string {
+  // A slice would keep the whole text in memory.
+  return text.length <= TEXT_CHARS_MAX ? text : [...text.slice(0, TEXT_CHARS_MAX)].join('');
+}
+
+/** Copies the fields that have the right type. Returns undefined if one of the `needed` fields has not. */
+export function fieldsOf<Value>(
+  record: unknown,
+  fields: Fields<Value>,
+  needed: readonly (keyof Value)[],
+): Value | undefined {
+  const copy: Record<string, unknown> = {};
+  for (const [name, type] of Object.entries(fields)) {
+    const value = (record as Record<string, unknown> | null | undefined)?.[name];
+    if (type === 'number' ? !isNumber(value) : typeof value !== type) continue;
+    copy[name] = typeof value === 'string' ? clipped(value) : value;
+  }
+  return needed.every((name) => name in copy) ? (copy as Value) : undefined;
+}
+
+/** What a scan of JSON finds without building any of its values. */
+export interface Outline {
+  /** The deepest nesting of arrays and objects. */
+  readonly depth: number;
+  /** The place of the wanted field's value in the text. */
+  readonly span: { readonly from: number; readonly to: number } | undefined;
+  /** The number of arrays, objects and commas outside the span. The work of parsing grows with it. */
+  readonly otherParts: number;
+}
+
+/** Scans the text of an object, which need not be valid JSON, for one of its fields. */
+export function outlineOf(text: string, field: string): Outline {
+  const name = `"${field}"`;
+  let [level, depth, parts, partsBefore, spanParts] = [0, 0, 0, 0, 0];
+  let span: Outline['span'];
+  let from: number | undefined;
+  let isWanted = false;
+  for (let at = 0; at < text.length; at += 1) {
+    const char = text[at];
+    if (char === '"') {
+      isWanted = level === 1 && text.startsWith(name, at);
+      for (at += 1; at < text.length && text[at] !== '"'; at += 1) if (text[at] === '\\') at += 1;
+    } else if (char === ':' && isWanted) [from, partsBefore, isWanted] = [at + 1, parts, false];
+    else if (char === '{' || char === '[') {
+      level += 1;
+      parts += 1;
+      depth = Math.max(depth, level);
+    } else if (char === ',' || char === '}' || char === ']') {
+      if (level === 1 && from !== undefined)
+        [span, spanParts, from] = [{ from, to: at }, parts - partsBefore, undefined];
+      if (char === ',') parts += 1;
+      else level -= 1;
+    }
+  }
+  return { depth, span, otherParts: parts - spanParts };
+}

@@ -1,0 +1,51 @@
+/** A store for the views of records. It measures each read before it copies anything, because any client decides what is below a name. */
+import { onAbort, Store, StoreError, systemClock } from '@quorate/api';
+import { MemberBackend } from '@quorate/replica/embedded/backend';
+import { nextSlice, type Operation } from '@quorate/store';
+import type { CallContext } from '../common/call.js';
+
+/** Most keys in one read. The largest read of a sound queue has three keys for each of 2,000 jobs, and its workers. */
+const KEYS_MAX = 20_000;
+
+class BoundedStore extends Store {
+  override async close(): Promise<void> {}
+}
+
+/** Returns a store that refuses a read of more than `bytesMax` of keys and values. The store ends with the call. */
+export function boundedStore({ door, signal }: CallContext, bytesMax: number): Store {
+  const checkRead = (read: Operation): void => {
+    let [keys, bytes] = [0, 0];
+    const measure = (operation: Operation): void => {
+      if (operation.kind === 'txn') for (const nested of [...operation.success, ...operation.failure]) measure(nested);
+      if (operation.kind !== 'range' || operation.countOnly) return;
+      // A sorted read looks at its whole range, whatever its limit.
+      const limit = operation.sortTarget === 'key' ? operation.limit : 0;
+      const walk = door.store().walkRange({ ...operation, limit, sortOrder: 'none', sortTarget: 'key' });
+      // The read itself reports an error.
+      if ('kind' in walk) return;
+      while (!walk.isDone) {
+        for (const { key, value } of nextSlice(walk)) {
+          keys += 1;
+          bytes += key.length + value.length;
+        }
+        if (keys <= KEYS_MAX && bytes <= bytesMax) continue;
+        const message = `the stored records are too large to show; allowed: ${KEYS_MAX} keys with ${bytesMax} bytes in all`;
+        throw new StoreError('answer-too-large', 'invalid', message);
+      }
+    };
+    measure(read);
+  };
+  const backend = new MemberBackend(door, { clock: systemClock, name: 'web page', checkRead });
+  onAbort(signal, () => backend.end());
+  return new BoundedStore(backend);
+}
+
+/** Returns the result of a read, or what `bad` makes of the reason why its records cannot be shown. */
+export async function unlessBad<Row>(read: Promise<Row>, bad: (problem: string) => Row): Promise<Row> {
+  try {
+    return await read;
+  } catch (error) {
+    if (error instanceof StoreError && error.code === 'answer-too-large') return bad(error.message);
+    throw error;
+  }
+}

@@ -1,0 +1,106 @@
+/** Any client can write the records of queues and schedules. A bad record is shown as bad, and the rest is served. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runPage } from '@quorate/testkit/servers/page-calls';
+
+type Row = Readonly<Record<string, unknown>>;
+
+const HEAVY = `[${'{},'.repeat(300_000)}{}]`;
+
+const settingsOf = (pattern: string, more: object = {}): string =>
+  JSON.stringify({ process: 'p', startedAt: 1, pattern, timeZone: 'UTC', ttlMs: 1, attempts: 1, ...more });
+
+test('schedules with bad records say so, beside the sound ones', async (t) => {
+  const { store, page } = await runPage(t);
+  const put = (name: string, key: string, value: string): Promise<unknown> =>
+    store.kv.put(`quorate/schedules/${name}/.schedule/${key}`, value);
+  const patterns = {
+    date: '2999-01-01T00:00:00',
+    deep: '0 3 * * *',
+    far: '0 0 0 1 1 * 2999',
+    heavy: '0 3 * * *',
+    junk: '0 3 * * *',
+    leap: '0 0 29 2 +1',
+    long: `0 0 0 * * * ${'1-9999,'.repeat(15_000)}2030`,
+    never: '0 0 0 1 * +1#5 1-9999',
+    wrong: 'soon',
+    years: `0 0 0 * * * ${'1-9999,'.repeat(100)}2030`,
+  };
+  for (const [name, pattern] of Object.entries(patterns)) await put(name, 'settings', settingsOf(pattern));
+  await store.kv.put('quorate/schedules/far/last', '2020-01-01');
+  const deep = `${'['.repeat(20_000)}${']'.repeat(20_000)}`;
+  await put('deep', 'processes/1', settingsOf('0 3 * * *', { more: 'DEEP' }).replace('"DEEP"', deep));
+  await put('deep', 'trigger', '1e300');
+  await put('heavy', 'processes/1', HEAVY);
+  await put('junk', 'other', HEAVY);
+  await put('x'.repeat(5_000), 'settings', settingsOf('0 3 * * *'));
+
+  const { rows, total } = await page.call('schedules');
+  const seen = rows.map(({ name, nextAt, problem }: Row) => [
+    String(name).slice(0, 5),
+    nextAt !== undefined,
+    problem !== undefined,
+  ]);
+  assert.deepEqual(seen, [
+    ['date', true, false],
+    ['deep', true, true],
+    ['far', true, false],
+    ['heavy', false, true],
+    ['junk', true, false],
+    ['leap', true, false],
+    ['long', false, true],
+    ['never', false, false],
+    ['wrong', false, true],
+    ['xxxxx', false, true],
+    ['years', false, true],
+  ]);
+  assert.equal(total, 11);
+  assert.match((await page.call('schedule', { name: 'heavy' })).schedule.problem, /too large to show; allowed/);
+  assert.match((await store.scheduled('heavy').status())?.problem ?? '', /heavy\/.schedule\/processes\/1 is too large/);
+});
+
+test('a key that is no name is left out of the queues, and bad workers and jobs are shown as bad', async (t) => {
+  const { store, page } = await runPage(t);
+  const queue = store.queue('q');
+  await queue.add('sound', { id: 'sound' });
+  for (const key of ['quorate/queues/q/\u{1f600}', Buffer.from('quorate/queues/\xff/', 'latin1')])
+    await store.kv.put(key, '');
+  assert.deepEqual(await store.queues(), ['q']);
+  assert.deepEqual(
+    (await page.call('queues')).rows.map(({ name }: Row) => name),
+    ['q'],
+  );
+
+  await store.kv.put('q/.queue/workers/1', '{"process":"p","parallel":{}}');
+  await store.kv.put('q/.queue/workers/2', 'null');
+  const shown = await page.call('queue', { name: 'q' });
+  assert.deepEqual([shown.workers, shown.queue.waiting], [[{ process: 'p' }], 1]);
+  assert.match(shown.queue.problem, /no record of a worker/);
+  await store.kv.put('q/.queue/workers/3', HEAVY);
+  assert.match((await page.call('queue', { name: 'q' })).queue.problem, /no record of a worker/);
+
+  await store.kv.put('q/failed/', 'no id');
+  await store.kv.put('q/failed/fields', `{"value":1,"failures":1,"more":${HEAVY}}`);
+  await store.kv.put('q/failed/large', `{"priority":"high","value":${HEAVY},"failures":1,"error":"a \\"value\\": ,"}`);
+  const { rows } = await page.call('jobs', { queue: 'q', state: 'failed' });
+  const noJob = 'this record is not a job, so no worker runs it';
+  assert.deepEqual(
+    rows.map(({ id, error }: Row) => [id, error]),
+    [
+      ['', noJob],
+      ['fields', noJob],
+      ['large', 'a "value": ,'],
+    ],
+  );
+  await page.call('job/change', { queue: 'q', id: 'large', change: 'retry' });
+  assert.equal(String((await store.kv.get('q/jobs/large'))?.value), `{"value":${HEAVY},"failures":0}`);
+});
+
+test('a list of jobs copies no more than its limit', async (t) => {
+  const { store, page } = await runPage(t);
+  await store.queue('q').add(0);
+  for (let id = 0; id < 5; id += 1) await store.kv.put(`q/claims/${id}`, HEAVY);
+  const refusal = await page.call('jobs', { queue: 'q', state: 'waiting' }).catch(String);
+  assert.match(refusal, /too large to show; allowed/);
+  assert.equal((await page.call('queues')).rows[0].running, 5);
+});
