@@ -134,6 +134,17 @@ export class Callers {
     return { user, revision: undefined, passwordRevision: users.get(user)?.passwordRevision, tokenKey };
   }
 
+  /** Returns the user whom the header proves at once. Unlike identify(), this is safe for a request that never gets to check(). */
+  peek(authorization: string, host: string): string | undefined {
+    if (!BASIC.test(authorization)) {
+      const caller = this.identify({ authorization, certificateName: undefined });
+      return typeof caller === 'object' ? caller.user : undefined;
+    }
+    const basic = basicOf(authorization);
+    const user = nameOf(basic?.name ?? '');
+    return basic !== undefined && this.#passwords.peek(user, basic.password, host) ? user : undefined;
+  }
+
   /** Whether a token is still valid. Unlike identify(), this check does not count as a use of the token. */
   isLive(authorization: string): boolean {
     const token = authorization.replace(BEARER, '');

@@ -47,6 +47,9 @@ export function hostOf(address: string): string {
 export class PasswordChecks {
   readonly #auth: () => AuthState;
   readonly #failures = new FailedLogins();
+  /** The wrong passwords that peek() has seen. They are counted apart, because verify() may count them too. */
+  readonly #peeks = new FailedLogins();
+  #lastPeeked = '';
   /** The digest of each user's right password, and the stored hash that it has matched. */
   readonly #known = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
   readonly #turns = new Map<string, Turn>();
@@ -64,6 +67,20 @@ export class PasswordChecks {
     if (address === undefined) return true;
     const host = hostOf(address);
     return this.#failures.waitMs(user, host) === 0 && (this.#turns.get(`${host} ${user}`)?.digest ?? digest) === digest;
+  }
+
+  /**
+   * Whether the password is cached, for a request that may never reach verify(). The client can learn the result, so a few wrong passwords
+   * make it false for every password of that user from that host.
+   */
+  peek(user: string, password: string, host: string): boolean {
+    const right = this.#rightDigest(user);
+    if (right === undefined || this.#peeks.waitMs(user, host) + this.#failures.waitMs(user, host) > 0) return false;
+    const digest = this.#digest(user, password);
+    if (digest === right) return true;
+    if (digest !== this.#lastPeeked) this.#peeks.failed(user, host);
+    this.#lastPeeked = digest;
+    return false;
   }
 
   /** Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would cover for guesses beside it. */
