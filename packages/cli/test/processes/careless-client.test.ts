@@ -136,7 +136,8 @@ it('a careless client neither ends a member with a small heap nor keeps anybody 
   assert.doesNotMatch(leader.logLines().join('\n'), /internal error/);
   for (const { refusals } of clients) {
     assert.ok(refusals.size > 0);
-    for (const text of refusals.keys()) assert.match(text, /(?:allows|at most) \d+/);
+    for (const text of refusals.keys())
+      assert.match(text, /(?:allows|at most|too many failed logins, try again in) \d+/);
   }
   for (const client of clients) client.close();
   await waitUntil(async () => (await requestBytes(leader, 'used')) === 0, 'the budget to be free again');

@@ -153,14 +153,20 @@ export class CarelessClient {
       this.#keep(connectSecurely({ host: '127.0.0.1', port: this.#port, ca: this.#ca, ALPNProtocols: ['h2'] }));
     // A window of one kibibyte lets a refusal through, and no large response.
     const options = { createConnection, maxSessionMemory: 1000, settings: { initialWindowSize: KIB } };
-    this.#session ??= connectHttp2('https://localhost', options).on('error', () => {});
+    this.#session ??= connectHttp2('https://localhost', options)
+      .on('error', () => {})
+      .once('connect', (session) => session.setLocalWindowSize(64 * MIB));
     const head = { ...this.#headersOf(target), ':method': target.method, ':path': target.path };
     const stream = this.#session.request(head, { endStream: false }).on('error', () => {});
     const note = (headers: IncomingHttpHeaders): void => {
       answered();
       if (['8', '14'].includes(`${headers['grpc-status']}`)) this.#refused(`${headers['grpc-message']}`);
-      if (['429', '503'].includes(`${headers[':status']}`))
-        stream.once('data', (text) => this.#refused(`${text}`.trim()));
+      if (!['429', '503'].includes(`${headers[':status']}`)) return;
+      let text = '';
+      stream.on('data', (chunk) => {
+        text += chunk;
+        if (/[\n}]$/.test(text)) this.#refused(text.trim());
+      });
     };
     stream.on('response', note).on('trailers', note).once('close', answered);
     const sent = new Promise((resolve) => stream.write(body, resolve));

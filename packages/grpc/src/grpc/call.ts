@@ -4,7 +4,6 @@
  * This file implements receiving. A message within one DATA frame is normally delivered as a view of that frame. Other messages are
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
-
 import { gunzipSync } from 'node:zlib';
 import type { Claim } from '../common/claims.js';
 import type { Limits } from '../common/options.js';

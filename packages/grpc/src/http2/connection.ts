@@ -4,7 +4,6 @@
  * Connection-level errors are thrown as ConnectionError. received() catches the error, sends GOAWAY, stops reading, and gives the client
  * `lingerMs` to read the reason.
  */
-
 import type { Socket } from 'node:net';
 import type { Accountant, Claimant } from '../common/claims.js';
 import type { GrpcServerOptions, Limits } from '../common/options.js';

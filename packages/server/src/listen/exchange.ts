@@ -1,5 +1,4 @@
 /** Handles one HTTP request: reads the body up to the size limit, calls the API and responds exactly once, no later than the deadline. */
-
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Claim } from '../budget/claim.js';
 import { chargeUnread, claimOf, onEviction } from './claims.js';

@@ -2,7 +2,6 @@
  * Serializes the requests on a connection. node:http dispatches pipelined requests concurrently and orders only the responses, so a delete
  * could overtake an earlier write. RFC 9112 9.3.2 allows concurrent processing only for safe methods.
  */
-
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Claim } from '../budget/claim.js';

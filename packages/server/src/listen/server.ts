@@ -2,7 +2,6 @@
  * The HTTP server. It enforces timeouts, limits the bodies, requests and connections, and shuts down gracefully. The code that reads
  * from the sockets is in connections.ts.
  */
-
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
 import { listenAtHost } from '@quorate/replica/adapters/tcp/listen';

@@ -1,5 +1,4 @@
 /** Opens the listeners for clients and operators. If one fails, the error names the setting and the address, and suggests a fix. */
-
 import type { Address } from '../config/address.js';
 import type { Config } from '../config/settings.js';
 import { isForOperators } from '../listen/claims.js';

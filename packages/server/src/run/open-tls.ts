@@ -1,5 +1,4 @@
 /** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
-
 import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';

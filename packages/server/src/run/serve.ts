@@ -5,7 +5,6 @@
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
  */
-
 import type {
   JoinRequest,
   JoinResult,

@@ -69,6 +69,46 @@ test('a name without its password spends the share of strangers', async (t) => {
   own.stream.cancel();
 });
 
+test('the budget does not tell a right password from a wrong one at full speed', async (t) => {
+  const { server } = await scene(t, {});
+  await call(server, KV.Range, { key: bytes('shared') }, { authorization: basic(PASSWORD) });
+  const isStranger = (password: string, host = '127.0.0.1'): boolean =>
+    server.budget.termsOf({ host, authorization: basic(password) }).who.isStranger;
+  t.mock.method(Date, 'now', () => 0);
+  // The budget asks about one request many times.
+  for (let count = 0; count < 10; count += 1) assert.equal(isStranger('outdated'), true);
+  assert.equal(isStranger(PASSWORD), false);
+  for (let count = 0; count < 5; count += 1) isStranger(`guess ${count}`);
+  assert.deepEqual([isStranger(PASSWORD), isStranger(PASSWORD, '127.0.0.2')], [true, false]);
+});
+
+test('a lone client fills the budget with watches, and gets lists that are larger than the budget', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 4096 * KIB } });
+  for (let count = 0; count < 10; count += 1) await server.member.kv.put(`pods/${count}`, Buffer.alloc(500 * KIB));
+  const stream = new Watching(server);
+  for (let count = 0; count < 3800; count += 1) stream.create({ key: bytes(`pods/${count}`) });
+  await stream.until(() => stream.received.length === 3800);
+  const { memory, unread } = server.budget;
+  assert.ok(memory.used > 0.9 * memory.limit);
+  const list = async (): Promise<number> => {
+    const response = await fetch(`http://${server.address}/v3/kv/range`, {
+      method: 'POST',
+      body: JSON.stringify({ key: base64('pods/'), range_end: base64('pods0') }),
+    });
+    return ((await response.json()) as { kvs: unknown[] }).kvs.length;
+  };
+  const page = async (): Promise<number> =>
+    (await call(server, KV.Range, { key: bytes('pods/'), rangeEnd: bytes('pods0'), limit: 7 })).kvs.length;
+  assert.deepEqual(await Promise.all([list(), page(), page(), page()]), [10, 7, 7, 7]);
+  assert.deepEqual([memory.refusals, memory.evictions, unread.evictions], [0, 0, 0]);
+
+  // The program that embeds the member is no caller, and so needs no room.
+  memory.limit = 0;
+  await server.member.kv.put('pods/3799', 'new');
+  await stream.until(() => stream.received.some(({ events }) => events.length > 0));
+  stream.stream.cancel();
+});
+
 test('a message that has begun has a deadline, and an idle stream has none', async (t) => {
   const server = await runEtcd(t, { budget: { receiveTimeoutMs: 1 } });
   const [idle, begun] = [new JsonStream(server, '/v3/watch'), new JsonStream(server, '/v3/lease/keepalive')];

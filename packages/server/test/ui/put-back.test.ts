@@ -107,3 +107,15 @@ test('a preview compares each key once and stops after bounded work, and a resto
   assert.ok(isMore && steps < 6);
   assert.deepEqual(await restore(page, request), [1, 1, 1, 1, 1, 1]);
 });
+
+test('a preview ends when its time is up, since other slow calls wait for it', async (t) => {
+  const { page, store } = await runPage(t);
+  const revision = await fill(store, 3, 'g', 1);
+  await fill(store, 3, 'b', 1);
+  t.mock.method(BrowseView.prototype, 'spend', function (this: BrowseView) {
+    this.isLate = true;
+    return false;
+  });
+  const { isMore, counts } = await page.call('keys/restore-preview', { prefix: 'a/', revision });
+  assert.deepEqual([isMore, counts.changed], [true, 1]);
+});

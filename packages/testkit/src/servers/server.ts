@@ -1,5 +1,4 @@
 /** An in-process etcd API server with a standalone store, and gRPC and JSON clients for it. */
-
 import assert from 'node:assert/strict';
 import { type ClientRequest, request as httpRequest, type IncomingMessage } from 'node:http';
 import type { TestContext } from 'node:test';

@@ -4,7 +4,6 @@
  *
  * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
-
 import type { Method, ResponseHeader } from '@quorate/proto';
 import type { LongAnswer } from '@quorate/store';
 import type { Claim } from '../../budget/claim.js';

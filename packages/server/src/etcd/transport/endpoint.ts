@@ -2,7 +2,6 @@
  * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are closed immediately and
  * clients retry.
  */
-
 import type { Socket } from 'node:net';
 import {
   type GrpcServer,

@@ -5,7 +5,6 @@
  *
  * Newer etcd gateways put the error text in `message`, and older ones in `error`. Quorate sends both, as clients may read either [E45].
  */
-
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { GRPC_CODES, httpStatusOf } from '@quorate/proto';

@@ -5,7 +5,6 @@
  * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64. Responses have no
  * size limit and are streamed as the client reads (json-sender.ts).
  */
-
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import {
   type Codec,

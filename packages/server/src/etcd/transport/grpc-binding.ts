@@ -1,5 +1,4 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
-
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
 import { Claim } from '../../budget/claim.js';

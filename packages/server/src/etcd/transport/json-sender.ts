@@ -4,7 +4,6 @@
  * A response that the client does not read is dropped after a timeout. Otherwise the response would keep those values in memory forever,
  * and its call would never end.
  */
-
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
 import type { Claim } from '../../budget/claim.js';

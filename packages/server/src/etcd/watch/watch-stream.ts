@@ -11,7 +11,6 @@
  * - The response is queued after the watches' events.
  * - The response reports the lowest revision that the watches have reached.
  */
-
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { COSTS } from '../../budget/budget.js';
 import type { Claim } from '../../budget/claim.js';

@@ -1,5 +1,4 @@
 /** One request for a call, and its response: JSON, an error, or server-sent events. */
-
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
 import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';

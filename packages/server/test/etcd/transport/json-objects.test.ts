@@ -34,6 +34,17 @@ test('all objects come out, wherever the stream is cut', () => {
   );
 });
 
+test('a run of backslashes may be cut anywhere', () => {
+  const values = ['\\', '\\\\', '"}', '\\"}', '\\\\"}\\', ''].map((a) => ({ a }));
+  const bytes = Buffer.from(values.map((value) => JSON.stringify(value)).join(''));
+  for (let first = 0; first < bytes.length; first += 1) {
+    for (const second of [first + 1, first + 2, first + 3]) {
+      const chunks = [bytes.subarray(0, first), bytes.subarray(first, second), bytes.subarray(second)];
+      assert.deepEqual(cut(chunks).objects, values);
+    }
+  }
+});
+
 test('text that is no object is reported, after the objects before it', () => {
   for (const junk of ['x', '[', '"', '1', '}', 'null']) {
     const { objects, results } = cut([Buffer.from(`{"a":"}{"} ${junk}`)]);
