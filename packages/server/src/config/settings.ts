@@ -265,7 +265,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   connectionsMax: setting(
     'QUORATE_HTTP_CONNECTIONS_MAX',
     integer('connections', 1, 1_000_000),
-    'most HTTP connections at the same time, fewer where the limit on open files is low; further ones are closed',
+    'most HTTP connections at the same time, fewer where the limit on open files or the heap is low; callers share them',
     { default: 10_000 },
   ),
   origins: setting(
