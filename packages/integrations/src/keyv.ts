@@ -27,7 +27,9 @@ export class KeyvStore {
       enumerable: true,
       configurable: true,
       get: () => this.#namespace,
-      set: (namespace: string | undefined) => this.#name(namespace),
+      set: (namespace: string | undefined) => {
+        this.#name(namespace);
+      },
     });
   }
 

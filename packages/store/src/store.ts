@@ -237,12 +237,9 @@ export class Store {
     return this.#control.leases.size;
   }
 
-  leaseCountOf(user: string): number {
-    return this.#control.leases.countOf(user);
-  }
-
-  markersOf(user: string): Readonly<MarkerUse> {
-    return this.#control.leases.markersOf(user);
+  /** Returns what counts against a user's limits: the number of granted leases, and the memory of the markers of `once`. */
+  usageOf(user: string): { readonly leases: number; readonly markers: Readonly<MarkerUse> } {
+    return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };
   }
 
   /** See Control.abandoned(). */

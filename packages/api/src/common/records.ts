@@ -40,9 +40,9 @@ export function isNumber(value: unknown): value is number {
   return typeof value === 'number' && Math.abs(value) <= NUMBER_MAX;
 }
 
-export function clipped(text: string): string {
+export function clipped(text: string, charsMax: number = TEXT_CHARS_MAX): string {
   // A slice would keep the whole text in memory.
-  return text.length <= TEXT_CHARS_MAX ? text : [...text.slice(0, TEXT_CHARS_MAX)].join('');
+  return text.length <= charsMax ? text : text.slice(0, charsMax).split('').join('');
 }
 
 /** Copies the fields that have the right type. Returns undefined if one of the `needed` fields has not. */

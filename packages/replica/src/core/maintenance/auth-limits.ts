@@ -49,7 +49,7 @@ export class AuthLimits {
    * would hold up all later writes, so that any user could stall the cluster with grants that fail.
    */
   checkLease(store: Store, user: string, pending: number): Failure | undefined {
-    const leases = store.leaseCountOf(user) + pending;
+    const leases = store.usageOf(user).leases + pending;
     if (leases < this.#leasesMax || store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
     const message = `this user has ${leases} leases, and may have ${this.#leasesMax}: revoke some, or raise QUORATE_USER_LEASES_MAX (userLeasesMax)`;
     return failure('configuration-refused', 'rejected', message);

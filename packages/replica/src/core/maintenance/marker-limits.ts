@@ -43,7 +43,7 @@ export function checkMarkerRoom(store: Store, user: string, pending: MarkerUse, 
   // A store that is full refuses everybody, with the error that applications expect.
   if (store.alarms().some(({ alarm }) => alarm === 'no-space')) return undefined;
   for (const kind of ['bytes', 'heapBytes'] as const) {
-    const [used, left] = [store.markersOf(user)[kind] + pending[kind], Math.max(0, Math.floor(free[kind]))];
+    const [used, left] = [store.usageOf(user).markers[kind] + pending[kind], Math.max(0, Math.floor(free[kind]))];
     if (used <= left) continue;
     const limit = kind === 'bytes' ? 'quota' : 'heap limit';
     const message = `this user's records of once take ${used} bytes, and may take as much as the ${limit} has left, ${left} bytes: they end within 20 minutes; use once with smaller values, or raise the ${limit}`;

@@ -206,7 +206,7 @@ describe('the leases of a user', () => {
     for (const chunkBytes of [1, 7, 1_000]) {
       const loaded = load(serialise(store.freeze(), chunkBytes), chunkBytes);
       assert.deepEqual(loaded.leases(), store.leases());
-      assert.deepEqual([loaded.lease(1n)?.user, loaded.leaseCountOf('anna')], ['anna', 3]);
+      assert.deepEqual([loaded.lease(1n)?.user, loaded.usageOf('anna').leases], ['anna', 3]);
     }
   });
 
@@ -221,10 +221,10 @@ describe('the leases of a user', () => {
   });
 });
 
-describe('the records of once', () => {
-  const record = (id: number, bytes: number, options: Partial<PutOperation> = { lease: 1n }): PutOperation =>
-    putOf(`quorate/once/k#${id}`, Buffer.alloc(bytes), options);
+const record = (id: number, bytes: number, options: Partial<PutOperation> = { lease: 1n }): PutOperation =>
+  putOf(`quorate/once/k#${id}`, Buffer.alloc(bytes), options);
 
+describe('the records of once', () => {
   it('need a short lease of their own user', () => {
     const cluster = guarded();
     as(cluster, 'anna', [grant(1n), { kind: 'lease-grant', lease: 2n, ttlSeconds: 100_000, timeMs: 0 }]);
@@ -261,9 +261,9 @@ describe('the records of once', () => {
     as(cluster, 'anna', [record(1, 500), record(2, 900), record(3, 5), record(4, 700)]);
     as(cluster, 'anna', [record(1, 5), record(3, 2_000), record(2, 300, { lease: 2n }), del('quorate/once/k#4')]);
     const { store } = cluster.theLeader;
-    assert.deepEqual(store.markersOf('anna'), load(serialise(store.freeze())).markersOf('anna'));
-    assert.ok(store.markersOf('anna').bytes > 2_300);
+    assert.deepEqual(store.usageOf('anna').markers, load(serialise(store.freeze())).usageOf('anna').markers);
+    assert.ok(store.usageOf('anna').markers.bytes > 2_300);
     as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, del('quorate/once/k#2')]);
-    assert.deepEqual(store.markersOf('anna'), { bytes: 0, heapBytes: 0 });
+    assert.deepEqual(store.usageOf('anna').markers, { bytes: 0, heapBytes: 0 });
   });
 });

@@ -1,6 +1,7 @@
 /** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { op, type Store, when } from '@quorate/api';
+import { clipped } from '@quorate/api/common/records';
 import { idsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
 import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
@@ -147,8 +148,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: CallContext)
     for (const job of await Promise.all(some.map(jobOrBad))) {
       if (job?.state !== request.state) continue;
       bytes += job.bytes;
-      // A slice would keep the whole value in memory.
-      rows.push({ ...job, json: [...job.json.slice(0, PREVIEW_CHARS)].join('') });
+      rows.push({ ...job, json: clipped(job.json, PREVIEW_CHARS) });
     }
     read += some.length;
     await nextTurn();
