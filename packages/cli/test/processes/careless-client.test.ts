@@ -119,7 +119,7 @@ it('a careless client neither ends a member with a small heap nor keeps anybody 
   third.start();
   await third.waitReady();
 
-  second.postMessage('stop');
+  second.postMessage('stop', []);
   const [{ waitsMs, failures }] = (await once(second, 'message')) as [Experience];
   const waited = (share: number): number =>
     Math.round(waitsMs.toSorted((a, b) => a - b)[Math.floor(share * (waitsMs.length - 1))] ?? 0);

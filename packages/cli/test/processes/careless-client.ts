@@ -55,7 +55,7 @@ function httpTarget(method: string, path: string, bytesMax: number): Target {
 }
 
 function grpcTarget({ path, request, name }: Method<unknown, unknown>): Target {
-  const encoded = (value: object): Buffer => framed(request.encode(request.fromJson(value) as never));
+  const encoded = (value: object): Buffer => framed(request.encode(request.fromJson(value)));
   const large = encoded(name === 'Watch' ? { create_request: LONG_KEY } : LONG_KEY);
   return { method: 'POST', path, isGrpc: true, unfinished: OPEN_FRAME, large, greedy: encoded(GREEDY) };
 }
@@ -160,8 +160,8 @@ export class CarelessClient {
     const stream = this.#session.request(head, { endStream: false }).on('error', () => {});
     const note = (headers: IncomingHttpHeaders): void => {
       answered();
-      if (['8', '14'].includes(`${headers['grpc-status']}`)) this.#refused(`${headers['grpc-message']}`);
-      if (!['429', '503'].includes(`${headers[':status']}`)) return;
+      if (['8', '14'].includes(String(headers['grpc-status']))) this.#refused(String(headers['grpc-message']));
+      if (!['429', '503'].includes(String(headers[':status']))) return;
       let text = '';
       stream.on('data', (chunk) => {
         text += chunk;

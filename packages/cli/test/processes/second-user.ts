@@ -19,9 +19,9 @@ const calls = [
 ] as const;
 const waitsMs: number[] = [];
 const failures: string[] = [];
-let isOver = false;
-parentPort?.once('message', () => (isOver = true));
-while (!isOver) {
+const over = new AbortController();
+parentPort?.once('message', () => over.abort());
+while (!over.signal.aborted) {
   for (const call of calls) {
     const begunMs = performance.now();
     const result = await httpCall({ address, ...call });
@@ -30,4 +30,4 @@ while (!isOver) {
   }
   await delay(PACE_MS);
 }
-parentPort?.postMessage({ waitsMs, failures } satisfies Experience);
+parentPort?.postMessage({ waitsMs, failures } satisfies Experience, []);

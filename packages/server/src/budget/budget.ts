@@ -67,7 +67,7 @@ export class Budget implements Ledgers {
   readonly #probes: Pool;
   readonly #lobby: Lobby = new Map();
   readonly #options: BudgetOptions;
-  #timer: NodeJS.Timeout | undefined;
+  #isSweepDue = false;
 
   constructor(options: BudgetOptions) {
     const { requestsMax, connectionsMax, bytesMax = bytesOfHeap(memoryThere().heapBytes) } = options;
@@ -120,7 +120,9 @@ export class Budget implements Ledgers {
   }
 
   watchTime(): void {
-    this.#timer ??= setTimeout(() => this.#sweep(), SWEEP_MS).unref();
+    if (this.#isSweepDue) return;
+    this.#isSweepDue = true;
+    setTimeout(() => this.#sweep(), SWEEP_MS).unref();
   }
 
   #whoIs(sender: Sender): Who {
@@ -139,7 +141,7 @@ export class Budget implements Ledgers {
       if (holder instanceof Claim) holder.end(reason, 'late');
     }
     this.unread.sweep(nowMs);
-    this.#timer = undefined;
+    this.#isSweepDue = false;
     if (this.memory.used + this.#probes.used + this.unread.used > 0) this.watchTime();
   }
 }

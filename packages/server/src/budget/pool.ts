@@ -213,7 +213,7 @@ export class Pool {
       if (isCapped && !isStranger) continue;
       if (other.used > account.used + more || (isStranger && areStrangersOver)) rivals.push(other);
     }
-    return rivals.sort((one, other) => other.used - one.used);
+    return rivals.toSorted((one, other) => other.used - one.used);
   }
 
   #add(hold: Hold, more: number): void {

@@ -20,6 +20,11 @@ import { RawConnection } from '@quorate/testkit/servers/sockets';
 const KIB = 1024;
 const KV = SERVICES['etcdserverpb.KV'];
 const basic = (password: string): string => `Basic ${btoa(`reader:${password}`)}`;
+const frame = (type: number, length: number): Buffer =>
+  Buffer.concat([
+    Buffer.from([0, length >> 8, length & 255, type, 0, 0, 0, 0, type === 4 ? 0 : 1]),
+    Buffer.alloc(length),
+  ]);
 
 async function scene(t: TestContext, budget: EtcdOptions['budget']) {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB, ...budget } });
@@ -133,11 +138,6 @@ test('a message that has begun has a deadline, and an idle stream has none', asy
 test('an unfinished header block is charged', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 100 * KIB } });
   const connection = await RawConnection.open(server.address);
-  const frame = (type: number, length: number): Buffer =>
-    Buffer.concat([
-      Buffer.from([0, length >> 8, length & 255, type, 0, 0, 0, 0, type === 4 ? 0 : 1]),
-      Buffer.alloc(length),
-    ]);
   connection.write('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
   connection.socket.write(Buffer.concat([frame(4, 0), frame(1, 16_000), ...Array(7).fill(frame(9, 16_000))]));
   await connection.until(/heap allows 102400 bytes/);

@@ -6,8 +6,9 @@ import { type Hold, Pool, STALLED_MS, type State, type Who } from '../../src/bud
 
 const whoIs = (name: string): Who => ({ name, isStranger: name.startsWith('?') });
 
+const refusal = (limit: number): string => `allows ${limit}`;
+
 function scene(headroom = 0) {
-  const refusal = (limit: number): string => `allows ${limit}`;
   const pool = new Pool(100, { headroom, strangersMax: () => 20, refusal });
   const evicted: Hold[] = [];
   /** Returns the hold, or the refusal. */
@@ -41,7 +42,7 @@ test('a lone caller gets everything, and gives half back to a second one, the ne
   assert.equal(annas.length, 10);
   assert.equal(take('anna', 1), 'allows 100');
   assert.equal(fill('bert').length, 5);
-  assert.deepEqual(evicted, annas.slice(5).reverse());
+  assert.deepEqual(evicted, annas.slice(5).toReversed());
 });
 
 test('a small caller fits into the headroom, even if nothing can be evicted', () => {
