@@ -209,9 +209,10 @@ export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, kee
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read' });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
-  const full = fulls.findLast(({ record }) => record.timeMs <= startMs)?.name;
-  if (full === undefined || full === latest.reading?.full.name) return ids;
-  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true });
+  const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
+  if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;
+  const start = { timeline: oldest.timeline, full: oldest.name };
+  await requireRestorable(archive, remaining, { evidence: 'read', ...start, isFullAlone: true });
   return ids;
 }
 

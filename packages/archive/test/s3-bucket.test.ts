@@ -88,7 +88,12 @@ test('a listing in another order is read whole and sorted, or fails if names hav
   assert.deepEqual(await namesIn(bucket, '', '2'), ['3', '4']);
   assert.equal(requests.filter(({ url }) => url?.includes('start-after')).length, 1);
   const late = [page(['2'], more('t')), page(['1'])];
-  await assert.rejects(namesIn((await scripted(t, [...late, ...late])).bucket), /does not list names in order/);
+  const retrying = new RetryingBucket(
+    (await scripted(t, [...late, ...late, ...late])).bucket,
+    RETRY_POLICY,
+    systemWaiter(() => {}),
+  );
+  await assert.rejects(namesIn(retrying), /does not list names in order/);
 });
 
 test('no other response passes for a short listing, a missing file or a stored one', async (t) => {

@@ -5,6 +5,7 @@ import {
   type Archive,
   BucketError,
   deleteTimeline,
+  inheritedDisputes,
   kinOf,
   listFulls,
   noteEnd,
@@ -244,4 +245,19 @@ test('a child inherits the warning of each full in doubt, since it may have been
   assert.ok(full);
   await noteSuspicion(archive, full, 'doubt');
   assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
+});
+
+test('a restore from a distant ancestor inherits its doubts, wherever the timelines between had branched', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive, 'a', timelineOf('1')).full(10);
+  await fill(archive, childOf('1', '2', 30, 5));
+  await fill(archive, childOf('2', '3', 60, 50, 50));
+  await fill(archive, childOf('3', '4', 90, 0, 80));
+  const full = (await listFulls(archive, id('1'))).at(-1);
+  assert.ok(full);
+  await noteSuspicion(archive, full, 'dispute');
+  const catalog = await readCatalog(archive);
+  const inherited = catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length);
+  assert.deepEqual(inherited, [0, 0, 0, 1]);
 });

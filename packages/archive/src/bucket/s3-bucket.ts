@@ -98,7 +98,7 @@ export class S3Bucket implements Bucket {
     // A retry would go on behind the names that the caller has missed.
     if (all.length - rest.length > count) {
       const problem = 'the service does not list names in order, which showed too late; try again';
-      throw new BucketError('unavailable', this.#message(`listing ${folder || 'the prefix'}`, problem));
+      throw new BucketError('unsorted', this.#message(`listing ${folder || 'the prefix'}`, problem));
     }
     yield rest;
   }

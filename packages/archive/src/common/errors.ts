@@ -10,6 +10,8 @@ export type BucketErrorKind =
   | 'no-bucket'
   /** A file of that name exists, with other bytes. S3 never reports this. */
   | 'exists'
+  /** The service has listed names out of order, after the caller had got later ones. */
+  | 'unsorted'
   /** The file is larger than the caller allows. */
   | 'too-large';
 

@@ -38,14 +38,20 @@ export function ancestorsOf(catalog: Catalog, timeline: Timeline): Timeline[] {
   return [...line].slice(1);
 }
 
+/** Like ancestorsOf(), for a timeline that need not be in the catalog yet. */
+function ancestorsOfRecord(catalog: Catalog, record: TimelineRecord | undefined): Timeline[] {
+  const parent = catalog.timelines.find(({ id }) => id === record?.parent?.timeline);
+  return parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
+}
+
 /** Returns the suspect fulls of earlier timelines from which the timeline's first state descends. */
 export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
-  const parent = catalog.timelines.find(({ id }) => id === record?.parent?.timeline);
-  const line = parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
+  const line = ancestorsOfRecord(catalog, record);
   const records = [record, ...line.map((one) => one.record)];
   return line.flatMap(({ fulls }, at) => {
     // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
-    const index = records[at - 1]?.parent?.index === 0 ? Infinity : (records[at]?.parent?.index ?? 0);
+    const isUnknown = records.slice(0, at).some((one) => one?.parent?.index === 0);
+    const index = isUnknown ? Infinity : (records[at]?.parent?.index ?? 0);
     // No record says from which full a restore began, and an operator may choose any.
     return fulls.filter((full) => full.index <= index && (isDisputed(full) || isDoubted(full)));
   });
@@ -107,11 +113,17 @@ export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: n
   if (rival !== undefined) throw ambiguous(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
 }
 
+/** Returns a sentence about the newest restore in the cluster's past that has missed writes. */
+export function missedWrites(catalog: Catalog, record: TimelineRecord): string | undefined {
+  const records = [record, ...ancestorsOfRecord(catalog, record).map((one) => one.record)];
+  return records.map((one) => missedOfParent(catalog, one)).find((missed) => missed !== undefined);
+}
+
 /**
  * Returns a sentence if the cluster was restored from its parent's latest moment, and the parent's log has grown since. Indexes decide,
  * because names give them without a key, and because a change of users takes no revision.
  */
-export function missedWrites(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
+function missedOfParent(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
   const branch = record?.parent;
   const parent = catalog.timelines.find(({ id }) => id === branch?.timeline);
   const seen = branch && parent?.notes.restores.get(branch.index);
@@ -130,7 +142,7 @@ export function* leftEntries(catalog: Catalog, timeline: Timeline): Generator<{ 
   const line = [timeline, ...ancestorsOf(catalog, timeline)];
   for (const [at, { id, record }] of line.entries()) {
     const branch = record?.parent;
-    const missed = missedWrites(catalog, record);
+    const missed = missedOfParent(catalog, record);
     if (branch !== undefined && missed !== undefined) yield { parent: branch.timeline, problem: missed };
     if (branch === undefined || branch.index >= branch.lastIndex) continue;
     if (line[at + 1]?.record?.clusterId !== record?.clusterId) continue;

@@ -29,7 +29,7 @@ export interface ReadOptions {
   readonly timeline?: string | undefined;
   /** The writers to follow at forks. */
   readonly writers?: readonly string[] | undefined;
-  /** Name of the full to start from. The default is the newest one before the target. */
+  /** Name of the timeline's full to start from. The default is the newest one before the target. */
   readonly full?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -73,7 +73,7 @@ function describeTarget(target: Target): string {
 
 /** A target before a timeline began belongs to the parent, even past the branch: the parent was the cluster at that time. */
 function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Timeline {
-  const id = options.timeline ?? options.full?.split('/')[0];
+  const id = options.timeline;
   const named = id === undefined ? chooseTimeline(catalog) : catalog.timelines.find((timeline) => timeline.id === id);
   if (named === undefined) {
     const ids = catalog.timelines.map((timeline) => timeline.id).join(', ');
@@ -86,6 +86,13 @@ function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Ti
   for (const [at, parent] of line.slice(1, line.indexOf(found) + 1).entries())
     requireSuccession(parent, line[at] as Timeline, [found]);
   if (id === undefined && target.kind === 'time') requireSoleClaim(catalog, found, target.timeMs);
+  // A full must not choose the timeline, or a restore would silently lack the writes of the later ones.
+  const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
+  if (owner !== found) {
+    const problem = `${describeTarget(target)} lies in timeline ${found.id}, and ${options.full} does not`;
+    const advice = `choose a full of that timeline, or choose timeline ${owner.id} and do without the other's writes`;
+    throw new ArchiveError('out-of-range', `${problem}: ${advice}`);
+  }
   return found;
 }
 

@@ -123,6 +123,7 @@ export async function verifyBackup(io: CliIo, flags: VerifyFlags): Promise<void>
       verified.fulls === 1 ? '1, so no replay could be compared with another' : `${verified.fulls} with the right hash`,
     ],
     ['keys', String(verified.keys)],
+    ...verified.ancestors.map((id) => ['ancestor', `timeline ${id} is sound too`]),
   ]);
   print(io, flags, verified, `verified timeline ${verified.timeline}\n${rows}`);
 }
@@ -146,12 +147,12 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));
       warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
     }
-    for (const { id, latest, bytes } of timelines) {
+    for (const { id, earliest, latest, bytes } of timelines) {
       const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
         throw new CliFailure(
           EXIT.usage,
-          `this deletes ${about} for good: stop any cluster that writes it, and add --yes`,
+          `this deletes ${about} for good, with all its moments since ${momentText(earliest)}: stop any cluster that writes it, and add --yes`,
         );
       }
       if (!dryRun) await withProgress(io, { label: `deleting ${id}` }, () => deleteTimeline(archive, id));

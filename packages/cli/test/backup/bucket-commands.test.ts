@@ -79,7 +79,13 @@ class Site {
 }
 
 interface Listing {
-  readonly timelines: readonly { id: string; isCurrent: boolean; parent?: string; latest: { revision: number } }[];
+  readonly timelines: readonly {
+    id: string;
+    isCurrent: boolean;
+    parent?: string;
+    fulls: { name: string }[];
+    latest: { revision: number };
+  }[];
 }
 
 it('restores a revision as a new cluster, which is compacted above the old one and backs up again', async (t) => {
@@ -325,6 +331,28 @@ it('tells of writes that the old cluster took between a restore of the latest mo
     waitUntil(() => LACKS.test(cluster.status().backup?.warning ?? ''), 'the warning'),
   );
   assert.match((await site.run('restore --latest --dry-run')).err, LACKS);
+  const hasWarned = ({ cluster }: MemberStore): Promise<unknown> =>
+    waitUntil(() => LACKS.test(cluster.status().backup?.warning ?? ''), 'the warning after a second restore');
+  await site.member('third', hasWarned, { restore: 'required' });
+});
+
+it('lets no full choose an earlier timeline, and verifies that timeline with --all', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  await site.json('restore --latest');
+  await site.member('new', ({ kv }) => kv.put('b', '1'));
+  const [old, current] = (await site.json<Listing>('list')).timelines;
+  const full = old?.fulls[0]?.name ?? '';
+  const refused = await site.run(`restore --latest --dry-run --full ${full}`);
+  assert.notEqual(refused.code, 0);
+  assert.match(refused.err, new RegExp(`lies in timeline ${current?.id}.*choose timeline ${old?.id}`));
+  await site.json(`restore --latest --dry-run --full ${full} --timeline ${old?.id}`);
+  await site.json(`restore --revision 3 --dry-run --full ${full}`);
+  assert.deepEqual((await site.json<{ ancestors: string[] }>('verify --all')).ancestors, [old?.id]);
+  writeFileSync(path.join(site.bucket, full, '000000'), 'damaged');
+  const { code, err } = await site.run('verify --all');
+  assert.deepEqual([code, err.includes(`the earlier timeline ${old?.id} is not`)], [1, true]);
+  await site.json(`verify --all --timeline ${current?.id}`);
 });
 
 it('notes a restore at an empty start too, and tells of no writes if the old cluster has stayed down', async (t) => {

@@ -10,9 +10,11 @@ import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
+  ancestorsOf,
   BucketError,
   type Catalog,
   deleteBad,
+  isFinished,
   isUsable,
   type Moment,
   noteBad,
@@ -30,7 +32,10 @@ import { type RebuildOptions, readFull, rebuild } from './rebuild.js';
 const CHUNK_BYTES = 1024 * 1024;
 
 export interface VerifyOptions extends Pick<RebuildOptions, 'timeline' | 'progress' | 'signal'> {
-  /** True to start at the oldest full. By default the replay starts at the last full but one. */
+  /**
+   * True to start at the oldest full, and to rehearse the ancestors too unless `timeline` is given. By default the replay starts at the
+   * last full but one.
+   */
   readonly isWhole?: boolean;
 }
 
@@ -46,9 +51,39 @@ export interface Verified {
   readonly warnings: readonly string[];
 }
 
+export interface VerifiedLine extends Verified {
+  /** The earlier timelines that were rehearsed too. */
+  readonly ancestors: readonly string[];
+}
+
 /** Rejects with an ArchiveError that names the first bad file. A note in the bucket tells the leader, which takes a full if it needs one. */
-export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<Verified> {
+export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifiedLine> {
   const catalog = await readCatalog(archive, options.signal);
+  const verified = await verifyOne(archive, catalog, options);
+  const own = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
+  const line = options.isWhole === true && options.timeline === undefined ? ancestorsOf(catalog, own) : [];
+  const warnings = new Set(verified.warnings);
+  const ancestors: string[] = [];
+  for (const { id } of line.filter(({ fulls }) => fulls.some(isFinished))) {
+    try {
+      for (const warning of (await verifyOne(archive, catalog, { ...options, timeline: id })).warnings)
+        warnings.add(warning);
+      ancestors.push(id);
+    } catch (error) {
+      if (!(error instanceof ArchiveError)) throw error;
+      // A timeline from before encryption, or with a fork, is not damaged. It needs other flags than the current one.
+      if (error.kind === 'plain' || error.kind === 'ambiguous')
+        warnings.add(`the earlier timeline ${id} was not verified: ${error.message}`);
+      else {
+        const message = `the current timeline ${own.id} is sound, but the earlier timeline ${id} is not: ${error.message}`;
+        throw new ArchiveError(error.kind, message, { file: error.file });
+      }
+    }
+  }
+  return { ...verified, ancestors, warnings: [...warnings] };
+}
+
+async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
   // Somebody may have mended the files since the last rehearsal.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
   const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
@@ -113,7 +148,8 @@ async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptio
     const hash = await hashOf(state);
     unmatched ??= fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
   };
-  const open = (full: string): Promise<Reading> => Reading.open(archive, catalog, { kind: 'latest' }, { full, signal });
+  const open = (full: string): Promise<Reading> =>
+    Reading.open(archive, catalog, { kind: 'latest' }, { timeline: timeline.id, full, signal });
   const memberOf = async ({ name }: NamedFull): Promise<number> =>
     (await readFull(await open(name), () => {}, setImmediate)).ids.memberId;
   const requireAgreement = async (): Promise<void> => {

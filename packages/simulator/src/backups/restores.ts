@@ -69,7 +69,13 @@ async function replay(
     if (state.appliedIndex === lastIndex) throw new Arrived();
   };
   try {
-    const options = { catalog, full: full.name, pause: () => Promise.resolve(), stops: { indexes, visit } };
+    const options = {
+      catalog,
+      timeline: full.timeline,
+      full: full.name,
+      pause: () => Promise.resolve(),
+      stops: { indexes, visit },
+    };
     return await rebuild(archive, { kind: 'latest' }, options);
   } catch (error) {
     const { state } = seen;
