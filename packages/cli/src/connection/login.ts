@@ -5,7 +5,7 @@
  */
 import type { Credentials } from '@quorate/client';
 import type { Command } from 'commander';
-import type { CliIo } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ClientOptions, contextOf } from './client-command.js';
 import { possibleCredentials } from './credentials.js';
 
@@ -26,8 +26,8 @@ export function chooseLoginFirst(program: Command, io: CliIo): void {
 }
 
 /**
- * Resolves with the first credentials that the cluster does not refuse. The last ones are left to the command itself, because every
- * refusal counts towards the throttle of failed logins.
+ * Resolves with the first credentials that the cluster does not refuse, or rejects with the last refusal. Every refusal counts towards the
+ * throttle, and only a login that succeeds here makes the member forget them.
  */
 async function firstAccepted(
   io: CliIo,
@@ -42,7 +42,7 @@ async function firstAccepted(
   const timeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
   const client = new Client(settingsOf({ ...contextOf(io, options), credentials: undefined, timeoutMs }));
   try {
-    for (const credentials of possible.slice(0, -1)) {
+    for (const credentials of possible) {
       const { user: name, password } = credentials;
       try {
         await client.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name, password });
@@ -50,9 +50,10 @@ async function firstAccepted(
       } catch (error) {
         if (!(error instanceof ClientError)) throw error;
         if (error.etcdName !== 'AuthFailed') return credentials;
+        if (credentials === possible.at(-1)) throw new CliFailure(EXIT.failed, error.message, { cause: error });
       }
     }
-    return possible.at(-1);
+    return undefined;
   } finally {
     await client.close();
   }

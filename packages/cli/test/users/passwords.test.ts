@@ -78,10 +78,12 @@ test('the password of a login may be in a file, or in a variable with a line end
   const quoted = await get({ QUORATE_PASSWORD: `"${PASSWORD}"` });
   assert.equal(quoted.out, '0\n');
   assert.match(quoted.err, /warning: the password was refused at first, .* without its quotes/);
-  for (let time = 0; time < 2; time += 1) {
-    assert.match((await get({ QUORATE_PASSWORD: 'wrong\n' })).err, /authentication failed/);
-  }
-  assert.equal((await get({ QUORATE_PASSWORD: PASSWORD })).out, '0\n', 'four failed logins are not throttled');
+  // Each of these commands fails once and then logs in, which must not add up.
+  for (let time = 0; time < 6; time += 1) assert.equal((await get({ QUORATE_PASSWORD: `"${PASSWORD}"` })).out, '0\n');
+  const refused = await get({ QUORATE_PASSWORD: 'wrong' });
+  assert.match(refused.err, /authentication failed/);
+  assert.equal((await get({ QUORATE_PASSWORD: 'wrong\n' })).code, refused.code);
+  assert.equal((await get({ QUORATE_PASSWORD: PASSWORD })).out, '0\n', 'three failed logins are not throttled');
   assert.match(
     (await get({ QUORATE_PASSWORD_FILE: dir })).err,
     /the file in QUORATE_PASSWORD_FILE cannot be read: EISDIR/,

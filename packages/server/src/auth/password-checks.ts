@@ -26,10 +26,20 @@ export interface Attempt {
 }
 
 /** The attempts with one password that are in progress for a user at a host. */
-interface Turn {
+class Turn {
   readonly digest: string;
-  attempts: number;
-  readonly waiting: (() => void)[];
+  attempts = 0;
+  /** The end of the turn before, while this one waits for it. Each end thus wakes one turn, however long the line is. */
+  before: Promise<void> | undefined;
+  end: () => void = () => {};
+  readonly #ended = new Promise<void>((resolve) => {
+    this.end = resolve;
+  });
+
+  constructor(digest: string, last: Turn | undefined) {
+    this.digest = digest;
+    this.before = last === undefined ? undefined : last.#ended;
+  }
 }
 
 interface Hashing {
@@ -52,6 +62,7 @@ export class PasswordChecks {
   #lastPeeked = '';
   /** The digest of each user's right password, and the stored hash that it has matched. */
   readonly #known = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
+  /** The last turn in each line. */
   readonly #turns = new Map<string, Turn>();
   readonly #hashings = new Map<string, Hashing>();
   readonly #salt = randomBytes(SALT_BYTES);
@@ -62,11 +73,11 @@ export class PasswordChecks {
 
   /** Whether the password is cached. With an `address`, the result is false whenever a wrong password from there would have to wait. */
   isKnown(user: string, password: string, address: string | undefined): boolean {
-    const digest = this.#digest(user, password);
-    if (this.#rightDigest(user) !== digest) return false;
-    if (address === undefined) return true;
+    if (address === undefined) return this.#rightDigest(user) === this.#digest(user, password);
     const host = hostOf(address);
-    return this.#failures.waitMs(user, host) === 0 && (this.#turns.get(`${host} ${user}`)?.digest ?? digest) === digest;
+    const turn = this.#turns.get(`${host} ${user}`);
+    const isFirst = turn === undefined || (turn.before === undefined && turn.digest === this.#rightDigest(user));
+    return this.peek(user, password, host) && isFirst;
   }
 
   /**
@@ -86,28 +97,25 @@ export class PasswordChecks {
   /** Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would cover for guesses beside it. */
   forgive(user: string, address: string): void {
     this.#failures.succeeded(user, hostOf(address));
+    this.#peeks.succeeded(user, hostOf(address));
   }
 
   /** May reject with a PasswordsBusyError. */
   async verify(attempt: Attempt): Promise<Verdict> {
     const key = `${hostOf(attempt.address)} ${attempt.user}`;
     const digest = this.#digest(attempt.user, attempt.password);
-    let turn = this.#turns.get(key);
-    for (; turn !== undefined && turn.digest !== digest; turn = this.#turns.get(key)) {
-      const { waiting } = turn;
-      await new Promise<void>((resolve) => waiting.push(resolve));
-    }
-    turn ??= { digest, attempts: 0, waiting: [] };
+    const last = this.#turns.get(key);
+    const turn = last?.digest === digest ? last : new Turn(digest, last);
     this.#turns.set(key, turn);
     turn.attempts += 1;
     try {
+      if (turn.before !== undefined) await turn.before;
+      turn.before = undefined;
       return await this.#judge(attempt, digest);
     } finally {
       turn.attempts -= 1;
-      if (turn.attempts === 0) {
-        this.#turns.delete(key);
-        for (const wake of turn.waiting) wake();
-      }
+      if (turn.attempts === 0 && this.#turns.get(key) === turn) this.#turns.delete(key);
+      if (turn.attempts === 0) turn.end();
     }
   }
 

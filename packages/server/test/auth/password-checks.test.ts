@@ -55,6 +55,25 @@ test('a cached password does not overtake the guesses before it, even if their c
   }
 });
 
+test('a line of guesses takes work in proportion to its length', async (t) => {
+  const callers = annasCallers();
+  const reads = t.mock.method(Map.prototype, 'get');
+  await Promise.all(Array.from({ length: 300 }, (_, index) => ask(callers, `guess ${index}`, HERE)));
+  reads.mock.restore();
+  assert.ok(reads.mock.callCount() < 300 * 30, String(reads.mock.callCount()));
+});
+
+test('the rate limit does not tell the right password on a route that checks none', async () => {
+  const callers = annasCallers();
+  assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
+  const limits = new RequestLimits(callers, { perUser: 1, perAddress: undefined }, () => 0);
+  const isLimited = (password: string): boolean =>
+    limits.refuseFor({ authorization: basic('anna', password), certificateName: undefined }, HERE) !== undefined;
+  assert.deepEqual([isLimited(PASSWORD), isLimited(PASSWORD)], [false, true]);
+  for (let guess = 0; guess < 5; guess += 1) isLimited(`guess ${guess}`);
+  assert.equal(isLimited(PASSWORD), false);
+});
+
 test('every protocol limits the rate of Basic requests, and throttles the right password too', async (t) => {
   const server = await runEtcd(t, {
     limits: (callers) => new RequestLimits(callers, { perUser: 3, perAddress: undefined }, () => 0),
