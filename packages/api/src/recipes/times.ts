@@ -49,7 +49,8 @@ function hasTimeSoon({ options }: Cron, pattern: string, timeZone: string, date:
   const near = new CronPattern(pattern, timeZone);
   let end = Math.max(0, date.getUTCFullYear() - 1);
   for (let left = YEARS_MAX + 1; left > 0 && end < near.year.length; end += 1) if (near.year[end] === 1) left -= 1;
-  near.year = near.year.slice(0, end);
+  // A shorter list would not do, because croner allows every year beyond its end.
+  near.year.fill(0, end);
   near.starYear = false;
   return new CronDate(date, timeZone).increment(near, options, false) !== null;
 }

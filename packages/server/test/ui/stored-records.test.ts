@@ -1,6 +1,7 @@
 /** Any client can write the records of queues and schedules. A bad record is shown as bad, and the rest is served. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { storedTimesAfter } from '@quorate/api/recipes/times';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 
 type Row = Readonly<Record<string, unknown>>;
@@ -103,4 +104,17 @@ test('a list of jobs copies no more than its limit', async (t) => {
   const refusal = await page.call('jobs', { queue: 'q', state: 'waiting' }).catch(String);
   assert.match(refusal, /too large to show; allowed/);
   assert.equal((await page.call('queues')).rows[0].running, 5);
+});
+
+test('long ids make their queue a bad row', async (t) => {
+  const { store, page } = await runPage(t);
+  await store.queue('q').add(0);
+  await store.kv.put(Buffer.concat([Buffer.from('q/jobs/'), Buffer.alloc(200_000, 0xff)]), '1');
+  assert.match((await page.call('queues')).rows[0].problem, /1024 bytes on average/);
+});
+
+test('the search for a time that never comes ends after a few years', (t) => {
+  const dates = t.mock.method(Date, 'UTC');
+  assert.deepEqual(storedTimesAfter('0 0 0 1 * +5L', 'UTC', [0]), [undefined]);
+  assert.ok(dates.mock.callCount() < 100_000, String(dates.mock.callCount()));
 });

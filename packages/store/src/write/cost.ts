@@ -18,7 +18,7 @@ import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account
 import { SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { type Key, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
+import { type Key, type LeaseId, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
 
 /** Bytes charged to the quota for each put, on top of its key and value [E38]. */
 const PUT_OVERHEAD_BYTES = 256;
@@ -50,6 +50,8 @@ export class Cost {
   workBytes = 0;
   /** The user who asks for a lease in a single command. A sum of costs has none. */
   leaseUser: string | undefined = undefined;
+  /** The lease that a single command asks for. */
+  grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
   /** The markers of a single command. A sum of costs has none. */
   markers: MarkerPuts | undefined = undefined;
   /** Whether a single command may use the reserve above the quota. */
@@ -105,6 +107,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   }
   if (operation?.kind !== 'lease-grant') return cost;
   addLease(cost);
+  cost.grant = operation;
   if (author !== undefined && author !== SYSTEM) cost.leaseUser = author.user;
   return cost;
 }

@@ -4,19 +4,19 @@
  *
  * The state machine does not enforce the rules, because existing logs must replay with the same results.
  */
-import { type ErrorResponse, putOf, ROOT, type Store } from '@quorate/store';
+import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/store';
 import { MARKERS, type MarkerUse } from '@quorate/store/keyspace/marker-account';
 import { LEASE_USER_VERSION } from '@quorate/store/write/control';
 import type { MarkerPuts } from '@quorate/store/write/cost';
 import { type Failure, failure, type Result, success } from '../common/failure.js';
 
 /** Longest time to live of a marker's lease. Every release of the client asks for 20 minutes. */
-const TTL_SECONDS_MAX = 3_600;
+export const TTL_SECONDS_MAX = 3_600;
 /** No key owns this key, so only a permission that names the markers covers it. */
 const ANY_MARKER = putOf(MARKERS, new Uint8Array(0));
 
 const MUST_END = failure(
-  'invalid-argument',
+  'configuration-refused',
   'invalid',
   `a key below ${MARKERS} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
 );
@@ -25,14 +25,18 @@ const MUST_END = failure(
 const NO_OWN_LEASE: Result<ErrorResponse> = success({ kind: 'error', code: 'lease-not-found' });
 
 /** Refuses markers that would not end, or would not count for their author. A user who was granted the markers' prefix may put any key there. */
-export function checkMarkerLeases(store: Store, { author, puts }: MarkerPuts): Result<ErrorResponse> | undefined {
+export function checkMarkerLeases(
+  store: Store,
+  { author, puts }: MarkerPuts,
+  mayGrowLong: (lease: LeaseId) => boolean,
+): Result<ErrorResponse> | undefined {
   if (store.refusalOf({ ...author, revision: store.auth.revision }, ANY_MARKER) === undefined) return undefined;
   for (const { lease, update, ignoreValue } of puts) {
     if (lease === 0n || update !== undefined || ignoreValue) return MUST_END;
     const info = store.lease(lease);
     const isOwn = info?.user === author.user || store.clusterVersion < LEASE_USER_VERSION;
     if (info === undefined || !isOwn) return NO_OWN_LEASE;
-    if (info.ttlSeconds > TTL_SECONDS_MAX) return MUST_END;
+    if (info.ttlSeconds > TTL_SECONDS_MAX || mayGrowLong(lease)) return MUST_END;
   }
   return undefined;
 }
@@ -47,7 +51,7 @@ export function checkMarkerRoom(store: Store, user: string, pending: MarkerUse, 
     if (used <= left) continue;
     const limit = kind === 'bytes' ? 'quota' : 'heap limit';
     const message = `this user's records of once take ${used} bytes, and may take as much as the ${limit} has left, ${left} bytes: they end within 20 minutes; use once with smaller values, or raise the ${limit}`;
-    return failure('invalid-argument', 'invalid', message);
+    return failure('configuration-refused', 'invalid', message);
   }
   return undefined;
 }

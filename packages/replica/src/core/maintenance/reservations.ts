@@ -4,11 +4,13 @@
  * Costs are summed in two batches instead of being kept for each entry. The older batch is dropped once all its entries are applied, and
  * the newer batch takes its place. The sum may therefore include applied entries, which only makes a command wait a little longer.
  */
+
 import type { Entry } from '@quorate/raft';
-import { Cost, costOf, type Key, type Store } from '@quorate/store';
+import { Cost, costOf, type Key, type LeaseId, type Store } from '@quorate/store';
 import type { MarkerUse } from '@quorate/store/keyspace/marker-account';
 import type { Platform } from '../../seams/index.js';
 import { containsCommand } from '../state/command-version.js';
+import { TTL_SECONDS_MAX } from './marker-limits.js';
 
 export interface PendingLog {
   readonly applied: number;
@@ -32,6 +34,8 @@ export class Reservations {
   /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
   readonly #grants = new Map<string, number[]>();
   readonly #markers = new Map<string, PendingMarkers>();
+  /** The log index of each grant that is too long for a marker. Behind a revocation, it replaces a short lease of the same id. */
+  readonly #longGrants = new Map<LeaseId, number>();
 
   constructor(platform: Platform, store: () => Store) {
     this.#platform = platform;
@@ -59,6 +63,10 @@ export class Reservations {
     return indexes.length;
   }
 
+  hasLongGrant(lease: LeaseId, { applied }: PendingLog): boolean {
+    return (this.#longGrants.get(lease) ?? 0) > applied;
+  }
+
   /** Returns the memory of the markers that `user` may put in pending entries. */
   markersOf(user: string, { applied, lastIndex }: PendingLog): MarkerUse {
     const pending = this.#markers.get(user) ?? { entries: [], bytes: 0, heapBytes: 0 };
@@ -78,6 +86,8 @@ export class Reservations {
     const isReleased = isNew || log.applied === log.lastIndex;
     if (isReleased && this.#grants.size > 0) this.#grants.clear();
     if (isReleased && this.#markers.size > 0) this.#markers.clear();
+    for (const [lease, index] of this.#longGrants)
+      if (isReleased || index <= log.applied) this.#longGrants.delete(lease);
     this.#older = isReleased ? new Cost() : this.#newer;
     this.#newer = new Cost();
     this.#olderIndex = log.lastIndex;
@@ -109,6 +119,8 @@ export class Reservations {
       pending.heapBytes += heapBytes;
       this.#markers.set(author.user, pending);
     }
+    if (cost.grant !== undefined && cost.grant.ttlSeconds > TTL_SECONDS_MAX)
+      this.#longGrants.set(cost.grant.lease, index);
     if (cost.leaseUser === undefined) return;
     const indexes = this.#grants.get(cost.leaseUser) ?? [];
     indexes.push(index);

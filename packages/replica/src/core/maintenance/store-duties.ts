@@ -268,10 +268,12 @@ export class StoreDuties {
 
   #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
     const { user } = markers.author;
-    const pending = this.#reservations.markersOf(user, this.#owner.raft.core.log);
+    const { log } = this.#owner.raft.core;
+    const pending = this.#reservations.markersOf(user, log);
     if (!store.auth.isEnabled) return undefined;
     const room = this.#quota.roomOf(store, this.#reservations);
-    return checkMarkerLeases(store, markers) ?? checkMarkerRoom(store, user, pending, room);
+    const refusal = checkMarkerLeases(store, markers, (lease) => this.#reservations.hasLongGrant(lease, log));
+    return refusal ?? checkMarkerRoom(store, user, pending, room);
   }
 
   /** Leader only. Records which revisions the watchers on `member` need. */

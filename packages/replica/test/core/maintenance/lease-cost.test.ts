@@ -237,6 +237,9 @@ describe('the records of once', () => {
     }
     assert.deepEqual(as(cluster, 'anna', [record(0, 1, { lease: 3n }), record(1, 1)]), ['error', 'put']);
     assert.deepEqual(as(cluster, 'root', [record(2, 1, {})]), ['put']);
+    const long = { kind: 'lease-grant', lease: 1n, ttlSeconds: 100_000, timeMs: 0 } as const;
+    const outcomes = as(cluster, 'anna', [{ kind: 'lease-revoke', lease: 1n }, long, record(3, 1)]);
+    assert.match(outcomes.join(), /is a record of once/);
   });
 
   it('leave room for others, also if they are sent at once or to a new leader, and give it back when they end', () => {

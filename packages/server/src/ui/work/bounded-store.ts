@@ -6,6 +6,9 @@ import type { CallContext } from '../common/call.js';
 
 /** Most keys in one read. The largest read of a sound queue has three keys for each of 2,000 jobs, and its workers. */
 const KEYS_MAX = 20_000;
+/** Most bytes that the keys of one read have on average, and beyond that in all. A key is copied several times, also as text. */
+const KEY_BYTES_MAX = 1024;
+const LONG_KEYS_BYTES_MAX = 64 * 1024;
 
 class BoundedStore extends Store {
   override async close(): Promise<void> {}
@@ -14,7 +17,7 @@ class BoundedStore extends Store {
 /** Returns a store that refuses a read of more than `bytesMax` of keys and values. The store ends with the call. */
 export function boundedStore({ door, signal }: CallContext, bytesMax: number): Store {
   const checkRead = (read: Operation): void => {
-    let [keys, bytes] = [0, 0];
+    let [keys, keyBytes, bytes] = [0, 0, 0];
     const measure = (operation: Operation): void => {
       if (operation.kind === 'txn') for (const nested of [...operation.success, ...operation.failure]) measure(nested);
       if (operation.kind !== 'range' || operation.countOnly) return;
@@ -26,10 +29,11 @@ export function boundedStore({ door, signal }: CallContext, bytesMax: number): S
       while (!walk.isDone) {
         for (const { key, value } of nextSlice(walk)) {
           keys += 1;
+          keyBytes += key.length;
           bytes += key.length + value.length;
         }
-        if (keys <= KEYS_MAX && bytes <= bytesMax) continue;
-        const message = `the stored records are too large to show; allowed: ${KEYS_MAX} keys with ${bytesMax} bytes in all`;
+        if (keys <= KEYS_MAX && bytes <= bytesMax && keyBytes <= keys * KEY_BYTES_MAX + LONG_KEYS_BYTES_MAX) continue;
+        const message = `the stored records are too large to show; allowed: ${KEYS_MAX} keys of ${KEY_BYTES_MAX} bytes on average, with ${bytesMax} bytes in all`;
         throw new StoreError('answer-too-large', 'invalid', message);
       }
     };

@@ -37,12 +37,12 @@ async function done(change: Promise<void>): Promise<Nothing> {
 }
 
 export const WORK_CALLS: Table<WorkCalls> = {
-  queues: read(NAMES, listQueues),
+  queues: read(NAMES, listQueues, { isSlow: true }),
   queue: read({ name }, showQueue),
   'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>
     done(store.queue(given.name)[given.change]({ signal })),
   ),
-  jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES), after }, listJobs),
+  jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES), after }, listJobs, { isSlow: true }),
   'jobs/change-failed': write(
     { queue: name, change: checks.oneOf('retry', 'remove'), seenRevision: checks.integer(1), after },
     changeFailed,
