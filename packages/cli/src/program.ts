@@ -7,6 +7,7 @@ import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
 import { addTop } from './cluster/top-program.js';
 import { isText } from './common/argument-bytes.js';
+import { envFileOption } from './common/env-file-option.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
 import { type ClientOptions, clientCommand, contextOf, examples } from './connection/client-command.js';
@@ -165,7 +166,7 @@ function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeMod
   const command = program
     .command('serve')
     .description('Run a member.')
-    .option('--env-file <path>', 'read settings from this file (default: .env in the working directory, if it exists)')
+    .addOption(envFileOption('read settings from this file (default: .env in the working directory, if it exists)'))
     .option('--print-config', 'print each setting with its source, and exit')
     .option('--json', 'with --print-config: as JSON')
     .option(

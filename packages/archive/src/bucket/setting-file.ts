@@ -1,6 +1,8 @@
 /** Reads the small files that settings name: keys, credentials and certificate authorities. */
+
 import { createReadStream } from 'node:fs';
 import { decodeTextFile } from '@quorate/api/common/text-encoding';
+import { unreadable } from '@quorate/api/common/unreadable';
 import { invalidSetting } from './target.js';
 
 const BYTES_MAX = 1024 * 1024;
@@ -11,9 +13,7 @@ export async function readSettingFile(what: string, path: string): Promise<strin
   try {
     for await (const piece of createReadStream(path, { end: BYTES_MAX })) pieces.push(piece as Buffer);
   } catch (error) {
-    // People put the secret itself where the path belongs.
-    const shown = /^(?:[\da-f]{64}|[\w+/-]{43}=)$/i.test(path.trim()) ? '(its path looks like a key)' : path;
-    throw invalidSetting(`the ${what} ${shown} cannot be read: ${(error as NodeJS.ErrnoException).code}`);
+    throw invalidSetting(`the ${what} ${unreadable(path, error)}`);
   }
   const bytes = Buffer.concat(pieces);
   if (bytes.length > BYTES_MAX) throw invalidSetting(`the ${what} ${path} has more than ${BYTES_MAX} bytes`);

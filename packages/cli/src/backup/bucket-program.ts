@@ -1,5 +1,7 @@
 /** Defines `quorate backup`, the commands for a continuous backup. Their implementations are loaded on demand. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { envFileOption } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
 import { atOption, TIME_HELP } from '../common/moment.js';
 import { examples } from '../connection/client-command.js';
@@ -68,7 +70,7 @@ function bucketCommand(backup: Command, name: string, description: string): Comm
   return backup
     .command(name)
     .description(description)
-    .option('--env-file <path>', "read a member's settings from this file (default: .env, if it exists)")
+    .addOption(envFileOption("read a member's settings from this file (default: .env, if it exists)"))
     .option('--url <url>', 's3://bucket/prefix or file:///directory (default: QUORATE_BACKUP_URL)')
     .option('--key-file <path>', "file with the backup's keys, or none (default: QUORATE_BACKUP_KEY_FILE)")
     .option('--json', 'print JSON');

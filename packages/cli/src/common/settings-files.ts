@@ -58,7 +58,7 @@ export class SettingsFiles {
       const text = decodeSettings(readAll(descriptor, stats.isFile(), mayGetWriter ? WRITER_MS : 0));
       if (stats.isFile()) return text;
       // An empty device is no error: /dev/null is the usual way to name no file.
-      const isPipe = !stats.isCharacterDevice() || isatty(descriptor);
+      const isPipe = isInherited || !stats.isCharacterDevice() || isatty(descriptor);
       if (isPipe && text.trim() === '') throw new Error(isEnvFile ? DRAINED_PIPE : EMPTY_PIPE);
       this.#pipes.set(path, text);
       return text;

@@ -2,10 +2,12 @@
  * TLS options for commands that connect to a cluster, named as in etcdctl. Certificate paths come from flags, environment variables or a
  * directory created by `quorate certificates`.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
 import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
+import { unreadable } from '@quorate/api/common/unreadable';
 import type { TlsOptions } from '@quorate/client';
 import { readRevocations, revocationIdOf } from '@quorate/replica/adapters/tls/revocations';
 import { meaningOf } from '@quorate/server/config/readings';
@@ -74,7 +76,7 @@ function read(name: string): ReadFile {
   try {
     return { name, content: readFileSync(name) };
   } catch (cause) {
-    throw new Error(`${name} cannot be read: ${(cause as Error).message}`, { cause });
+    throw new Error(unreadable(name, cause), { cause });
   }
 }
 

@@ -10,7 +10,7 @@ import { isDecoded } from '@quorate/server/config/text-file';
 import { SettingsFiles } from '../common/settings-files.js';
 import { ALLOWED, type Arguments, type FlagValues, problemOf } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';
-import { type Entry, type Item, parseYaml, type YamlFile } from './yaml-file.js';
+import { type Entry, type Item, parseYaml } from './yaml-file.js';
 
 const TLS_KEYS = [
   'cert-file',
@@ -70,7 +70,10 @@ export function readConfigFile(
   files: SettingsFiles = new SettingsFiles(),
 ): Exclude<Arguments, { kind: 'help' }> {
   const file = printable(path);
-  const content = parse(path, files);
+  const text = textIn(path, files);
+  if (typeof text !== 'string')
+    return { kind: 'wrong', errors: [`--config-file ${file} cannot be read: ${text.problem}`] };
+  const content = parseYaml(text);
   if (typeof content === 'string') return { kind: 'wrong', errors: [`--config-file ${file} ${content}`] };
   const reading: Reading = { file, values: new Map(), places: new Map(), errors: [], warnings: [] };
   readSection(content.entries, '', reading);
@@ -80,6 +83,7 @@ export function readConfigFile(
       `${file} line ${content.restLine}: the rest of the file is ignored: etcd reads only the first document`,
     );
   }
+  warnings.push(...commentedKeys(text, reading));
   // Only the command line requires this flag beside --listen-client-urls.
   if (!values.has('advertise-client-urls')) values.set('advertise-client-urls', '');
   const unused = [...given.keys()].filter((name) => name !== 'config-file').map((name) => `--${name}`);
@@ -88,15 +92,22 @@ export function readConfigFile(
   return errors.length > 0 ? { kind: 'wrong', errors } : { kind: 'values', values, places, warnings };
 }
 
-/** Returns the file's content, or the end of a sentence that says why there is none. */
-function parse(path: string, files: SettingsFiles): YamlFile | string {
-  let text: string | undefined;
+function textIn(path: string, files: SettingsFiles): string | { readonly problem: string } {
   try {
-    text = files.read(path);
+    return files.read(path) ?? { problem: 'ENOENT: no such file or directory' };
   } catch (error) {
-    return `cannot be read: ${(error as Error).message}`;
+    return { problem: (error as Error).message };
   }
-  return text === undefined ? 'cannot be read: ENOENT: no such file or directory' : parseYaml(text);
+}
+
+/** Warns of a key of TLS that a lost line end has made part of a comment. A comment that begins with the key is meant. */
+function* commentedKeys(text: string, { file, values }: Reading): Generator<string> {
+  const unset = TLS_KEYS.filter((key) => !values.has(key) || !values.has(`peer-${key}`));
+  for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
+    const comment = /(?:^|\s)#.*/.exec(line.replace(/^[\s#]*#\s*[\w-]+:/, '#'))?.[0] ?? '';
+    const key = unset.find((one) => new RegExp(`[^-]${one}: `).test(comment));
+    if (key !== undefined) yield `${file} line ${at + 1}: ${key} is part of a comment, and is not set there`;
+  }
 }
 
 /** etcd takes the last of two equal keys. It then sorts the keys, and matches them without regard to case. */

@@ -1,5 +1,7 @@
 /** Defines the options and help text of `quorate undo`. */
+
 import type { Command } from 'commander';
+import { envFileOption } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
 import { clientCommand, examples } from '../connection/client-command.js';
 import { addPastOptions } from '../keys/past-options.js';
@@ -15,7 +17,7 @@ export function addUndo(program: Command, io: CliIo): void {
     .option('--only-missing', 'only bring back deleted keys; leave every key that exists now as it is')
     .option('--dry-run', 'list every difference, and change nothing')
     .option('-y, --yes', 'do not ask')
-    .option('--env-file <path>', "read the backup's settings from this file (default: .env, if it exists)")
+    .addOption(envFileOption("read the backup's settings from this file (default: .env, if it exists)"))
     .action(async (options: UndoOptions, self: Command) => {
       if (options.at === undefined && options.revision === undefined) self.error('error: give --at or --revision');
       const { undo } = await import('./undo.js');

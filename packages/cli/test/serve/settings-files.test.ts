@@ -7,6 +7,7 @@ import path from 'node:path';
 import { after, test } from 'node:test';
 import { parseConfig } from '@quorate/server/config/parse';
 import { configTable } from '@quorate/server/config/print';
+import { quorate } from '@quorate/testkit/servers/command-line';
 import * as fc from 'fast-check';
 import { SettingsFiles } from '../../src/common/settings-files.js';
 import { readConfigFile } from '../../src/etcd-command/config-file.js';
@@ -177,4 +178,38 @@ test('the summary for the log tells whether TLS and users are on', () => {
   assert.deepEqual(summaryOf({}), ['off', 'off', 'off unless enabled in the cluster']);
   const secure = { QUORATE_TLS_DIR: 'tls', QUORATE_TLS_PLAIN: 'allowed', QUORATE_ROOT_PASSWORD: SECRET };
   assert.deepEqual(summaryOf(secure), ['optional', 'on', 'on']);
+});
+
+const problemsOf = (env: Record<string, string>): unknown => {
+  const all = { SERVER_ADDRESS: 'a:1', SERVICE_DEBUG: 'true', ...env };
+  const result = parseConfig({ flags: {}, env: all, readFile: () => undefined });
+  assert.doesNotMatch(JSON.stringify([result.warnings, !result.ok && result.errors]), /hush/);
+  return [result.ok, result.warnings.some((warning) => warning.includes('QUORATE_ROOT_PASSWORD= is part of'))];
+};
+
+test('a protecting setting that the environment has lost is reported, without its value', () => {
+  const joined = `UTC QUORATE_ROOT_PASSWORD=${SECRET}`;
+  assert.deepEqual(problemsOf({ TZ: joined }), [true, true]);
+  assert.deepEqual(problemsOf({ SUDO_COMMAND: joined, QUORATE_ROOT_PASSWORD: SECRET }), [true, false]);
+  for (const name of ['\ufeffQUORATE_ROOT_PASSWORD', 'quorate_root_password'])
+    assert.deepEqual(problemsOf({ [name]: SECRET }), [false, false]);
+});
+
+const outputOf = (joint: string): string =>
+  delivered(Buffer.from(YAML_BLOCKS.join('\n').replace('\n  client-cert-auth', joint)), 'file', ofConfigFile).output;
+
+test('a key of TLS that has become part of a comment is warned of, unless it begins the comment', () => {
+  assert.match(outputOf(' # ours  client-cert-auth'), /line 6: client-cert-auth is part of a comment/);
+  assert.doesNotMatch(outputOf('\n  # client-cert-auth'), /comment/);
+});
+
+test('a second --env-file is refused, and a key in the place of its path is not shown', async () => {
+  for (const command of [['serve', '--print-config'], ['backup', 'list'], ['undo']]) {
+    const { code, err } = await quorate([...command, '--env-file', '/dev/null', '--env-file', '/dev/null']);
+    assert.deepEqual([code, err.includes('Give --env-file once')], [2, true]);
+  }
+  for (const key of [`-----BEGIN PRIVATE KEY-----\n${SECRET}\n`, SECRET.repeat(3)]) {
+    const { err } = await quorate(['backup', 'list', '--url', `file://${folder}`, `--key-file=${key}`]);
+    assert.deepEqual([/looks like a key|not its content/.test(err), err.includes(SECRET)], [true, false]);
+  }
 });

@@ -6,7 +6,7 @@
  */
 import { isHashWord, readingsOfPlain, readingsOfQuoted } from './readings.js';
 import { isDecoded } from './text-file.js';
-import { assignedIn, gluedSecretIn, holdsAssignment, isIgnored, VARIABLES } from './variables.js';
+import { assignedIn, gluedSecretIn, holdsAssignment, isIgnored, PROTECTING, VARIABLES } from './variables.js';
 
 export interface EnvValue {
   readonly line: number;
@@ -29,8 +29,6 @@ const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(#.*)?(?:\n|$)/;
 /** Matches the rest of a line behind a character that some editors show as a line end, or that reveals another encoding. */
 const BEHIND_ODD_END = /[\0\v\f\x85\u2028\u2029][^]*/;
 const OURS = /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/i;
-/** The settings without which a member lets everybody in. */
-const PROTECTING = VARIABLES.filter((name) => /^QUORATE_(?:ROOT|JOIN|TLS|PEER_TLS)_/.test(name));
 
 interface Assignment {
   readonly name: string;

@@ -24,7 +24,15 @@ import {
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
-import { assignedIn, gluedSecretIn, holdsAssignment, isIgnored, VARIABLES, variablesOf } from './variables.js';
+import {
+  assignedIn,
+  gluedSecretIn,
+  holdsAssignment,
+  isIgnored,
+  PROTECTING,
+  VARIABLES,
+  variablesOf,
+} from './variables.js';
 
 /** Default env file, used if it exists and --env-file is not given. */
 export const DEFAULT_ENV_FILE = '.env';
@@ -82,6 +90,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const file = readFiles(sources, { errors, warnings });
   const isFileWhole = errors.length === 0;
   reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), { errors, warnings });
+  reportLost(sources.env, file, { errors, warnings });
   const values: Partial<Record<SettingKey, unknown>> = {};
   const entries: ConfigEntry[] = [];
   for (const key of settingKeys) {
@@ -235,6 +244,19 @@ function reportUnknown(names: readonly string[], { errors, warnings }: Problems)
     const glued = gluedSecretIn(name);
     if (glued !== undefined) errors.push(`environment: ${glued} has no = behind it`);
     else warnings.push(`environment: ${/^\w*/.exec(name)?.[0]} ${isIgnored(name)}`);
+  }
+}
+
+/** Reports a protecting setting that is not set, although another program's variable or a misspelt name holds it. */
+function reportLost(env: ConfigSources['env'], file: Files, { errors, warnings }: Problems): void {
+  const unset = PROTECTING.filter((name) => env[name] === undefined && !file.values.has(name));
+  for (const [variable, value = ''] of Object.entries(env)) {
+    const meant = unset.find((name) => name === variable.replace(/\W/g, '').toUpperCase());
+    if (meant !== undefined)
+      errors.push(`environment: ${meant} is written with small letters or an invisible character: correct its name`);
+    // The variable may hold the text on purpose, as a package manager's list of scripts does.
+    const held = VARIABLES.includes(variable) ? undefined : assignedIn(value, unset);
+    if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);
   }
 }
 

@@ -15,6 +15,11 @@ export const VARIABLES: readonly string[] = [
   ...OTHER_VARIABLES,
 ];
 
+/** The settings without which a member lets everybody in. */
+export const PROTECTING: readonly string[] = VARIABLES.filter((name) =>
+  /^QUORATE_(?:ROOT|JOIN|TLS|PEER_TLS)_/.test(name),
+);
+
 const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => settings[key].name);
 /** Shortest text behind the name of a secret that is taken for the secret, and not for a variant such as QUORATE_ROOT_PASSWORD2. */
 const GLUED_MIN = 8;

@@ -1,4 +1,5 @@
 /** Reads the TLS files of one port, and checks that they can be used together. */
+
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
@@ -10,6 +11,7 @@ import {
   type TlsFile,
   unfitness,
 } from '@quorate/api/common/tls-files';
+import { unreadable } from '@quorate/api/common/unreadable';
 import { chainTo } from './chain.js';
 import { opensslCiphers } from './ciphers.js';
 import type { TlsOptions } from './options.js';
@@ -44,7 +46,7 @@ export async function contentsOf(options: TlsOptions): Promise<Contents> {
     } catch (cause) {
       const isOptional = file === options.optionalCrlFile && file !== options.crlFile;
       if (isOptional && (cause as NodeJS.ErrnoException).code === 'ENOENT') continue;
-      throw new Error(`${file} cannot be read: ${(cause as Error).message}`, { cause });
+      throw new Error(unreadable(file, cause), { cause });
     }
   }
   return contents;
