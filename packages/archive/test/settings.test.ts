@@ -93,7 +93,7 @@ test('a key file may be UTF-16, and a key in the place of its path is not repeat
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-archive-'));
   t.after(() => rmSync(folder, { recursive: true }));
   const file = path.join(folder, 'keys');
-  await assert.rejects(readKeyFile(file), { message: `the key file ${file} cannot be read: ENOENT` });
+  await assert.rejects(readKeyFile(file), { message: new RegExp(`^the key file ${file} cannot be read: ENOENT`) });
   writeFileSync(file, `\ufeff${SECRET.toString('hex')}\r\n`, 'utf16le');
   assert.equal((await readKeyFile(file)).length, 1);
   assert.deepEqual(await readKeyFile('none'), []);

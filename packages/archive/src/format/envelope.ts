@@ -105,6 +105,8 @@ export function unsupported(name: string, format: number): Error {
 
 function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): BackupKey | undefined {
   if ((header.readUInt8(FLAGS_AT) & ENCRYPTED) === 0) {
+    if (header.subarray(KEY_ID_AT, SALT_AT).some(Boolean))
+      throw damaged(name, 'it names a key, but claims to be plain');
     if (keys.length === 0) return undefined;
     // Anybody who can write to the bucket can make such a file.
     throw fileError('plain', name, 'is not encrypted, although a key is set');

@@ -1,6 +1,6 @@
 /** Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is rebuilt in memory. */
 import { setImmediate } from 'node:timers/promises';
-import { readCatalog, type Target } from '@quorate/archive';
+import { type Catalog, readCatalog, type Target } from '@quorate/archive';
 import type { MemberStatus } from '@quorate/replica';
 import { rebuild } from '@quorate/replica/rebuild/rebuild';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -55,6 +55,7 @@ export async function readBackup(
         `${config.backupUrl} is not the backup of this cluster: ${cluster}, which is not there`,
       );
     }
+    await requireNoCopy(context, catalog, config.backupUrl ?? '', live);
     const options = { catalog, timeline, progress: (done: number, total: number) => progress.set(done, total) };
     const rebuilt = await rebuild(archive, target, { ...options, uploaded: live.backup });
     if (target.kind === 'time') requireSoundDates(catalog, rebuilt);
@@ -71,6 +72,29 @@ export async function readBackup(
   }
   if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
   return { revision: moment.revision, keys: keysOf(state.store, prefix) };
+}
+
+/**
+ * A cluster that runs on a copy of the disks has the same ids, and its own URL. But one directory may also have another path at this
+ * machine. So a backup at another URL must end where the cluster's own does. `before` is the status from before the catalog was read.
+ */
+async function requireNoCopy(
+  context: Context,
+  { timelines }: Catalog,
+  url: string,
+  before: MemberStatus,
+): Promise<void> {
+  const { url: own = '', timeline, uploadedIndex = 0 } = before.backup ?? {};
+  if (own.replace(/\/+$/, '') === url.replace(/\/+$/, '')) return;
+  const lastIndex = timelines.find(({ id }) => id === timeline)?.lastIndex ?? 0;
+  const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
+  // The status has no URL for a user without the permission `monitor`.
+  const writes = own.includes('://') ? `the cluster writes to ${own}` : undefined;
+  if (!isInStep) {
+    const problem = `${url} is not the backup of this cluster, but of a copy: it ends at entry ${lastIndex}, and the cluster's own at ${uploadedIndex}`;
+    throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
+  }
+  if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);
 }
 
 /** Returns undefined for a server that is not Quorate. */

@@ -13,6 +13,8 @@ import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { waitUntil } from '@quorate/testkit';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 
+/** The place of the flags in a file's header. */
+const FLAGS_AT = 9;
 const REVISION_GAP = 1_000_000_000;
 
 class Site {
@@ -349,10 +351,15 @@ it('lets no full choose an earlier timeline, and verifies that timeline with --a
   await site.json(`restore --latest --dry-run --full ${full} --timeline ${old?.id}`);
   await site.json(`restore --revision 3 --dry-run --full ${full}`);
   assert.deepEqual((await site.json<{ ancestors: string[] }>('verify --all')).ancestors, [old?.id]);
-  writeFileSync(path.join(site.bucket, full, '000000'), 'damaged');
+  // Without the flag of encryption, a file must not pass for one from before the key.
+  const part = readFileSync(path.join(site.bucket, full, '000000'));
+  part.writeUInt8(part.readUInt8(FLAGS_AT) & ~2, FLAGS_AT);
+  writeFileSync(path.join(site.bucket, full, '000000'), part);
   const { code, err } = await site.run('verify --all');
   assert.deepEqual([code, err.includes(`the earlier timeline ${old?.id} is not`)], [1, true]);
   await site.json(`verify --all --timeline ${current?.id}`);
+  rmSync(path.join(site.bucket, full, 'done'));
+  assert.match((await site.run('verify --all')).err, /has no full, so none of its moments can be restored/);
 });
 
 it('notes a restore at an empty start too, and tells of no writes if the old cluster has stayed down', async (t) => {

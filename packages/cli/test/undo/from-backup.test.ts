@@ -1,6 +1,6 @@
 /** Tests an undo that goes further back than the history, with members that back up into directories. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -56,6 +56,13 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
     quorate([...argv, '-e', address], env);
   for (const key of ['a/1', 'a/\udcff', 'b']) await run({}, 'put', key, 'old');
   const before = (await run({}, 'export', 'a/')).out;
+  const bucket = fileURLToPath(backup['QUORATE_BACKUP_URL'] ?? '');
+  const at = (suffix: string): Record<string, string> => ({
+    ...backup,
+    QUORATE_BACKUP_URL: pathToFileURL(bucket + suffix).href,
+  });
+  cpSync(bucket, `${bucket}-copy`, { recursive: true, filter: (file) => !file.includes('.incoming/') });
+  symlinkSync(bucket, `${bucket}-link`);
   const nextMs = await nextSecond();
   await run({}, 'del', '--prefix', 'a/');
   await run({}, 'put', 'b', 'new');
@@ -68,6 +75,9 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
     /the history does not reach .*; to read the backup, give a member's --env-file/,
   );
   assert.match((await run(other.backup, ...undo)).err, /is not the backup of this cluster/);
+  assert.match((await run(at('-copy'), ...undo)).err, /is not the backup of this cluster, but of a copy/);
+  const linked = await run(at('-link'), ...undo.slice(0, -1), '--dry-run');
+  assert.deepEqual([linked.code, linked.err.includes('is the same place')], [0, true]);
   assert.equal((await run({}, 'ls')).out, 'b\n');
   const { code, out, err } = await run(backup, ...undo);
   assert.equal(code, 0, err);

@@ -240,7 +240,25 @@ describe('verify', () => {
     await history.full();
     await history.log(put('b', '2'));
     const { keys, warnings } = await verify(history.archive);
-    assert.deepEqual([keys, warnings], [2, ['entries 3 to 3 are not in the bucket, so the replay starts after them']]);
+    assert.deepEqual(
+      [keys, warnings],
+      [2, ['entries 3 to 3 are not in the bucket, so their revisions cannot be restored']],
+    );
+  });
+
+  it('reads the files before such a gap too, when it verifies the whole backup', async () => {
+    const history = await History.begin();
+    const early = [...bucketOf(history).files.keys()].find((name) => name.endsWith('/000000')) ?? '';
+    await history.log(put('a', '1'));
+    history.lose(put('a', '2'));
+    await history.full();
+    await history.log(put('b', '2'));
+    const { from, fulls } = await verify(history.archive, { isWhole: true });
+    assert.deepEqual([from.revision, fulls], [1, 2]);
+    damage(history, early);
+    await assert.rejects(verify(history.archive, { isWhole: true }), { file: early });
+    bucketOf(history).files.delete(early.replace(/000000$/, 'done'));
+    assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /is incomplete, so the entries/);
   });
 });
 
