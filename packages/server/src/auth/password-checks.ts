@@ -6,6 +6,7 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
+import { PasswordsBusyError } from '@quorate/replica/adapters/system/password-queue';
 import { isPassword } from '@quorate/replica/adapters/system/passwords';
 import type { AuthState } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
@@ -49,6 +50,10 @@ interface Hashing {
 }
 
 const SALT_BYTES = 32;
+/** Memory of all attempts in progress, beyond which only a host below the second limit gets in. An attempt outlasts a client that has left. */
+const HELD_BYTES_MAX = 8 * 1024 * 1024;
+const SMALL_HOST_BYTES_MAX = 64 * 1024;
+const ATTEMPT_BYTES = 1024;
 
 export function hostOf(address: string): string {
   return address.slice(0, address.lastIndexOf(':'));
@@ -65,6 +70,8 @@ export class PasswordChecks {
   /** The last turn in each line. */
   readonly #turns = new Map<string, Turn>();
   readonly #hashings = new Map<string, Hashing>();
+  readonly #heldByHost = new Map<string, number>();
+  #heldBytes = 0;
   readonly #salt = randomBytes(SALT_BYTES);
 
   constructor(auth: () => AuthState) {
@@ -102,7 +109,26 @@ export class PasswordChecks {
 
   /** May reject with a PasswordsBusyError. */
   async verify(attempt: Attempt): Promise<Verdict> {
-    const key = `${hostOf(attempt.address)} ${attempt.user}`;
+    const host = hostOf(attempt.address);
+    const bytes = ATTEMPT_BYTES + 2 * (attempt.user.length + attempt.password.length);
+    if (this.#heldBytes + bytes > HELD_BYTES_MAX && (this.#heldByHost.get(host) ?? 0) + bytes > SMALL_HOST_BYTES_MAX)
+      throw new PasswordsBusyError('too many passwords wait to be checked, try again in a few seconds');
+    this.#hold(host, bytes);
+    try {
+      return await this.#inTurn(attempt, `${host} ${attempt.user}`);
+    } finally {
+      this.#hold(host, -bytes);
+    }
+  }
+
+  #hold(host: string, bytes: number): void {
+    const held = (this.#heldByHost.get(host) ?? 0) + bytes;
+    this.#heldBytes += bytes;
+    if (held === 0) this.#heldByHost.delete(host);
+    else this.#heldByHost.set(host, held);
+  }
+
+  async #inTurn(attempt: Attempt, key: string): Promise<Verdict> {
     const digest = this.#digest(attempt.user, attempt.password);
     const last = this.#turns.get(key);
     const turn = last?.digest === digest ? last : new Turn(digest, last);
@@ -128,6 +154,8 @@ export class PasswordChecks {
     };
     if (isThrottled()) return { outcome: 'wait', waitMs };
     const pauseMs = this.#rightDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
+    // The attempts of clients that have left must not hold up the line.
+    if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller has given up');
     if (pauseMs > 0) await delay(pauseMs);
     for (;;) {
       const { isEnabled, users } = this.#auth();

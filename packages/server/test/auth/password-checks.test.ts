@@ -101,3 +101,10 @@ test('every protocol limits the rate of Basic requests, and throttles the right 
     assert.equal(await read(basic(name, PASSWORD)), wrong);
   }
 });
+
+test('attempts that wait are bounded in bytes, and another address still gets in', async () => {
+  const callers = annasCallers();
+  const flood = Array.from({ length: 20 }, (_, index) => ask(callers, `${index}`.padEnd(1_000_000), HERE));
+  assert.equal(await ask(callers, PASSWORD, '10.0.0.2:1'), 'ok');
+  assert.equal((await Promise.all(flood)).filter((outcome) => outcome === 'busy').length, 16);
+});
