@@ -66,7 +66,9 @@ export interface Outline {
   readonly depth: number;
   /** The place of the wanted field's value in the text. */
   readonly span: { readonly from: number; readonly to: number } | undefined;
-  /** The number of arrays, objects and commas outside the span. The work of parsing grows with it. */
+  /** The number of arrays, objects and commas. The work of parsing grows with it. */
+  readonly parts: number;
+  /** The parts outside the span. */
   readonly otherParts: number;
 }
 
@@ -94,5 +96,5 @@ export function outlineOf(text: string, field: string): Outline {
       else level -= 1;
     }
   }
-  return { depth, span, otherParts: parts - spanParts };
+  return { depth, span, parts, otherParts: parts - spanParts };
 }

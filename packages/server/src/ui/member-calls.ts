@@ -1,8 +1,9 @@
 /**
  * Executes the page's calls on a member. Each call takes the steps of any other client's request:
  *
- *     rate limits -> ClientGate -> identify the visitor -> read-only? -> a free slot -> the body -> the call -> judge the visitor again
+ *     rate limits -> ClientGate -> identify the visitor -> read-only? -> a free slot -> the body -> its turn -> the call -> judge the visitor again
  */
+
 import type { IncomingMessage } from 'node:http';
 import { directDoor, type Member, type ServedDoor } from '@quorate/replica';
 import { inDoubt } from '@quorate/replica/core/common/failure';
@@ -11,6 +12,7 @@ import { settler } from '@quorate/replica/member/interface/member-errors';
 import type { Session } from '@quorate/ui/protocol/session';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
+import { hostOf } from '../auth/password-checks.js';
 import type { RequestLimits } from '../auth/request-limits.js';
 import type { AnyTable, Call } from './common/call.js';
 import { CallError, callErrorOf } from './common/errors.js';
@@ -19,7 +21,7 @@ import { type DoorRules, PageDoor } from './guards/page-door.js';
 import { Queue, Slots } from './guards/slots.js';
 import { Trail } from './guards/trail.js';
 import { Visitor } from './guards/visitor.js';
-import type { Exchange } from './http/exchange.js';
+import type { Body, Exchange } from './http/exchange.js';
 import { BODY_BYTES_MAX, execute } from './http/handler.js';
 import { catchUp, type SessionContext } from './session.js';
 import { CALLS } from './tables.js';
@@ -66,7 +68,7 @@ export class MemberCalls {
     write: new Slots('writes', 8, 16),
     stream: new Slots('streams', 16, 64),
   };
-  readonly #slow = new Queue();
+  readonly #lines = { slow: new Queue(), read: new Queue(), write: new Queue() };
 
   constructor(options: MemberCallsOptions) {
     this.#options = options;
@@ -106,17 +108,15 @@ export class MemberCalls {
     if (!visitor.identify(door) && visitor.hasCredentials && door.hasLeader()) await catchUp(door);
     const isKnown = visitor.identify(door);
     if (visit.trail !== undefined) visit.trail.user = visitor.user;
-    const run = (body: unknown): Promise<void> => this.#run(visit, body, { door, gate, cluster: member.cluster });
+    const run = (body: Body): Promise<void> => this.#run(visit, body, { door, gate, cluster: member.cluster });
     // A call without a login takes no slot, so that strangers cannot use them up.
     if (call.needs === 'nobody') return await run(await exchange.body(OPEN_BODY_BYTES_MAX));
     if (!isKnown) throw visitor.refusal;
     if (call.kind === 'write' && access.readOnlyReason !== undefined) {
       throw new CallError(403, 'read-only', access.readOnlyReason);
     }
-    const caller = visitor.user ?? visitor.address.slice(0, visitor.address.lastIndexOf(':'));
-    await this.#slots[call.kind].during(caller, async () => {
-      const body = await exchange.body(BODY_BYTES_MAX[call.kind]);
-      await (call.isSlow === true ? this.#slow.during(caller, exchange.signal, () => run(body)) : run(body));
+    await this.#slots[call.kind].during(callerOf(visitor), async () => {
+      await run(await exchange.body(BODY_BYTES_MAX[call.kind]));
       // An unread response occupies memory, so it keeps its slot.
       await exchange.closed;
     });
@@ -124,7 +124,7 @@ export class MemberCalls {
 
   async #run(
     { call, exchange, visitor, access, trail }: Visit,
-    body: unknown,
+    body: Body,
     member: Pick<Member, 'cluster'> & { readonly door: ServedDoor; readonly gate: ClientGate },
   ): Promise<void> {
     const { callers, environment } = this.#options;
@@ -164,8 +164,12 @@ export class MemberCalls {
         const interrupt = (): void => exchange.interrupt(503, 'no-leader', inDoubt.message);
         forgetQuarantine = (directDoor(member.door) as ServedDoor).onQuarantine?.(interrupt);
       }
-      judge();
-      await execute(call, body, context, exchange, judge);
+      // A call joins its line only now, so that none waits behind another's search for a leader.
+      const work = async (): Promise<void> => {
+        judge();
+        await execute(call, body(), context, exchange, judge);
+      };
+      await (this.#lineOf(call)?.during(callerOf(visitor), signal, work) ?? work());
     } catch (error) {
       fail(error);
     } finally {
@@ -173,4 +177,13 @@ export class MemberCalls {
       forgetQuarantine?.();
     }
   }
+
+  #lineOf({ kind, isSlow, usesRecords }: Visit['call']): Queue | undefined {
+    if (isSlow === true) return this.#lines.slow;
+    return usesRecords === true && kind !== 'stream' ? this.#lines[kind] : undefined;
+  }
+}
+
+function callerOf({ user, address }: Visitor): string {
+  return user ?? hostOf(address);
 }

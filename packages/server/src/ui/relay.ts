@@ -64,7 +64,7 @@ export class Relay {
     const { signal, incoming } = exchange;
     const { authorization } = incoming.headers;
     if (name === 'session') return exchange.respond(await this.session(signal, authorization));
-    const body = await exchange.body(BODY_BYTES_MAX[kind]);
+    const body = (await exchange.body(BODY_BYTES_MAX[kind]))();
     exchange.isWriting = kind === 'write';
     const { value, events } = await this.#call({ name, body, signal, authorization });
     if (events === undefined) exchange.respond(value);

@@ -6,11 +6,15 @@ import { SESSION_CALLS, type SessionContext } from './session.js';
 import { USERS_CALLS } from './users/calls.js';
 import { WORK_CALLS } from './work/calls.js';
 
+function usingRecords(table: AnyTable): AnyTable {
+  return Object.fromEntries(Object.entries(table).map(([name, call]) => [name, { ...call, usesRecords: true }]));
+}
+
 export const TABLES: readonly AnyTable<SessionContext>[] = [
   SESSION_CALLS,
   CLUSTER_CALLS,
-  KEYS_CALLS,
-  WORK_CALLS,
+  usingRecords(KEYS_CALLS),
+  usingRecords(WORK_CALLS),
   USERS_CALLS,
 ];
 

@@ -1,7 +1,9 @@
 /** Any client can write the records of queues and schedules. A bad record is shown as bad, and the rest is served. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { storedTimesAfter } from '@quorate/api/recipes/times';
+import { Store } from '@quorate/store';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 
 type Row = Readonly<Record<string, unknown>>;
@@ -117,4 +119,19 @@ test('the search for a time that never comes ends after a few years', (t) => {
   const dates = t.mock.method(Date, 'UTC');
   assert.deepEqual(storedTimesAfter('0 0 0 1 * +5L', 'UTC', [0]), [undefined]);
   assert.ok(dates.mock.callCount() < 100_000, String(dates.mock.callCount()));
+});
+
+test('calls that read records run one at a time, and JSON of too many parts is not parsed', async (t) => {
+  const { store, page } = await runPage(t);
+  await store.kv.put('a', '1');
+  const views = { most: 0 };
+  const { browse } = Store.prototype as { browse: (this: Store) => ReturnType<Store['browse']> };
+  t.mock.method(Store.prototype, 'browse', function (this: Store) {
+    views.most = Math.max(views.most, this.viewCount + 1);
+    return browse.call(this);
+  });
+  await Promise.all(Array.from({ length: 16 }, () => page.call('keys/get', { key: 'a' })));
+  assert.equal(views.most, 1);
+  await assert.rejects(page.call('job/add', { queue: 'q', json: HEAVY }), /too many parts; allowed: 100000/);
+  await assert.rejects(page.call('job/add', { queue: 'q', more: JSON.parse(HEAVY) }), /too many parts; allowed: 20000/);
 });

@@ -44,6 +44,11 @@ export interface CallSettings {
   readonly purpose?: 'data' | 'status';
   /** Marks a call that works for many turns, such as a search. Such calls wait for each other. */
   readonly isSlow?: boolean;
+  /**
+   * Marks a call whose memory and work depend on what users have stored. One such read and one such write run at a time, beside one slow
+   * call, because the JSON of a single value can take 20 MB of the heap.
+   */
+  readonly usesRecords?: boolean;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Bounds the number of calls that run at the same time. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { onAbort } from '@quorate/api';
 import { CallError } from '../common/errors.js';
 
@@ -65,6 +66,8 @@ export class Queue {
       if (begin !== undefined) {
         line.delete(begin);
         await begin();
+        // Other work of the member comes between two calls.
+        await nextTurn();
       }
       this.#lines.delete(caller);
       if (line.size > 0) this.#lines.set(caller, line);

@@ -1,9 +1,11 @@
 /** One request for a call, and its response: JSON, an error, or server-sent events. */
+
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
 import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
-import { CallError, callErrorOf, invalid } from '../common/errors.js';
+import { CallError, callErrorOf } from '../common/errors.js';
+import { parsedJson } from '../common/json.js';
 
 /** Interval at which a stream's visitor is judged again and gets a comment, which keeps proxies from closing the stream. */
 const HEARTBEAT_MS = 5_000;
@@ -11,6 +13,8 @@ const HEARTBEAT_MS = 5_000;
 const STALLED_MS = 30_000;
 /** Most bytes of a stream that may wait for the visitor. Only a call that does not wait for send() can reach this limit. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
+/** Most arrays, objects and commas of a body. The longest list of keys has a third of them. */
+const BODY_PARTS_MAX = 20_000;
 
 const HEADERS = {
   'cache-control': 'no-store',
@@ -31,6 +35,9 @@ const STREAM_HEADERS = {
 export const STOPPING: CallError = new CallError(503, 'stopped', 'this server is stopping');
 const OVER = new CallError(503, 'cancelled', 'the call is over');
 const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
+
+/** Parses a request's body as JSON. Until then, the body takes nothing of the heap. */
+export type Body = () => unknown;
 
 export class Exchange {
   readonly incoming: IncomingMessage;
@@ -82,17 +89,12 @@ export class Exchange {
     return this.#over.signal;
   }
 
-  /** Reads the body as JSON. */
-  async body(bytesMax: number): Promise<unknown> {
+  async body(bytesMax: number): Promise<Body> {
     const { incoming } = this;
     // A body parser of the application has read the body already.
-    const parsed: unknown = incoming.readableEnded ? (incoming as { body?: unknown }).body : await this.#read(bytesMax);
-    if (typeof parsed !== 'string' && !Buffer.isBuffer(parsed)) return parsed ?? {};
-    try {
-      return parsed.length === 0 ? {} : JSON.parse(parsed.toString());
-    } catch {
-      throw invalid('the body is not JSON');
-    }
+    const given: unknown = incoming.readableEnded ? (incoming as { body?: unknown }).body : await this.#read(bytesMax);
+    if (typeof given !== 'string' && !Buffer.isBuffer(given)) return () => given ?? {};
+    return () => (given.length === 0 ? {} : parsedJson('the body', given.toString(), BODY_PARTS_MAX));
   }
 
   #read(bytesMax: number): Promise<Buffer> {
@@ -199,7 +201,8 @@ export class Exchange {
   }
 
   #end(text: string): void {
-    this.#outgoing.end(text);
+    // A text would stay on the heap until the visitor has read it.
+    this.#outgoing.end(Buffer.from(text));
     chargeUnread(this.#outgoing);
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();

@@ -133,6 +133,6 @@ export function withOwnCalls(table: AnyTable<BareContext>, others: Responder): R
   return async (name, exchange) => {
     const call = Object.hasOwn(table, name) ? table[name] : undefined;
     if (call === undefined) await others(name, exchange);
-    else await execute(call, await exchange.body(BODY_BYTES_MAX[call.kind]), { signal: exchange.signal }, exchange);
+    else await execute(call, (await exchange.body(BODY_BYTES_MAX[call.kind]))(), { signal: exchange.signal }, exchange);
   };
 }

@@ -6,7 +6,7 @@ import type { Nothing } from '@quorate/ui/protocol/common';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';
 import { read, type Table, write } from '../common/call.js';
-import { invalid } from '../common/errors.js';
+import { parsedJson } from '../common/json.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
 import { NAMES } from './pages.js';
@@ -22,14 +22,11 @@ const leaseId: Check<LeaseId> = (field, value) => {
   return BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign === '' ? 1n : -1n));
 };
 
-const json: Check<unknown> = (field, value) => {
-  const text = checks.text(field, value);
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    throw invalid(`${field} is not JSON; write a text in double quotes, such as "hello"`);
-  }
-};
+/** Most arrays, objects and commas of a job that the page adds. */
+const JOB_PARTS_MAX = 100_000;
+
+const json: Check<unknown> = (field, value) =>
+  parsedJson(field, checks.text(field, value), JOB_PARTS_MAX, '; write a text in double quotes, such as "hello"');
 
 async function done(change: Promise<void>): Promise<Nothing> {
   await change;

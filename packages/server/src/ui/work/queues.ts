@@ -191,8 +191,10 @@ const CHANGING_MS = 1_000;
 /** Goes by the ids, so that the work ends even if the retried jobs fail again at once. */
 export async function changeFailed(
   request: RequestOf<'jobs/change-failed'>,
-  { store, signal }: CallContext,
+  context: CallContext,
 ): Promise<ResponseOf<'jobs/change-failed'>> {
+  const { store, signal } = context;
+  const reader = boundedStore(context, READ_BYTES_MAX);
   const [queue, keys] = [store.queue(request.queue), new QueueKeys(request.queue)];
   // Queue.remove() would also delete a job that somebody has retried meanwhile.
   const remove = async (id: string, revision: number): Promise<boolean> => {
@@ -205,7 +207,7 @@ export async function changeFailed(
   const endMs = store.clock.nowMs() + CHANGING_MS;
   let [after, changed, seen] = [request.after, 0, 0];
   do {
-    const { jobs, next } = await windowOf(store, keys, { state: 'failed', after, keysMax: CHANGED_TOGETHER, signal });
+    const { jobs, next } = await windowOf(reader, keys, { state: 'failed', after, keysMax: CHANGED_TOGETHER, signal });
     const results = await Promise.all(
       jobs
         .filter(({ revision }) => revision <= request.seenRevision)
