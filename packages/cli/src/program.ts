@@ -7,7 +7,7 @@ import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
 import { addTop } from './cluster/top-program.js';
 import { isText } from './common/argument-bytes.js';
-import { envFileOption } from './common/env-file-option.js';
+import { envFileOption, onlyOnce } from './common/env-file-option.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
 import { type ClientOptions, clientCommand, contextOf, examples } from './connection/client-command.js';
@@ -173,7 +173,10 @@ function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeMod
       '--force-new-cluster',
       'continue as the only member, with all data, after most of the others were lost for good (docs/operating/emergencies/lost-majority.md)',
     );
-  for (const key of settingKeys) command.addOption(settingOption(settings[key]));
+  for (const key of settingKeys) {
+    const option = settingOption(settings[key]);
+    command.addOption(key === 'settingsFile' ? onlyOnce(option) : option);
+  }
   examples(
     command,
     'quorate serve --env-file .env1',

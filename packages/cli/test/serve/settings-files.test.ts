@@ -190,8 +190,14 @@ const problemsOf = (env: Record<string, string>): unknown => {
 test('a protecting setting that the environment has lost is reported, without its value', () => {
   const joined = `UTC QUORATE_ROOT_PASSWORD=${SECRET}`;
   assert.deepEqual(problemsOf({ TZ: joined }), [true, true]);
+  assert.deepEqual(problemsOf({ quorate_join_token: '' }), [true, false]);
   assert.deepEqual(problemsOf({ SUDO_COMMAND: joined, QUORATE_ROOT_PASSWORD: SECRET }), [true, false]);
-  for (const name of ['\ufeffQUORATE_ROOT_PASSWORD', 'quorate_root_password'])
+  for (const name of [
+    '\ufeffQUORATE_ROOT_PASSWORD',
+    'quorate_root_password',
+    'QUORATE-ROOT-PASSWORD',
+    'quorate_settings_file',
+  ])
     assert.deepEqual(problemsOf({ [name]: SECRET }), [false, false]);
 });
 
@@ -205,7 +211,7 @@ test('a key of TLS that has become part of a comment is warned of, unless it beg
 
 test('a second --env-file is refused, and a key in the place of its path is not shown', async () => {
   for (const command of [['serve', '--print-config'], ['backup', 'list'], ['undo']]) {
-    const { code, err } = await quorate([...command, '--env-file', '/dev/null', '--env-file', '/dev/null']);
+    const { code, err } = await quorate([...command, '--env-file', 'one.env', '--env-file', '/dev/null']);
     assert.deepEqual([code, err.includes('Give --env-file once')], [2, true]);
   }
   for (const key of [`-----BEGIN PRIVATE KEY-----\n${SECRET}\n`, SECRET.repeat(3)]) {

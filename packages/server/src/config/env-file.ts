@@ -62,6 +62,8 @@ export function parseEnvFile(content: string): EnvFile {
       }
       const { name, value, lineCount, comment } = assignment;
       const problem = problemOf(assignment);
+      const earlier = PROTECTING.includes(name) ? values.get(name) : undefined;
+      if (earlier !== undefined) warnings.push(`line ${earlier.line} is ignored: line ${line} sets ${name} too`);
       if (problem !== undefined) errors.push(`line ${line}: ${problem}`);
       else values.set(name, value);
       if (problem === undefined && OURS.test(name) && settingOf(name) === undefined) {

@@ -181,7 +181,7 @@ function readFiles(sources: ConfigSources, problems: Problems): Files {
   const envFile = found && readValue(settings.settingsFile, found).value;
   if (envFile === undefined) return file;
   const { path, values } = readEnvFile({ ...sources, envFile }, name, problems);
-  // The settings file cannot name another one.
+  if (values.has(name)) problems.warnings.push(`${path}: ${name} is ignored: a settings file cannot name another one`);
   return { ...file, overriding: { path, values: new Map([...values].filter(([variable]) => variable !== name)) } };
 }
 
@@ -247,13 +247,21 @@ function reportUnknown(names: readonly string[], { errors, warnings }: Problems)
   }
 }
 
+function lettersOf(name: string): string {
+  return name.toUpperCase().replace(/[^A-Z]/g, '');
+}
+
 /** Reports a protecting setting that is not set, although another program's variable or a misspelt name holds it. */
 function reportLost(env: ConfigSources['env'], file: Files, { errors, warnings }: Problems): void {
-  const unset = PROTECTING.filter((name) => env[name] === undefined && !file.values.has(name));
+  const isSet = (name: string): boolean =>
+    env[name] !== undefined || file.values.has(name) || file.overriding?.values.has(name) === true;
+  const unset = PROTECTING.filter((name) => ![name, `${name}_FILE`, name.replace(/_FILE$/, '')].some(isSet));
   for (const [variable, value = ''] of Object.entries(env)) {
-    const meant = unset.find((name) => name === variable.replace(/\W/g, '').toUpperCase());
+    const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined)
-      errors.push(`environment: ${meant} is written with small letters or an invisible character: correct its name`);
+      errors.push(
+        `environment: ${meant} is not set, but a variable whose name differs in case or punctuation is: correct that name`,
+      );
     // The variable may hold the text on purpose, as a package manager's list of scripts does.
     const held = VARIABLES.includes(variable) ? undefined : assignedIn(value, unset);
     if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);

@@ -15,9 +15,9 @@ export const VARIABLES: readonly string[] = [
   ...OTHER_VARIABLES,
 ];
 
-/** The settings without which a member lets everybody in. */
+/** The settings without which a member lets everybody in, and the file that may hold them. */
 export const PROTECTING: readonly string[] = VARIABLES.filter((name) =>
-  /^QUORATE_(?:ROOT|JOIN|TLS|PEER_TLS)_/.test(name),
+  /^QUORATE_(?:ROOT|JOIN|TLS|PEER_TLS|SETTINGS)_/.test(name),
 );
 
 const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => settings[key].name);
