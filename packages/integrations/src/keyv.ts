@@ -16,8 +16,8 @@ export class KeyvStore {
   /** Set by Keyv. */
   declare namespace?: string | undefined;
   readonly #keys: Prefixed;
-  #namespace: string | undefined;
-  #keyvs = 0;
+  /** The namespace of each Keyv that has taken this store. */
+  readonly #namespaces: (string | undefined)[] = [];
   /** True between the two steps with which a Keyv takes a store: it calls on(), and sets the namespace. */
   #isBeingTaken = false;
 
@@ -26,9 +26,12 @@ export class KeyvStore {
     Object.defineProperty(this, 'namespace', {
       enumerable: true,
       configurable: true,
-      get: () => this.#namespace,
+      get: () => this.#namespaces.at(-1),
       set: (namespace: string | undefined) => {
-        this.#name(namespace);
+        // A single Keyv may change its namespace, as Cacheable makes it do.
+        if (!this.#isBeingTaken) this.#namespaces.pop();
+        this.#namespaces.push(namespace);
+        this.#isBeingTaken = false;
       },
     });
   }
@@ -40,41 +43,36 @@ export class KeyvStore {
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    return (await this.#keys.get(this.#folder() + key))?.toString() as Value | undefined;
+    return (await this.#keys.get(this.#folderOf(key) + key))?.toString() as Value | undefined;
   }
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
-    await this.#keys.set(this.#folder() + key, checks.text('the serialized value', value), ttlMs ?? undefined);
+    await this.#keys.set(this.#folderOf(key) + key, checks.text('the serialized value', value), ttlMs ?? undefined);
   }
 
-  delete(key: string): Promise<boolean> {
-    return this.#keys.delete(this.#folder() + key);
+  async delete(key: string): Promise<boolean> {
+    return await this.#keys.delete(this.#folderOf(key) + key);
   }
 
-  clear(): Promise<void> {
-    return this.#keys.clear(this.#folder());
+  async clear(): Promise<void> {
+    await this.#keys.clear(this.#folderOf(''));
   }
 
-  async *iterator<Value>(): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    const folder = this.#folder();
+  async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
+    const folder = this.#folderOf(`${namespace}:`);
     for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
   }
 
-  /** A single Keyv may change its namespace, as Cacheable makes it do. With two, each would clear the other's entries. */
-  #name(namespace: string | undefined): void {
-    const keyvs = this.#keyvs + (this.#isBeingTaken ? 1 : 0);
-    this.#isBeingTaken = false;
-    if (keyvs > 1 && namespace !== this.#namespace) {
+  /** Keyv's own tests share a store between namespaces. A key then shows its namespace, but clear() does not say whose it is. */
+  #folderOf(key: string): string {
+    const distinct = new Set(this.#namespaces);
+    const owners = distinct.size > 1 ? [...distinct].filter((one) => key.startsWith(`${one}:`)) : [this.namespace];
+    if (owners.length !== 1) {
       throw invalid(
-        `this KeyvStore serves the namespace ${this.#namespace}, and cannot also serve ${namespace}; give each Keyv its own KeyvStore`,
+        `this KeyvStore cannot tell which of the namespaces ${[...distinct].join(', ')} is meant; give each Keyv its own KeyvStore`,
       );
     }
-    this.#keyvs = keyvs;
-    this.#namespace = namespace;
-  }
-
-  /** The name is escaped, so that no namespace lies inside another. */
-  #folder(): string {
-    return `${encodeURIComponent(this.namespace ?? '')}/`;
+    // The name is escaped, so that no namespace lies inside another.
+    return `${encodeURIComponent(owners[0] ?? '')}/`;
   }
 }

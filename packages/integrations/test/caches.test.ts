@@ -61,11 +61,13 @@ test("unstorage's ttl counts in seconds, and replaces the driver's ttlMs", async
   assert.deepEqual(await storage.getKeys(), []);
 });
 
-test('a KeyvStore refuses a second Keyv with another namespace, and lets a single Keyv change its own', async (t) => {
+test('a KeyvStore that two namespaces share keeps them apart and refuses clear(), and lets a single Keyv change its own', async (t) => {
   const store = new KeyvStore(storeForUser(t, 'keyv/'));
   const pages = new Keyv(store, { throwOnErrors: true });
   pages.namespace = 'pages';
   await pages.set('a', 1, Number.MAX_SAFE_INTEGER);
-  assert.throws(() => new Keyv(store, { namespace: 'tokens' }), /give each Keyv its own KeyvStore/);
-  assert.deepEqual([await pages.get('a'), await new Keyv(store, { namespace: 'pages' }).get('a')], [1, 1]);
+  const tokens = new Keyv(store, { namespace: 'tokens' });
+  await tokens.set('a', 2);
+  await assert.rejects(store.clear(), /give each Keyv its own KeyvStore/);
+  assert.deepEqual([await pages.get('a'), await tokens.get('a')], [1, 2]);
 });
