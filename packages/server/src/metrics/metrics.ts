@@ -82,6 +82,7 @@ export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>
   'Continuous backup': BACKUP_ROWS,
   "Requests to etcd's API": CALL_ROWS,
   'HTTP requests': REQUEST_ROWS,
+  'The budget': BUDGET_ROWS,
   'Health checks': HEALTH_ROWS,
   'Slow requests, disk and settings': DIAGNOSIS_ROWS,
   Security: [...CERTIFICATE_ROWS, ...AUDIT_ROWS, ...LIMIT_ROWS],
