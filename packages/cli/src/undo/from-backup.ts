@@ -29,7 +29,7 @@ export async function readBackup(
   context: Context,
   { flags, target, prefix, shortfall }: BackupRequest,
   progress: Progress,
-): Promise<{ readonly revision: number; readonly keys: Keys }> {
+): Promise<{ readonly revision: number; readonly keys: Keys; readonly isEarlierTimeline: boolean }> {
   const { io } = context;
   const live = await statusOf(context);
   const timeline = live?.backup?.timeline;
@@ -45,7 +45,13 @@ export async function readBackup(
   }
   io.err(`${shortfall}; reading the backup\n`);
   progress.begin({ label: 'reading the backup', unit: 'bytes' });
-  const { state, moment, isPastEnd, warnings } = await withBucket(io, config, async (archive) => {
+  const {
+    state,
+    moment,
+    isPastEnd,
+    warnings,
+    timeline: read,
+  } = await withBucket(io, config, async (archive) => {
     const catalog = await readCatalog(archive);
     // The timeline is a random id in the cluster's own state. Its ancestors hold the time before a restore.
     if (!catalog.timelines.some(({ id, record }) => id === timeline && record?.clusterId === live.clusterId)) {
@@ -71,12 +77,12 @@ export async function readBackup(
     );
   }
   if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
-  return { revision: moment.revision, keys: keysOf(state.store, prefix) };
+  return { revision: moment.revision, keys: keysOf(state.store, prefix), isEarlierTimeline: read !== timeline };
 }
 
 /**
- * A cluster that runs on a copy of the disks has the same ids, and its own URL. But one directory may also have another path at this
- * machine. So a backup at another URL must end where the cluster's own does. `before` is the status from before the catalog was read.
+ * A cluster that runs on a copy of the disks has the same ids. The URL proves nothing, because one place may have two URLs, and one URL
+ * two endpoints. So the backup must end where the cluster's own does. `before` is the status from before the catalog was read.
  */
 async function requireNoCopy(
   context: Context,
@@ -85,13 +91,15 @@ async function requireNoCopy(
   before: MemberStatus,
 ): Promise<void> {
   const { url: own = '', timeline, uploadedIndex = 0 } = before.backup ?? {};
-  if (own.replace(/\/+$/, '') === url.replace(/\/+$/, '')) return;
   const lastIndex = timelines.find(({ id }) => id === timeline)?.lastIndex ?? 0;
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
   // The status has no URL for a user without the permission `monitor`.
-  const writes = own.includes('://') ? `the cluster writes to ${own}` : undefined;
+  const writes =
+    own.includes('://') && own.replace(/\/+$/, '') !== url.replace(/\/+$/, '')
+      ? `the cluster writes to ${own}`
+      : undefined;
   if (!isInStep) {
-    const problem = `${url} is not the backup of this cluster, but of a copy: it ends at entry ${lastIndex}, and the cluster's own at ${uploadedIndex}`;
+    const problem = `${url} is not the backup of this cluster, unless it has just lost files or this member lags: it ends at entry ${lastIndex}, and the cluster has uploaded ${uploadedIndex}`;
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);

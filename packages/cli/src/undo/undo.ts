@@ -44,6 +44,8 @@ interface Comparison {
   readonly source: 'history' | 'backup';
   /** The revision to go back to. */
   readonly revision: number;
+  /** The flag that names the same state at another run. A time such as `10m ago` would not. */
+  readonly again: string;
   /** The revision with which the past was compared. */
   readonly presentRevision: number;
 }
@@ -57,7 +59,7 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
     );
-    const { plan, ...revisions } = comparison;
+    const { plan, again: _, ...revisions } = comparison;
     await show(run, comparison);
     if (options.dryRun === true || plan.writes === 0) {
       const text = plan.writes === 0 ? 'nothing to undo\n' : 'nothing was changed (--dry-run)\n';
@@ -88,12 +90,23 @@ async function checkPermissions({ store, prefix, options }: Run): Promise<void> 
 }
 
 async function compare({ context, options, store, prefix }: Run, progress: Progress): Promise<Comparison> {
-  const against = async (source: Comparison['source'], revision: number, past: Keys): Promise<Comparison> => {
+  const against = async (
+    source: Comparison['source'],
+    revision: number,
+    past: Keys,
+    again = `--revision ${revision}`,
+  ): Promise<Comparison> => {
     progress.begin({ label: 'comparing', unit: 'keys' });
     const { revision: presentRevision } = await store.kv.range({ prefix, limit: 1, keysOnly: true });
     const present = store.kv.scan({ prefix, revision: presentRevision });
     const scope = { prefix, isOnlyMissing: options.onlyMissing === true };
-    return { plan: await Plan.of(past, present, scope, () => progress.add(1)), source, revision, presentRevision };
+    return {
+      plan: await Plan.of(past, present, scope, () => progress.add(1)),
+      source,
+      revision,
+      again,
+      presentRevision,
+    };
   };
   let revision: number | undefined;
   let shortfall: string;
@@ -116,7 +129,10 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       ? ({ kind: 'time', timeMs: wholeSecond(options.at ?? 0) } as const)
       : ({ kind: 'revision', revision } as const);
   const past = await readBackup(context, { flags: { envFile: options.envFile }, target, prefix, shortfall }, progress);
-  return await against('backup', past.revision, past.keys);
+  // The cluster's own timeline may have other writes under an earlier timeline's revision.
+  const byTime =
+    past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
+  return await against('backup', past.revision, past.keys, byTime);
 }
 
 async function show(
@@ -205,12 +221,12 @@ function waiting(run: Run, comparison: Comparison, hasWritten: () => boolean) {
   };
 }
 
-/** Says how to get the rest. A time such as `10m ago` would name another state at the next run. */
-function adviceOf(past: Past, isSaved: boolean, revision: number): string {
+/** Says how to get the rest. */
+function adviceOf(past: Past, isSaved: boolean, { revision, again }: Comparison): string {
   if (past === 'compacted')
     return `revision ${revision} has been compacted, so the rest is only in what was saved above`;
-  const again = `for the rest, run this command again with --revision ${revision}`;
-  return isSaved ? `${again}, or use what was saved above if that revision has been compacted` : again;
+  const rerun = `for the rest, run this command again with ${again}`;
+  return isSaved ? `${rerun}, or use what was saved above if that revision has been compacted` : rerun;
 }
 
 function failureOf(cause: StoreError, rest: string): CliFailure {
@@ -224,7 +240,7 @@ function failureOf(cause: StoreError, rest: string): CliFailure {
 async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const { context, options, store } = run;
   const { io } = context;
-  const { plan, ...revisions } = comparison;
+  const { plan, again, ...revisions } = comparison;
   const { source, revision } = revisions;
   const unwritten = new Unwritten(plan);
   const [conflicts, tooLarge]: [Difference[], Difference[]] = [[], []];
@@ -269,7 +285,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   } finally {
     removeHandlers();
   }
-  const rest = `${written} of ${plan.writes} keys were put back; ${adviceOf(past, isSaved, revision)}`;
+  const rest = `${written} of ${plan.writes} keys were put back; ${adviceOf(past, isSaved, comparison)}`;
   if (failure !== undefined) throw failure.cause instanceof StoreError ? failureOf(failure.cause, rest) : failure.cause;
   if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
   const text = `put back ${written} keys; the state before this undo is revision ${revisions.presentRevision}\n`;
@@ -277,7 +293,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   if (tooLarge.length > 0) {
     const values = isSaved
       ? `their values of --revision ${revision} were saved above`
-      : `--revision ${revision} --dry-run --json lists their values`;
+      : `${again} --dry-run --json lists their values`;
     throw new CliFailure(
       EXIT.failed,
       `${tooLarge.length} keys are too large for a transaction, and need a plain put; ${values}`,

@@ -14,13 +14,14 @@ import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 import { openWith } from '../../src/serve/open-member.js';
 
-/** Starts a cluster of one, and waits for its first full backup. */
-async function backedUp(t: TestContext) {
+/** Starts a cluster of one, from the backup `restored` if that is given, and waits for its first full backup. */
+async function backedUp(t: TestContext, restored?: { QUORATE_BACKUP_URL: string }) {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-undo-'));
   mkdirSync(path.join(dir, 'bucket'));
-  const backup = { QUORATE_BACKUP_URL: pathToFileURL(path.join(dir, 'bucket')).href };
+  const backup = restored ?? { QUORATE_BACKUP_URL: pathToFileURL(path.join(dir, 'bucket')).href };
   const env = {
     ...backup,
+    ...(restored && { QUORATE_RESTORE: 'required' }),
     SERVER_ADDRESS: '127.0.0.1:0',
     SERVICE_RAFT_ADDR: `127.0.0.1:${(await freePorts(1))[0]}`,
     SERVICE_RAFT_NODE_ID: 'one',
@@ -40,7 +41,7 @@ async function backedUp(t: TestContext) {
   });
   const { cluster } = server.member;
   await waitUntil(() => cluster.status().backup?.lastFullMs !== undefined);
-  return { address: server.address, backup, cluster };
+  return { address: server.address, backup, cluster, server };
 }
 
 /** Waits for the next second to begin, and returns its start. */
@@ -75,7 +76,7 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
     /the history does not reach .*; to read the backup, give a member's --env-file/,
   );
   assert.match((await run(other.backup, ...undo)).err, /is not the backup of this cluster/);
-  assert.match((await run(at('-copy'), ...undo)).err, /is not the backup of this cluster, but of a copy/);
+  assert.match((await run(at('-copy'), ...undo)).err, /is not the backup of this cluster, .* it ends at entry/);
   const linked = await run(at('-link'), ...undo.slice(0, -1), '--dry-run');
   assert.deepEqual([linked.code, linked.err.includes('is the same place')], [0, true]);
   assert.equal((await run({}, 'ls')).out, 'b\n');
@@ -137,4 +138,18 @@ test('an undo takes no time from the history that a wrong clock has dated, by th
   assert.match(missing.err, /warning: the backup's notes of wrong clocks were not read/);
   for (const { code, out } of [missing, await undoAt(soundMs, backup)])
     assert.deepEqual([code, out.includes('2 to delete')], [0, true]);
+});
+
+test("an undo into an earlier timeline names its state by the time, because the cluster's own revision may differ", async (t) => {
+  const old = await backedUp(t);
+  // A transaction names this key twice, and is then too large.
+  const body = JSON.stringify({ key: btoa(`a/${'k'.repeat(400_000)}`), value: btoa('v'.repeat(1_000_000)) });
+  assert.ok((await fetch(`http://${old.address}/v3/kv/put`, { method: 'POST', body })).ok);
+  const at = new Date(await nextSecond()).toISOString();
+  await quorate(['del', '--prefix', 'a/', '-e', old.address]);
+  await old.server.close();
+  const { address, backup, server } = await backedUp(t, old.backup);
+  const { err } = await quorate(['undo', '--prefix', 'a/', '--at', at, '--yes', '-e', address], backup);
+  await server.close();
+  assert.ok(err.includes(`--at ${at} --dry-run --json lists their values`), err.slice(-300));
 });

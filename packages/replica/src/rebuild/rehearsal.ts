@@ -125,12 +125,16 @@ async function replay(
   return rebuilt;
 }
 
-/** An oldest full that has lost its last file looks like one that was never finished, or whose deletion was interrupted. */
+/** Retention leaves no log file that ends before the oldest full. So such a file shows that a full is lost, or was never finished. */
 function beforeFirstFull({ fulls, runs }: Timeline): string[] {
-  const [oldest, first] = [fulls[0], fulls.find(isFinished)];
-  if (oldest === undefined || first === undefined || oldest.index >= first.index) return [];
-  if (!runs.some((run) => run.first < first.index)) return [];
-  return [`${oldest.name} is incomplete, so the entries before ${first.index} cannot be restored`];
+  const index = fulls.find(isFinished)?.index ?? 0;
+  const file = runs.find(({ firstFile }) => firstFile.last < index)?.firstFile;
+  if (file === undefined) return [];
+  return [withoutFull(file.first, index - 1)];
+}
+
+function withoutFull(first: number, last: number): string {
+  return `no whole full leads to entries ${first} to ${last}, so their revisions cannot be restored`;
 }
 
 /**
@@ -139,7 +143,7 @@ function beforeFirstFull({ fulls, runs }: Timeline): string[] {
  */
 async function stretchesOf(
   archive: Archive,
-  { gaps, runs }: Timeline,
+  { gaps, runs, fulls: stored }: Timeline,
   all: readonly NamedFull[],
   warnings: string[],
 ): Promise<readonly Stretch[]> {
@@ -153,6 +157,8 @@ async function stretchesOf(
     if (next > 0) stretches.push({ fulls: fulls.slice(0, next), lastIndex: first - 1 });
     fulls = fulls.slice(next);
     warnings.push(`entries ${first} to ${last} are not in the bucket, so their revisions cannot be restored`);
+    const resumed = stored.find((full) => isFinished(full) && full.index >= last)?.index ?? last;
+    if (resumed > last + 1) warnings.push(withoutFull(last + 1, resumed - 1));
   }
   return [...stretches, { fulls }];
 }

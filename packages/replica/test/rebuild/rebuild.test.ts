@@ -257,8 +257,23 @@ describe('verify', () => {
     assert.deepEqual([from.revision, fulls], [1, 2]);
     damage(history, early);
     await assert.rejects(verify(history.archive, { isWhole: true }), { file: early });
-    bucketOf(history).files.delete(early.replace(/000000$/, 'done'));
-    assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /is incomplete, so the entries/);
+    const { files } = bucketOf(history);
+    for (const name of files.keys()) if (name.startsWith(early.replace(/000000$/, ''))) files.delete(name);
+    assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /no whole full leads to entries/);
+  });
+
+  it('warns if the full that closed such a gap is lost', async () => {
+    const history = await History.begin();
+    history.lose(put('a', '1'));
+    await history.full();
+    const done = [...bucketOf(history).files.keys()].findLast((name) => name.endsWith('/done')) ?? '';
+    for (const value of '12') await history.log(put('b', value));
+    await history.full();
+    bucketOf(history).files.delete(done);
+    assert.match(
+      (await verify(history.archive, { isWhole: true })).warnings.join(),
+      /no whole full leads to entries 4 to 4/,
+    );
   });
 });
 
