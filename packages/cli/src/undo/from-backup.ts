@@ -82,7 +82,7 @@ export async function readBackup(
 
 /**
  * A cluster that runs on a copy of the disks has the same ids. The URL proves nothing, because one place may have two URLs, and one URL
- * two endpoints. So the backup must end where the cluster's own does. `before` is the status from before the catalog was read.
+ * two endpoints. So the backup must have the cluster's last file, and end where the cluster's own does. `before` is the status from before the catalog was read.
  */
 async function requireNoCopy(
   context: Context,
@@ -90,16 +90,19 @@ async function requireNoCopy(
   url: string,
   before: MemberStatus,
 ): Promise<void> {
-  const { url: own = '', timeline, uploadedIndex = 0 } = before.backup ?? {};
-  const lastIndex = timelines.find(({ id }) => id === timeline)?.lastIndex ?? 0;
+  const { url: own = '', timeline, writer, uploadedIndex = 0 } = before.backup ?? {};
+  const { lastIndex = 0, runs = [], fulls = [] } = timelines.find(({ id }) => id === timeline) ?? {};
+  const ends = [...runs, ...fulls.map((full) => ({ ...full, last: full.index }))];
+  // A leader of release 0.6.0 names no writer.
+  const hasLastFile = writer === undefined || ends.some((end) => end.writer === writer && end.last >= uploadedIndex);
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
   // The status has no URL for a user without the permission `monitor`.
   const writes =
     own.includes('://') && own.replace(/\/+$/, '') !== url.replace(/\/+$/, '')
       ? `the cluster writes to ${own}`
       : undefined;
-  if (!isInStep) {
-    const problem = `${url} is not the backup of this cluster, unless it has just lost files or this member lags: it ends at entry ${lastIndex}, and the cluster has uploaded ${uploadedIndex}`;
+  if (!hasLastFile || !isInStep) {
+    const problem = `${url} is not the backup that this cluster writes now: it ends at entry ${lastIndex}, and does not continue the cluster's uploads up to ${uploadedIndex}. If it is a former prefix, or has lost files, restore it elsewhere and export the keys`;
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);

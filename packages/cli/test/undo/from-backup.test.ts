@@ -7,6 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { open } from '@quorate/replica';
 import { systemCalendar } from '@quorate/replica/adapters/system/system';
+import { ContinuousBackup } from '@quorate/replica/member/upload/continuous-backup';
 import { createLog, parseConfig, startServer } from '@quorate/server';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
@@ -76,7 +77,12 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
     /the history does not reach .*; to read the backup, give a member's --env-file/,
   );
   assert.match((await run(other.backup, ...undo)).err, /is not the backup of this cluster/);
-  assert.match((await run(at('-copy'), ...undo)).err, /is not the backup of this cluster, .* it ends at entry/);
+  assert.match((await run(at('-copy'), ...undo)).err, /is not the backup that this cluster writes now/);
+  // A copy of the disks may have come just as far, but under another writer.
+  const real = cluster.status();
+  const twin = t.mock.method(ContinuousBackup.prototype, 'status', () => ({ ...real.backup, writer: '0'.repeat(16) }));
+  assert.match((await run(backup, ...undo)).err, /is not the backup that this cluster writes now/);
+  twin.mock.restore();
   const linked = await run(at('-link'), ...undo.slice(0, -1), '--dry-run');
   assert.deepEqual([linked.code, linked.err.includes('is the same place')], [0, true]);
   assert.equal((await run({}, 'ls')).out, 'b\n');

@@ -128,7 +128,9 @@ async function replay(
 /** Retention leaves no log file that ends before the oldest full. So such a file shows that a full is lost, or was never finished. */
 function beforeFirstFull({ fulls, runs }: Timeline): string[] {
   const index = fulls.find(isFinished)?.index ?? 0;
-  const file = runs.find(({ firstFile }) => firstFile.last < index)?.firstFile;
+  // A file that reaches past that full shows a loss only beside the rest of an older full.
+  const hasRest = (fulls[0]?.index ?? index) < index;
+  const file = runs.find(({ firstFile }) => (hasRest ? firstFile.first : firstFile.last) < index)?.firstFile;
   if (file === undefined) return [];
   return [withoutFull(file.first, index - 1)];
 }

@@ -25,6 +25,20 @@ export interface VerifiedLine extends Verified {
 /** Rejects with an ArchiveError that names the first bad file. A note in the bucket tells the leader, which takes a full if it needs one. */
 export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifiedLine> {
   const catalog = await readCatalog(archive, options.signal);
+  try {
+    return await verifyLine(archive, catalog, options);
+  } catch (error) {
+    // Retention may have deleted the oldest files meanwhile.
+    if (!(error instanceof ArchiveError) || error.kind !== 'missing') throw error;
+    const later = await readCatalog(archive, options.signal);
+    const hasExpired = ({ id, earliest }: Timeline): boolean =>
+      (later.timelines.find((one) => one.id === id)?.earliest?.index ?? 0) > (earliest?.index ?? Infinity);
+    if (!catalog.timelines.some(hasExpired)) throw error;
+    return await verifyLine(archive, later, options);
+  }
+}
+
+async function verifyLine(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<VerifiedLine> {
   const verified = await verifyOne(archive, catalog, options);
   const own = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
   const line = options.isWhole === true && options.timeline === undefined ? ancestorsOf(catalog, own) : [];

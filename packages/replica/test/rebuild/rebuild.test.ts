@@ -262,6 +262,27 @@ describe('verify', () => {
     assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /no whole full leads to entries/);
   });
 
+  it('warns of a lost oldest full whose only log file reaches the next full', async () => {
+    const history = await History.begin();
+    const done = [...bucketOf(history).files.keys()].find((name) => name.endsWith('/done')) ?? '';
+    await history.log(put('a', '1'), put('a', '2'));
+    await history.full();
+    bucketOf(history).files.delete(done);
+    assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /no whole full leads to entries/);
+  });
+
+  it('starts again if retention deletes its first full meanwhile', async (t) => {
+    const { history } = await twoFulls();
+    const bucket = bucketOf(history);
+    const first = [...bucket.files.keys()].find((name) => name.endsWith('/000000')) ?? '';
+    const get = bucket.get.bind(bucket);
+    t.mock.method(bucket, 'get', (...given: Parameters<typeof get>) => {
+      if (given[0] === first) for (const name of [first, first.replace(/000000$/, 'done')]) bucket.files.delete(name);
+      return get(...given);
+    });
+    assert.equal((await verify(history.archive, { isWhole: true })).fulls, 1);
+  });
+
   it('warns if the full that closed such a gap is lost', async () => {
     const history = await History.begin();
     history.lose(put('a', '1'));

@@ -46,6 +46,8 @@ export interface BackupStatus {
   readonly warning?: string | undefined;
   /** Id of the history that the cluster writes to. Each restore begins a new one. */
   readonly timeline?: string | undefined;
+  /** The random id in the name of the last uploaded file. It tells this cluster's backup from that of a copy of its disks. */
+  readonly writer?: string | undefined;
   /** Last index of the log that can be restored, or 0. */
   readonly uploadedIndex: number;
   /** Age in milliseconds of the oldest write that is not uploaded, or 0 if there is none. */

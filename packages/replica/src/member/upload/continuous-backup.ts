@@ -138,13 +138,24 @@ export class ContinuousBackup {
   status(): BackupStatus {
     const { backlog, counts, clock } = this.#context;
     const progress = this.#progress;
-    const { state, problem, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
+    const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
     const warnings = [progress.warning, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
     const warning = warnings.filter(Boolean).join('; ') || undefined;
     const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.baselessForMs ?? 0);
     const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
     const { url } = this.#options;
-    return { url, state, problem, warning, timeline: this.#timeline, uploadedIndex, pendingMs, ...dates, ...counts };
+    return {
+      url,
+      state,
+      problem,
+      warning,
+      timeline: this.#timeline,
+      writer,
+      uploadedIndex,
+      pendingMs,
+      ...dates,
+      ...counts,
+    };
   }
 
   /** See Uploader.confirmedIndex. */

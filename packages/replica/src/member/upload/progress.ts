@@ -31,6 +31,7 @@ const MESSAGE: Shape<ProgressMessage> = {
   problem: [isText],
   warning: [isText],
   timeline: [isText],
+  writer: [isText],
   uploadedIndex: isInteger,
   logIndex: isInteger,
   settledIndex: isInteger,

@@ -84,6 +84,8 @@ export class Uploader {
   /** Reading of the clock when the base was found missing. */
   #baselessMs: number | undefined;
   #uploadedIndex = 0;
+  /** The writer of the file that reaches `#uploadedIndex`, if that is known. */
+  #lastWriter: string | undefined;
   /** No full may have an earlier date. */
   #timeMsMin = 0;
   #newestFull: Pick<FullRecord, 'index' | 'timeMs' | 'clusterVersion' | 'writer'> | undefined;
@@ -151,6 +153,7 @@ export class Uploader {
     const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0 } = known ?? {};
     this.#dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
     this.#uploadedIndex = uploadedIndex;
+    this.#lastWriter = known?.writer;
     if (known?.state === 'ok') this.#base = 'assumed';
   }
 
@@ -252,6 +255,7 @@ export class Uploader {
       warning: [...this.#warnings.values()].join('; ') || undefined,
       timeline: directory.timeline?.id,
       uploadedIndex: this.#uploadedIndex,
+      writer: this.#uploadedIndex > 0 ? this.#lastWriter : undefined,
       logIndex: this.#log?.end.index ?? ((this.#record ?? this.#refusal) === undefined ? 0 : appliedIndex),
       settledIndex: isSettled ? appliedIndex : this.#uploadedIndex,
       ...this.#dates,
@@ -311,7 +315,7 @@ export class Uploader {
     if (next.kind === 'continue') {
       this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
       this.#base = 'assumed';
-      this.#advance(next.end.index);
+      this.#advance(next.end.index, false);
       if (next.gap !== undefined) this.#reportGap(next.gap);
       return;
     }
@@ -382,7 +386,8 @@ export class Uploader {
     this.#loseBase(`the bucket has lost ${link.name}`);
   }
 
-  #advance(index: number): void {
+  #advance(index: number, isOwnFile = true): void {
+    if (index !== this.#uploadedIndex) this.#lastWriter = isOwnFile ? this.#writers[0] : undefined;
     this.#uploadedIndex = index;
     this.#context.backlog.settle(index);
   }
