@@ -9,6 +9,7 @@ import type { Claim } from '../common/claims.js';
 import type { Limits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
+import { COSTLY_BYTES, turns } from '../common/turns.js';
 import type { CancelReason, StreamCall, UnaryCall } from './api.js';
 import type { DeadlineEntry } from './deadline-wheel.js';
 import { Inbox } from './inbox.js';
@@ -116,6 +117,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private requestBytes = 0;
   private isParsing = false;
   private isPaused = false;
+  private awaitsTurn = false;
   private hasSeenEnd = false;
 
   // Lifecycle.
@@ -191,6 +193,15 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   whenRoom(fn: () => void): void {
     if (this.isCancelled || this.owner.sender.backpressure.mayRespond(this)) this.run(fn, undefined);
     else this.resumeHandler = fn;
+  }
+
+  keep(bytes: number): boolean {
+    this.requestBytes += bytes;
+    // The request has had no effect yet, and evict() tells the client so.
+    this.messages = 0;
+    const isKept = this.claim?.keep(this.requestBytes) !== false;
+    this.messages = 1;
+    return isKept;
   }
 
   fail(code: GrpcStatus, message: string, trailers?: MetadataFields): void {
@@ -270,8 +281,16 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   /** Whether incoming messages can be delivered: a handler is set, the call is not paused, and the send queue is not backed up. */
   get isReceiving(): boolean {
     return (
-      !this.isPaused && !this.isQueueLong && (this.messageHandler !== undefined || this.head.method?.kind !== 'stream')
+      !this.isPaused &&
+      !this.awaitsTurn &&
+      !this.isQueueLong &&
+      (this.messageHandler !== undefined || this.head.method?.kind !== 'stream')
     );
+  }
+
+  /** Whether even a short DATA frame can complete a costly message. */
+  get mayBeCostly(): boolean {
+    return this.head.isGzip || this.inbox !== undefined;
   }
 
   /**
@@ -470,12 +489,29 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       if (this.isEnding || next > end) break;
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
-      if (flag === 0) this.deliver(message);
-      else this.deliverCompressed(message);
+      if (flag === 0 && length < COSTLY_BYTES) this.deliver(message);
+      else if (!this.deliverCostly(message, flag === 1)) break;
       from = next;
     }
     // If the call is ending, report all bytes as consumed, so that the rest of the input is dropped.
     return this.isEnding ? end : from;
+  }
+
+  /** Returns false if the message must wait. The connection paces frames, but a stream may have many messages in one, or in its inbox. */
+  private deliverCostly(message: Uint8Array, isCompressed: boolean): boolean {
+    if (turns.isSpent && this.isDuplex) {
+      this.awaitsTurn = true;
+      turns.wait(() => {
+        this.awaitsTurn = false;
+        this.receiveMore();
+      });
+      return false;
+    }
+    const begunMs = performance.now();
+    if (isCompressed) this.deliverCompressed(message);
+    else this.deliver(message);
+    turns.spend(performance.now() - begunMs);
+    return true;
   }
 
   /** Like parse(), for the body of an HTTP request, which is not divided into messages. */

@@ -16,6 +16,7 @@ import {
   STREAM_ID_MAX,
 } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
+import { turns } from '../common/turns.js';
 import { type CallOwner, ServerCall } from '../grpc/call.js';
 import type { DeadlineWheel } from '../grpc/deadline-wheel.js';
 import type { MethodTable } from '../grpc/method-table.js';
@@ -128,6 +129,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly #pings: PingRule;
   #state: State = 'open';
   #prefaceBytes = 0;
+  /** Input that waits for a later turn of the event loop. The socket is paused meanwhile. */
+  #deferred: Buffer | undefined;
   /** The time when the current chunk arrived. */
   #nowMs: number;
   readonly #startedMs: number;
@@ -206,16 +209,38 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #received(chunk: Buffer): void {
     if (this.#state === 'closing' || this.#state === 'gone') return;
     this.#owner.counters.bytesRead += chunk.length;
+    if (this.#deferred === undefined) this.#read(chunk);
+    else {
+      this.#deferred = Buffer.concat([this.#deferred, chunk]);
+      this.#socket.pause();
+    }
+  }
+
+  #read(chunk: Buffer): void {
     this.#nowMs = this.#owner.now();
     this.#heardMs = this.#nowMs;
     try {
       const from = this.#prefaceBytes < CLIENT_PREFACE.length ? this.#preface(chunk) : 0;
-      if (from < chunk.length) this.#reader.push(from === 0 ? chunk : chunk.subarray(from));
+      const rest = from < chunk.length ? this.#reader.push(from === 0 ? chunk : chunk.subarray(from)) : undefined;
+      if (rest !== undefined) this.#defer(rest);
     } catch (error) {
       if (error instanceof ConnectionError) return this.#fail(error.code, error.message);
       this.#fail(ErrorCode.internalError, 'internal error');
       this.#owner.handlerFailed(error);
     }
+  }
+
+  /** Copies `rest`, because the next read overwrites it. */
+  #defer(rest: Buffer): void {
+    this.#deferred = Buffer.from(rest);
+    this.#socket.pause();
+    turns.wait(() => {
+      const deferred = this.#deferred;
+      this.#deferred = undefined;
+      if (deferred === undefined || this.#state === 'closing' || this.#state === 'gone') return;
+      this.#read(deferred);
+      if (this.#deferred === undefined && this.#blockedSinceMs === 0) this.#socket.resume();
+    });
   }
 
   /** Checks the client's connection preface (RFC 9113 3.4). Returns the offset in the chunk at which the preface ends. */

@@ -2,9 +2,11 @@
  * Splits incoming chunks into HTTP/2 frames. A frame that fits in one chunk is delivered without copying. A frame that spans chunks is
  * reassembled in a buffer, and only one such buffer exists at a time.
  */
-import { ConnectionError, ErrorCode, FRAME_HEADER_BYTES, readU24, readU31 } from '../common/protocol.js';
+import { ConnectionError, ErrorCode, FRAME_HEADER_BYTES, FrameType, readU24, readU31 } from '../common/protocol.js';
 
 export interface FrameSink {
+  /** Whether the next frame must wait for a later turn of the event loop. */
+  mustWait?(type: number, streamId: number, length: number): boolean;
   /** Receives one frame. Its payload lies in `bytes` between `start` and `end`, and is valid only until this method returns. */
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void;
 }
@@ -30,18 +32,32 @@ export class FrameReader {
     this.#payload = undefined;
   }
 
-  /** Parses `chunk` and delivers each frame that is now complete. Throws a ConnectionError if a frame is too long. */
-  push(chunk: Buffer): void {
+  /**
+   * Parses `chunk` and delivers each frame that is now complete. Throws a ConnectionError if a frame is too long. If a frame must wait,
+   * returns the rest of the chunk, which the caller must push again.
+   */
+  push(chunk: Buffer): Buffer | undefined {
+    if (this.#headerBytes > 0 && this.#mustResumeLater()) return chunk;
     let offset = this.#headerBytes === 0 ? 0 : this.#resume(chunk);
     while (!this.#isStopped && chunk.length - offset >= FRAME_HEADER_BYTES) {
       const start = offset + FRAME_HEADER_BYTES;
       const end = start + this.#checkedLength(chunk, offset);
       if (end > chunk.length) break;
       const type = chunk[offset + 3] as number;
-      this.#sink.frame(type, chunk[offset + 4] as number, readU31(chunk, offset + 5), chunk, start, end);
+      const streamId = readU31(chunk, offset + 5);
+      if (this.#sink.mustWait?.(type, streamId, end - start) === true) return chunk.subarray(offset);
+      this.#sink.frame(type, chunk[offset + 4] as number, streamId, chunk, start, end);
       offset = end;
     }
     if (!this.#isStopped && offset < chunk.length) this.#keep(chunk, offset);
+    return undefined;
+  }
+
+  /** A frame whose header is incomplete counts as the costliest kind. */
+  #mustResumeLater(): boolean {
+    const header = this.#header;
+    if (this.#payload === undefined) return this.#sink.mustWait?.(FrameType.data, 0, this.#payloadBytesMax) === true;
+    return this.#sink.mustWait?.(header[3] as number, readU31(header, 5), this.#payload.length) === true;
   }
 
   /** Continues a frame that started in an earlier chunk. Returns the offset of the next frame. */

@@ -5,6 +5,7 @@
  */
 import type { Limits } from '../common/options.js';
 import { ConnectionError, ErrorCode, Flag, FrameType, readU31 } from '../common/protocol.js';
+import { COSTLY_BYTES, turns } from '../common/turns.js';
 import type { ServerCall } from '../grpc/call.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import { areTrailersValid, type RequestHead } from '../grpc/request-head.js';
@@ -59,6 +60,11 @@ export class Receiver implements FrameSink {
     this.#owner = owner;
     this.#blocks = new HeaderBlocks(owner.limits, owner.methods);
     this.#windowBytes = owner.limits.connectionWindowBytes;
+  }
+
+  mustWait(type: number, streamId: number, length: number): boolean {
+    if (!turns.isSpent || type !== FrameType.data) return false;
+    return length >= COSTLY_BYTES || this.#owner.calls.get(streamId)?.mayBeCostly === true;
   }
 
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {

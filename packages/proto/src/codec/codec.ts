@@ -1,4 +1,5 @@
 /** Codecs, which convert messages to and from both the protobuf wire format and JSON. */
+import type { DecodeLimits } from '../common/limits.js';
 import { MessageJson } from '../json/codec.js';
 import type { JsonObject } from '../json/kinds.js';
 import { type JsonPart, JsonText } from '../json/text.js';
@@ -22,9 +23,9 @@ export interface Codec<T> {
   encodeInto(writer: Writer, message: MessageInit<T>): void;
   /**
    * Decodes one message. Its byte fields are views into the input, so copy them before you reuse the input buffer. Throws ProtoError if
-   * the message is malformed.
+   * the message is malformed or exceeds `limits`.
    */
-  decode(bytes: Uint8Array): T;
+  decode(bytes: Uint8Array, limits?: DecodeLimits): T;
   /**
    * Converts the message to a plain object for JSON.stringify, in the format of etcd's gateway. Throws MessageTooLargeError if the JSON
    * would exceed roughly `lengthMax` characters, not counting escapes (default: no limit).
@@ -104,9 +105,9 @@ class MessageCodec<T> implements Codec<T> {
     }
   }
 
-  decode(bytes: Uint8Array): T {
+  decode(bytes: Uint8Array, limits?: DecodeLimits): T {
     const message = this.#wire.create();
-    reader.reset(bytes);
+    reader.reset(bytes, limits);
     try {
       this.#wire.read(reader, message);
     } finally {

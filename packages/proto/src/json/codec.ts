@@ -129,8 +129,9 @@ export class MessageJson {
     }
     const message = this.#create() as AnyMessage;
     const oneofs = new Set<string>();
-    for (const [name, value] of Object.entries(json)) {
+    for (const name of Object.keys(json)) {
       const field = this.#byName.get(name);
+      const value = field && (json as AnyMessage)[name];
       if (field === undefined || value === null) continue;
       const at = path === '' ? field.name : `${path}.${field.name}`;
       if (field.oneof !== undefined) {

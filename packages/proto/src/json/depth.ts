@@ -1,9 +1,12 @@
-/** Limits JSON nesting depth. Megabytes of nested brackets would make JSON.parse block the process for seconds. */
+/** Limits the depth and the parts of JSON. Megabytes of brackets would make JSON.parse block the process for seconds, or fill the heap. */
+import { ProtoError } from '../common/error.js';
+import { type DecodeLimits, TooManyPartsError } from '../common/limits.js';
 
 /** Largest depth of nested arrays and objects, as in Go's decoders. */
 export const JSON_DEPTH_MAX = 10_000;
 
 const QUOTE = 0x22;
+const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
 const OPEN_ARRAY = 0x5b;
 const CLOSE_ARRAY = 0x5d;
@@ -11,21 +14,33 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 /**
- * Returns whether arrays and objects are nested deeper than JSON_DEPTH_MAX. The function counts brackets instead of parsing, so the text
- * need not be valid JSON. Brackets inside strings are ignored.
+ * Returns the error if arrays and objects are nested deeper than JSON_DEPTH_MAX, or exceed `limits`. The function counts brackets and commas
+ * outside strings instead of parsing, so the text need not be valid JSON.
  */
-export function isNestedTooDeep(text: string): boolean {
-  if (text.length <= JSON_DEPTH_MAX) return false;
-  let depth = 0;
+export function excessOf(text: string, limits?: DecodeLimits): ProtoError | undefined {
+  let messagesLeft = limits?.messagesMax ?? text.length;
+  let fieldsLeft = limits?.fieldsMax ?? text.length;
+  if (text.length <= Math.min(JSON_DEPTH_MAX, messagesLeft, fieldsLeft)) return undefined;
+  const outerWidths: number[] = [];
+  let width = 0;
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
     if (code === QUOTE) at = endOfString(text, at);
-    else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
-      depth += 1;
-      if (depth > JSON_DEPTH_MAX) return true;
-    } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) depth -= 1;
+    else if (code === COMMA) {
+      width += 1;
+      fieldsLeft -= 1;
+    } else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
+      if (outerWidths.push(width) > JSON_DEPTH_MAX)
+        return new ProtoError(`syntax error: nested deeper than ${JSON_DEPTH_MAX}`);
+      width = 1;
+      if (code === OPEN_OBJECT) messagesLeft -= 1;
+      else fieldsLeft -= 1;
+    } else if (code === CLOSE_ARRAY || code === CLOSE_OBJECT) width = outerWidths.pop() ?? 0;
+    if (limits !== undefined && (messagesLeft < 0 || fieldsLeft < 0)) {
+      return new TooManyPartsError(limits, Math.max(width, ...outerWidths));
+    }
   }
-  return false;
+  return undefined;
 }
 
 /**

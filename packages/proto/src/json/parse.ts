@@ -5,7 +5,8 @@
  * turns each long integer into a string. It marks these strings with a prefix, and only 64-bit fields accept a marked string.
  */
 import { ProtoError } from '../common/error.js';
-import { endOfString, isNestedTooDeep, JSON_DEPTH_MAX } from './depth.js';
+import type { DecodeLimits } from '../common/limits.js';
+import { endOfString, excessOf } from './depth.js';
 
 /** parseJson turns long integers into strings that start with this prefix. The prefix distinguishes them from ordinary strings. */
 export const QUOTED_INTEGER = '\u0000int:';
@@ -18,11 +19,12 @@ const QUOTE = 34;
 
 /**
  * Parses JSON for Codec.fromJson, without rounding large integers. Empty input is treated as `{}`, as in etcd. Throws ProtoError if the
- * JSON is invalid.
+ * JSON is invalid or exceeds `limits`.
  */
-export function parseJson(text: string): unknown {
+export function parseJson(text: string, limits?: DecodeLimits): unknown {
   if (text.trim() === '') return {};
-  if (isNestedTooDeep(text)) throw new ProtoError(`syntax error: nested deeper than ${JSON_DEPTH_MAX}`);
+  const excess = excessOf(text, limits);
+  if (excess !== undefined) throw excess;
   try {
     return JSON.parse(LONG_INTEGER.test(text) ? quoteLongIntegers(text) : text) as unknown;
   } catch (error) {

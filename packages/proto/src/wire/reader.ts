@@ -4,6 +4,7 @@
  * Each field starts with a tag: `(field number << 3) | wire type`.
  */
 import { ProtoError } from '../common/error.js';
+import { type DecodeLimits, TooManyPartsError } from '../common/limits.js';
 import { UTF8_DECODER } from '../common/platform.js';
 
 /**
@@ -18,6 +19,9 @@ export const WIRE_VARINT = 0;
 export const WIRE_FIXED64 = 1;
 export const WIRE_BYTES = 2;
 export const WIRE_FIXED32 = 5;
+
+/** More than any message has, and small enough to stay an unboxed integer. */
+const NO_LIMITS: DecodeLimits = { messagesMax: 2 ** 30 - 1, fieldsMax: 2 ** 30 - 1 };
 
 const TWO_TO_32 = 4_294_967_296;
 
@@ -43,20 +47,30 @@ export class Reader {
   /** Index after the last byte of the current message. */
   end = 0;
   #depth = 0;
+  #limits: DecodeLimits = NO_LIMITS;
+  #messagesLeft = 0;
+  #fieldsLeft = 0;
+  /** Number of nested messages so far in each unfinished message, by depth. */
+  readonly #widths = new Int32Array(MAX_DEPTH + 1);
   /** The low and high 32 bits of the varint that was read last, each as an int32. */
   #low = 0;
   #high = 0;
 
   /** Starts reading `bytes`. Call reset(EMPTY_BYTES) afterwards, so that the input can be garbage collected. */
-  reset(bytes: Uint8Array): void {
+  reset(bytes: Uint8Array, limits: DecodeLimits = NO_LIMITS): void {
     this.#bytes = bytes;
     this.position = 0;
     this.end = bytes.length;
     this.#depth = 0;
+    this.#limits = limits;
+    this.#messagesLeft = limits.messagesMax;
+    this.#fieldsLeft = limits.fieldsMax;
+    this.#widths[0] = 0;
   }
 
   /** Reads the next field's tag. Requires `position < end`. */
   tag(): number {
+    if (--this.#fieldsLeft < 0) throw this.#tooManyParts();
     const byte = this.#bytes[this.position] as number;
     if (byte < 0x80 && byte > 7) {
       this.position += 1;
@@ -73,7 +87,9 @@ export class Reader {
     return this.#low !== 0 || this.#high !== 0;
   }
 
+  /** Counts as a field, because the items of a packed list have no tags. */
   int32(): number {
+    if (--this.#fieldsLeft < 0) throw this.#tooManyParts();
     this.#varint();
     return this.#low;
   }
@@ -140,8 +156,11 @@ export class Reader {
   enter(): number {
     const length = this.#length();
     const outer = this.end;
+    if (--this.#messagesLeft < 0) throw this.#tooManyParts();
+    (this.#widths[this.#depth] as number) += 1;
     this.#depth += 1;
     if (this.#depth > MAX_DEPTH) throw new ProtoError(`messages are nested deeper than ${MAX_DEPTH}`);
+    this.#widths[this.#depth] = 0;
     this.end = this.position + length;
     return outer;
   }
@@ -231,6 +250,10 @@ export class Reader {
     }
     this.#high = high;
     this.position = position;
+  }
+
+  #tooManyParts(): ProtoError {
+    return new TooManyPartsError(this.#limits, Math.max(...this.#widths.subarray(0, this.#depth + 1)));
   }
 
   #truncated(): ProtoError {

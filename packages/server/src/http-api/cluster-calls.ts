@@ -6,13 +6,13 @@
  * rejections.
  */
 import { isUtf8 } from 'node:buffer';
-import { isNestedTooDeep } from '@quorate/proto';
+import { excessOf } from '@quorate/proto';
 import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
 import { withoutPlace } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
-import { decodeStringFields } from './json-body.js';
+import { BODY_LIMITS, decodeStringFields } from './json-body.js';
 import { readOptions } from './key-calls.js';
 
 const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'instance', 'former_id'] as const;
@@ -234,7 +234,7 @@ function badRequest(message: string): HttpResponse {
 function decodeObject(body: Uint8Array | undefined): Readonly<Record<string, unknown>> | undefined {
   if (body === undefined || !isUtf8(body)) return undefined;
   const text = Buffer.from(body).toString();
-  if (isNestedTooDeep(text)) return undefined;
+  if (excessOf(text, BODY_LIMITS) !== undefined) return undefined;
   try {
     const value: unknown = JSON.parse(text);
     return typeof value === 'object' && value !== null && !Array.isArray(value)

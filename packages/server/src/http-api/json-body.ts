@@ -7,11 +7,14 @@
  * - Text after the first value is ignored.
  * - Lone surrogates become U+FFFD.
  *
- * Unlike Go, this decoder refuses invalid UTF-8, which would be stored garbled.
+ * Unlike Go, this decoder refuses invalid UTF-8, which would be stored garbled, and a body beyond BODY_LIMITS.
  */
 import { isUtf8 } from 'node:buffer';
-import { endOfString, isNestedTooDeep } from '@quorate/proto';
+import { type DecodeLimits, endOfString, excessOf } from '@quorate/proto';
 import { isDecoded } from '../config/text-file.js';
+
+/** No route has more than a few fields, but unknown ones are ignored. */
+export const BODY_LIMITS: DecodeLimits = { messagesMax: 20_000, fieldsMax: 20_000 };
 
 export type StringFields<Name extends string> = Partial<Record<Name, string>>;
 
@@ -23,8 +26,7 @@ export function decodeStringFields<Name extends string>(
   if (body === undefined || body.length === 0) return undefined;
   const text = asText(body);
   if (!isDecoded(text) && !isUtf8(body)) return undefined;
-  // Limit the nesting depth, as Go's JSON decoder does.
-  const value = isNestedTooDeep(text) ? undefined : parseFirstValue(text);
+  const value = excessOf(text, BODY_LIMITS) === undefined ? parseFirstValue(text) : undefined;
   if (value === null) return {};
   if (typeof value !== 'object' || Array.isArray(value)) return undefined;
   const fields: StringFields<Name> = {};

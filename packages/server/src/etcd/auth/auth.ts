@@ -74,10 +74,10 @@ export class AuthService {
         }
       }),
       unary(methods.UserList, (_, _call, reply) =>
-        this.#read(reply, ({ users }, header) => reply.ok({ header, users: namesOf(users) })),
+        this.#list(reply, ({ users }, header) => reply.ok({ header, users: namesOf(users) })),
       ),
       unary(methods.UserGet, ({ name }, _call, reply) =>
-        this.#read(reply, ({ users }, header) => {
+        this.#list(reply, ({ users }, header) => {
           const user = users.get(nameOf(name));
           if (user === undefined) reply.fail(etcdFailure('UserNotFound'));
           else reply.ok({ header, roles: user.roles.map(textOf) });
@@ -118,10 +118,10 @@ export class AuthService {
         this.#change({ change: 'add-role', role: nameOf(name) }, reply),
       ),
       unary(methods.RoleList, (_, _call, reply) =>
-        this.#read(reply, ({ roles }, header) => reply.ok({ header, roles: namesOf(roles) })),
+        this.#list(reply, ({ roles }, header) => reply.ok({ header, roles: namesOf(roles) })),
       ),
       unary(methods.RoleGet, ({ role }, _call, reply) =>
-        this.#read(reply, ({ roles }, header) => {
+        this.#list(reply, ({ roles }, header) => {
           const found = roles.get(nameOf(role));
           if (found === undefined) reply.fail(etcdFailure('RoleNotFound'));
           else reply.ok({ header, perm: found.permissions.map(permissionMessage) });
@@ -147,6 +147,12 @@ export class AuthService {
       if (result.ok) then(door.rights().auth, headers.now());
       else reply.fail(memberFailure(result));
     });
+  }
+
+  /** Like #read(), for a response that grows with the users and roles. */
+  #list(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, then: (auth: AuthState, header: Header) => void): void {
+    const { door, headers } = this.#owner;
+    this.#read(reply, () => reply.whenCapacity(() => then(door.rights().auth, headers.now())));
   }
 
   /** Judges the caller again after the read, because the response reveals whether a user exists. */

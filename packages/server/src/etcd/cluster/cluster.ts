@@ -95,7 +95,10 @@ export class ClusterService {
   #list(request: MemberListRequest, reply: Reply<MemberListResponse>): void {
     const consistency = request.linearizable ? 'linearizable' : 'serializable';
     this.#owner.cluster.members({ consistency }).then(
-      (members) => reply.ok({ header: this.#owner.headers.now(NO_REVISION), members: members.map(memberMessage) }),
+      (members) =>
+        reply.whenCapacity(() =>
+          reply.ok({ header: this.#owner.headers.now(NO_REVISION), members: members.map(memberMessage) }),
+        ),
       (error: unknown) => reply.fail(errorFailure(error)),
     );
   }

@@ -24,7 +24,7 @@ import {
 } from '@quorate/store';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
-import type { RpcFailure } from '../common/service.js';
+import type { Reply, RpcFailure } from '../common/service.js';
 import { ttlSecondsMin } from '../lease/lease.js';
 
 /** Time to live of the lease that the server creates when a Lock or Campaign call names no lease. The server never renews that lease. */
@@ -110,16 +110,17 @@ export class Candidates {
   }
 
   /** Reads the first key of a range linearizably. Calls `done` before any further write is applied. */
-  first(range: RangeOperation, done: Done<KeyValue | undefined>): void {
+  first(range: RangeOperation, done: Done<KeyValue | undefined>, reply?: Pick<Reply<never>, 'whenCapacity'>): void {
     const { door } = this.#owner;
     door.read('linearizable', (result) => {
-      if (!result.ok) {
-        done(failed(memberFailure(result)));
-        return;
-      }
-      const response = door.store().range(range);
-      if (response.kind === 'error') done(failed(storeFailure(response.code)));
-      else done(succeeded(response.keyValues[0]));
+      const find = (): void => {
+        const response = door.store().range(range);
+        if (response.kind === 'error') done(failed(storeFailure(response.code)));
+        else done(succeeded(response.keyValues[0]));
+      };
+      if (!result.ok) done(failed(memberFailure(result)));
+      else if (reply === undefined) find();
+      else reply.whenCapacity(find);
     });
   }
 

@@ -85,11 +85,15 @@ export class ElectionService {
   }
 
   #leader(request: LeaderRequest, reply: Reply<LeaderResponse>): void {
-    this.#candidates.first(oldestOf(keyOf(request.name)), (outcome) => {
-      if (!outcome.ok) reply.fail(outcome.failure);
-      else if (outcome.value === undefined) reply.fail(etcdFailure('ElectionNoLeader'));
-      else reply.ok({ header: this.#owner.headers.now(), kv: keyValueMessage(outcome.value) });
-    });
+    this.#candidates.first(
+      oldestOf(keyOf(request.name)),
+      (outcome) => {
+        if (!outcome.ok) reply.fail(outcome.failure);
+        else if (outcome.value === undefined) reply.fail(etcdFailure('ElectionNoLeader'));
+        else reply.ok({ header: this.#owner.headers.now(), kv: keyValueMessage(outcome.value) });
+      },
+      reply,
+    );
   }
 
   /** Gives up leadership. Also succeeds if the caller is not the leader. */

@@ -53,6 +53,7 @@ export class Observation {
       if (this.#isOver) return;
       if (!outcome.ok) this.#fail(outcome.failure);
       else if (outcome.value === undefined) this.#await();
+      else if (this.#leaders.isFull) this.#looksLater = true;
       else this.#follow(outcome.value, this.#owner.headers.now().revision);
     });
   }

@@ -92,26 +92,24 @@ export class LeaseService {
 
   /** Lease deadlines are replicated, so any up-to-date member can answer this request. */
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
-    const { door, headers } = this.#owner;
-    door.read('linearizable', (result) => {
-      if (!result.ok) {
-        reply.fail(memberFailure(result));
-        return;
-      }
-      const { ID } = request;
-      const header = headers.now();
-      const lease = door.store().lease(ID);
-      // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants some extra time
-      // (renewals.ts).
-      const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
-      // Report an expired lease as missing, even if it has not been revoked yet [E30].
-      if (lease === undefined || leftMs <= 0) {
-        reply.ok({ header, ID, TTL: -1, grantedTTL: 0, keys: [] });
-        return;
-      }
-      const keys = request.keys ? door.store().leaseKeys(ID).map(keyBytes) : [];
-      reply.ok({ header, ID, TTL: Math.floor(leftMs / 1000), grantedTTL: lease.ttlSeconds, keys });
+    this.#owner.door.read('linearizable', (result) => {
+      if (!result.ok) reply.fail(memberFailure(result));
+      else if (request.keys) reply.whenCapacity(() => reply.ok(this.#timeLeft(request)));
+      else reply.ok(this.#timeLeft(request));
     });
+  }
+
+  #timeLeft({ ID, keys: withKeys }: LeaseTimeToLiveRequest): LeaseTimeToLiveResponse {
+    const { door, headers } = this.#owner;
+    const header = headers.now();
+    const lease = door.store().lease(ID);
+    // Report at most the lease's TTL as the remaining time. The lease can really last longer, because a renewal grants some extra time
+    // (renewals.ts).
+    const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
+    // Report an expired lease as missing, even if it has not been revoked yet [E30].
+    if (lease === undefined || leftMs <= 0) return { header, ID, TTL: -1, grantedTTL: 0, keys: [] };
+    const keys = withKeys ? door.store().leaseKeys(ID).map(keyBytes) : [];
+    return { header, ID, TTL: Math.floor(leftMs / 1000), grantedTTL: lease.ttlSeconds, keys };
   }
 
   #leases({ users }: LeaseLeasesRequest, reply: Reply<LeaseLeasesResponse>): void {

@@ -132,9 +132,11 @@ export class MaintenanceService {
         reply.fail(memberFailure(failure));
         return;
       }
-      const alarms = door.store().alarms();
-      const asked = kind === undefined ? alarms : alarms.filter(({ alarm }) => alarm === kind);
-      reply.ok({ header: headers.now(), alarms: asked.map(alarmMessage) });
+      reply.whenCapacity(() => {
+        const alarms = door.store().alarms();
+        const asked = kind === undefined ? alarms : alarms.filter(({ alarm }) => alarm === kind);
+        reply.ok({ header: headers.now(), alarms: asked.map(alarmMessage) });
+      });
     });
   }
 

@@ -36,7 +36,7 @@ import { GrpcClaims } from './grpc-claims.js';
 const RECEIVE_SLACK_BYTES = 512 * 1024;
 
 export interface EtcdEndpointOptions
-  extends Omit<GatewayOptions, 'messageBytesMax' | 'requestBytesMax' | 'counts'>,
+  extends Omit<GatewayOptions, 'messageBytesMax' | 'requestBytesMax' | 'txnOperationsMax' | 'counts'>,
     ServicesOptions {
   readonly settings: EtcdSettings;
   readonly budget: Budget;
@@ -81,10 +81,11 @@ export class EtcdEndpoint {
   constructor(options: EtcdEndpointOptions) {
     this.#options = options;
     this.counts = new CallCounts(options.traffic);
-    const { requestBytesMax } = options.settings;
+    const { requestBytesMax, txnOperationsMax } = options.settings;
     this.gateway = new Gateway({
       ...options,
       requestBytesMax,
+      txnOperationsMax,
       messageBytesMax: this.#messageBytesMax,
       counts: this.counts,
     });
@@ -129,6 +130,7 @@ export class EtcdEndpoint {
     this.#services = etcdServices(owner, callers, this.#options);
     this.#server = grpcServer(this.#services, this.counts, {
       messageBytesMax: this.#messageBytesMax,
+      txnOperationsMax: settings.txnOperationsMax,
       // The budget has these two limits, for all protocols together.
       connectionsMax: Number.MAX_SAFE_INTEGER,
       serverQueueBytesMax: Number.MAX_SAFE_INTEGER,

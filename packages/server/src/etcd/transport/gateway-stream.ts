@@ -27,6 +27,7 @@ import { HttpCall, statusOfFailure, streamErrorLine, writeHead } from './gateway
 import { type CutResult, JsonObjects } from './json-objects.js';
 import { JsonSender } from './json-sender.js';
 import { convertNextSlice, joinSlices } from './json-slices.js';
+import { PLAIN_LIMITS } from './request-parts.js';
 
 export interface GatewayStreamOptions {
   /** Maximum size of one JSON message in the request body, in bytes. */
@@ -251,7 +252,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       this.#delivered += 1;
       let message: unknown;
       try {
-        message = this.#request.fromJson(parseJson(text));
+        message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
       } catch (error) {
         if (!(error instanceof ProtoError)) throw error;
         this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });

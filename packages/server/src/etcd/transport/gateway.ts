@@ -6,8 +6,10 @@
  * size limit and are streamed as the client reads (json-sender.ts).
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import {
   type Codec,
+  type DecodeLimits,
   GRPC_CODES,
   type JsonPart,
   jsonPartLength,
@@ -16,6 +18,7 @@ import {
   type MessageInit,
   ProtoError,
   parseJson,
+  TooManyPartsError,
 } from '@quorate/proto';
 import { slicedWork } from '@quorate/replica/member/sliced-work';
 import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
@@ -30,12 +33,15 @@ import { GatewayStream } from './gateway-stream.js';
 import { sendJsonList } from './json-list.js';
 import { JsonObjects } from './json-objects.js';
 import { JsonSender } from './json-sender.js';
+import { RequestParts } from './request-parts.js';
 
 export interface GatewayOptions {
   /** Maximum size of a request encoded as protobuf, in bytes (gRPC's limit). */
   readonly messageBytesMax: number;
   /** Maximum size of a write request, in bytes (etcd's limit, lower than `messageBytesMax`). */
   readonly requestBytesMax: number;
+  /** Maximum number of operations in each list of a transaction. */
+  readonly txnOperationsMax: number;
   /** Milliseconds for which a response may stay unread. Default: 60 s. */
   readonly unreadMs?: number | undefined;
   /** Time limit for the body of a unary call, in milliseconds. */
@@ -146,12 +152,8 @@ export class Gateway {
       unreadMs: this.#unreadMs,
     });
     this.#receive(served.method.request, outgoing, call, reply, (message) => {
-      try {
-        count.traffic?.received(reply, message);
-        served.handler(message, call, reply);
-      } catch (error) {
-        this.#fault(error, reply);
-      }
+      count.traffic?.received(reply, message);
+      served.handler(message, call, reply);
     });
   }
 
@@ -198,18 +200,35 @@ export class Gateway {
         reply.fail(tooLarge(declaredBytes, this.#options.messageBytesMax));
         return;
       }
-      const message = decoded(codec, body, reply);
-      if (message === undefined) return;
-      // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode and measure the
-      // request only if the JSON exceeds the limit.
-      const isLong = body.length > this.#options.requestBytesMax;
-      call.requestBytes = isLong ? codec.encode(message).length : body.length;
-      if (call.requestBytes > this.#options.messageBytesMax) {
-        reply.fail(tooLarge(call.requestBytes, this.#options.messageBytesMax));
-        return;
-      }
-      then(message);
+      const serve = (): void => {
+        try {
+          const message = call.isDone ? undefined : this.#admitted(codec, body, call, reply);
+          if (message !== undefined) then(message);
+        } catch (error) {
+          this.#fault(error, reply);
+        }
+      };
+      if (body.length < COSTLY_BYTES) serve();
+      else turns.run(serve);
     });
+  }
+
+  /** Decodes a request within its limits. Returns undefined if the call has failed instead. */
+  #admitted(codec: Codec<unknown>, body: Buffer, call: HttpCall, reply: Pick<Reply<never>, 'fail'>): unknown {
+    const { messageBytesMax, requestBytesMax, txnOperationsMax } = this.#options;
+    const parts = new RequestParts(codec, txnOperationsMax);
+    const message = decoded(codec, parts, body, reply);
+    if (message === undefined) return undefined;
+    // The size limits apply to the request's protobuf encoding. That encoding is never longer than the JSON, so encode and measure the
+    // request only if the JSON exceeds the limit.
+    call.requestBytes = body.length > requestBytesMax ? codec.encode(message).length : body.length;
+    const weight =
+      call.requestBytes > messageBytesMax ? tooLarge(call.requestBytes, messageBytesMax) : parts.weigh(message);
+    if (typeof weight !== 'number') {
+      reply.fail(weight);
+      return undefined;
+    }
+    return weight > 0 && call.claim?.keep(body.length + weight) === false ? undefined : message;
   }
 
   #fault(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
@@ -244,27 +263,29 @@ function tooLarge(bytes: number, bytesMax: number): RpcFailure {
 }
 
 /** Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns undefined. */
-function decoded(codec: Codec<unknown>, body: Buffer, reply: Pick<Reply<never>, 'fail'>): unknown {
+function decoded(codec: Codec<unknown>, parts: RequestParts, body: Buffer, reply: Pick<Reply<never>, 'fail'>): unknown {
   try {
-    return codec.fromJson(firstValue(body.toString('utf8'), body));
+    return codec.fromJson(firstValue(body.toString('utf8'), body, parts.limits));
   } catch (error) {
     if (!(error instanceof ProtoError)) throw error;
-    reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
+    if (error instanceof TooManyPartsError) reply.fail(parts.failureOf(error));
+    else reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
     return undefined;
   }
 }
 
-function firstValue(text: string, body: Buffer): unknown {
+function firstValue(text: string, body: Buffer, limits: DecodeLimits): unknown {
   try {
-    return parseJson(text);
+    return parseJson(text, limits);
   } catch (error) {
+    if (error instanceof TooManyPartsError) throw error;
     let first: string | undefined;
     const objects = new JsonObjects(body.length, (object) => {
       first ??= object;
     });
     objects.push(body);
     if (first === undefined || first.length === text.length) throw error;
-    return parseJson(first);
+    return parseJson(first, limits);
   }
 }
 

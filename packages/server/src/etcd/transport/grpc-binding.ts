@@ -1,6 +1,6 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
-import { type Codec, type MessageInit, ProtoError, Writer } from '@quorate/proto';
+import { type Codec, type MessageInit, ProtoError, TooManyPartsError, Writer } from '@quorate/proto';
 import { Claim } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
@@ -17,33 +17,42 @@ import {
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
 import type { CallFacts } from './call-traffic.js';
 import { GrpcList } from './grpc-list.js';
+import { RequestParts } from './request-parts.js';
 
-export function grpcServer(served: readonly Served[], counts: CallCounts, options: GrpcServerOptions): GrpcServer {
+export function grpcServer(
+  served: readonly Served[],
+  counts: CallCounts,
+  { txnOperationsMax, ...options }: GrpcServerOptions & { readonly txnOperationsMax: number },
+): GrpcServer {
   const server = new GrpcServer(options);
   for (const one of served) {
     const { path, kind, request, response } = one.method;
     const count = counts.of(one.method);
+    const parts = new RequestParts(request, txnOperationsMax);
     if (one.kind === 'unary') {
       const { handler, direct } = one;
       server.unary(path, (call, bytes) => {
         const reply = new GrpcReply(call, response, count, bytes.length);
         if (direct?.(bytes, reply) === true) return;
-        const message = decoded(request, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
+        const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
         if (message === undefined) return;
         count.traffic?.received(reply, message);
-        handler(message, new GrpcContext(call, bytes.length), reply);
+        const weight = parts.weigh(message);
+        if (typeof weight !== 'number') reply.fail(weight);
+        else if (weight > 0 && !call.keep(weight)) reply.fail(NO_ROOM);
+        else handler(message, new GrpcContext(call, bytes.length), reply);
       });
     } else if (kind === 'server-stream') {
       server.serverStream(path, (call, bytes) => {
         const context = new GrpcContext(call, bytes.length);
-        const stream = new GrpcDuplex(call, context, { request, response, count });
+        const stream = new GrpcDuplex(call, context, { request, parts, response, count });
         one.handler(stream, context);
         stream.deliver(bytes);
       });
     } else {
       server.bidi(path, (call) => {
         const context = new GrpcContext(call, 0);
-        const stream = new GrpcDuplex(call, context, { request, response, count });
+        const stream = new GrpcDuplex(call, context, { request, parts, response, count });
         one.handler(stream, context);
         stream.listen();
       });
@@ -56,18 +65,23 @@ export function grpcServer(served: readonly Served[], counts: CallCounts, option
 const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 
-/** Decodes a message. If it is malformed, calls `refuse` and returns undefined. */
+/** Only the metrics see this failure, because the budget has answered the call. */
+const NO_ROOM: RpcFailure = { code: GrpcStatus.resourceExhausted, message: 'no room' };
+
+/** Decodes a message. If it is malformed or has too many parts, calls `refuse` and returns undefined. */
 function decoded<Message>(
   codec: Codec<Message>,
+  parts: RequestParts,
   bytes: Uint8Array,
   problem: string,
   refuse: (failure: RpcFailure) => void,
 ): Message | undefined {
   try {
-    return codec.decode(bytes);
+    return codec.decode(bytes, parts.limits);
   } catch (error) {
     if (!(error instanceof ProtoError)) throw error;
-    refuse({ code: GrpcStatus.internal, message: `${problem}: ${error.message}` });
+    if (error instanceof TooManyPartsError) refuse(parts.failureOf(error));
+    else refuse({ code: GrpcStatus.internal, message: `${problem}: ${error.message}` });
     return undefined;
   }
 }
@@ -236,6 +250,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
 
 interface DuplexOptions<Request, Response> {
   readonly request: Codec<Request>;
+  readonly parts: RequestParts;
   readonly response: Codec<Response>;
   readonly count: CallCount;
 }
@@ -244,16 +259,22 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   readonly #call: StreamCall;
   readonly #context: GrpcContext;
   readonly #request: Codec<Request>;
+  readonly #parts: RequestParts;
   readonly #response: Codec<Response>;
   readonly #count: CallCount;
   #receive: (request: Request) => void = () => {};
   #halfClosed: () => void = () => {};
   #isEnded = false;
 
-  constructor(call: StreamCall, context: GrpcContext, { request, response, count }: DuplexOptions<Request, Response>) {
+  constructor(
+    call: StreamCall,
+    context: GrpcContext,
+    { request, parts, response, count }: DuplexOptions<Request, Response>,
+  ) {
     this.#call = call;
     this.#context = context;
     this.#request = request;
+    this.#parts = parts;
     this.#response = response;
     this.#count = count;
     count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
@@ -319,7 +340,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   /** Passes the single request of a server-streaming call to the handler. */
   deliver(bytes: Uint8Array): void {
     this.#count.traffic?.streamed(this.#context, 1, bytes.length);
-    const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
+    const message = decoded(this.#request, this.#parts, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
     if (message === undefined || this.#isEnded) return;
     this.#receive(message);
     this.#halfClosed();
@@ -329,7 +350,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     this.#call.onMessage((bytes) => {
       this.#count.streamedIn += 1;
       this.#count.traffic?.streamed(this.#context, 1, bytes.length);
-      const message = decoded(this.#request, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
+      const message = decoded(this.#request, this.#parts, bytes, STREAM_MALFORMED, (failure) => this.#refuse(failure));
       if (message !== undefined && !this.#isEnded) this.#receive(message);
     });
     this.#call.onHalfClose(() => this.#halfClosed());

@@ -54,6 +54,7 @@ export class OwnerEndpoint {
     const served = [KvService, LeaseService, WatchService].flatMap((Service) => new Service(owner).methods());
     this.#server = grpcServer(served, counts, {
       messageBytesMax: REQUEST_BYTES_MAX,
+      txnOperationsMax: limits.txnOperationsMax,
       // The owner may cancel any number of calls without losing its connection.
       cancelBurst: Number.MAX_SAFE_INTEGER,
       onHandlerError: onFault,

@@ -165,6 +165,7 @@ test('before the member is there, calls are answered as unavailable', async (t) 
   const options = {
     messageBytesMax: 1000,
     requestBytesMax: 1000,
+    txnOperationsMax: 128,
     receiveTimeoutMs: 1000,
     onFault: () => {},
     counts: new CallCounts(),

@@ -1,0 +1,82 @@
+/** Limits what a request may decode into, whichever transport brings it. The limits apply before the caller is identified. */
+import { type Codec, type DecodeLimits, GRPC_CODES, type TooManyPartsError, TxnRequest } from '@quorate/proto';
+import { etcdFailure } from '../common/errors.js';
+import type { RpcFailure } from '../common/service.js';
+
+/** The limits of every request but a transaction. JSON may nest 10,000 deep, as in etcd. */
+export const PLAIN_LIMITS: DecodeLimits = { messagesMax: 20_000, fieldsMax: 20_000 };
+
+/** Comparisons and operations that a transaction may always have, at all its levels together. */
+const TOTAL_MIN = 16_384;
+/** Lists in a transaction: its comparisons and two branches. */
+const LISTS = 3;
+/** An operation is a RequestOp around its request. */
+const MESSAGES_PER_OPERATION = 2;
+/** A range with every field set counts this often. */
+const FIELDS_PER_OPERATION = 18;
+
+/** Estimated heap bytes of one decoded list item, such as an operation. */
+const ITEM_BYTES = 256;
+/** A request with at most this many items is covered by the fixed cost of its call. */
+const FREE_ITEMS = 16;
+
+export class RequestParts {
+  readonly limits: DecodeLimits;
+  readonly #isTxn: boolean;
+  readonly #operationsMax: number;
+  readonly #totalMax: number;
+
+  constructor(request: Codec<unknown>, txnOperationsMax: number) {
+    this.#isTxn = request.name === TxnRequest.name;
+    this.#operationsMax = txnOperationsMax;
+    // Full lists leave room for some nesting, which `once` adds.
+    this.#totalMax = Math.max(TOTAL_MIN, (LISTS + 1) * txnOperationsMax);
+    this.limits = this.#isTxn
+      ? { messagesMax: MESSAGES_PER_OPERATION * this.#totalMax + 1, fieldsMax: FIELDS_PER_OPERATION * this.#totalMax }
+      : PLAIN_LIMITS;
+  }
+
+  /** The error for a request whose decoding has stopped at the limits. */
+  failureOf({ message, width }: TooManyPartsError): RpcFailure {
+    return this.#isTxn
+      ? this.#tooMany(width > LISTS * this.#operationsMax)
+      : { code: GRPC_CODES.INVALID_ARGUMENT, message };
+  }
+
+  /** Returns the bytes that a decoded request takes beyond its encoding, or the error if it has too many operations in all. */
+  weigh(request: unknown): number | RpcFailure {
+    const items = this.#isTxn ? operationsIn(request as TxnRequest) : itemsIn(request as object);
+    if (items <= FREE_ITEMS) return 0;
+    if (!this.#isTxn || items <= this.#totalMax) return items * ITEM_BYTES;
+    return this.#tooMany(widthOf(request as TxnRequest) > this.#operationsMax);
+  }
+
+  /** Clients recognize etcd's error by its exact text, so a request that etcd refuses gets that text. */
+  #tooMany(isRefusedByEtcd: boolean): RpcFailure {
+    const failure = etcdFailure('TooManyOps');
+    if (isRefusedByEtcd) return failure;
+    const allowed = `${this.#totalMax} comparisons and operations, with those of nested transactions`;
+    return { ...failure, message: `${failure.message}; allowed: ${allowed}` };
+  }
+}
+
+function operationsIn({ compare, success, failure }: TxnRequest): number {
+  let count = compare.length + success.length + failure.length;
+  for (const { requestTxn } of success) if (requestTxn !== undefined) count += operationsIn(requestTxn);
+  for (const { requestTxn } of failure) if (requestTxn !== undefined) count += operationsIn(requestTxn);
+  return count;
+}
+
+/** The size of a transaction as etcd counts it [E10]. */
+function widthOf({ compare, success, failure }: TxnRequest): number {
+  let nested = 0;
+  for (const { requestTxn } of [...success, ...failure]) {
+    if (requestTxn !== undefined) nested = Math.max(nested, widthOf(requestTxn));
+  }
+  return Math.max(compare.length, success.length, failure.length) + nested;
+}
+
+/** Apart from transactions, the only list in a call's request is that of a member's URLs. */
+function itemsIn({ peerURLs }: { readonly peerURLs?: readonly string[] }): number {
+  return peerURLs?.length ?? 0;
+}
