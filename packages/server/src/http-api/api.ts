@@ -3,6 +3,7 @@
  * first. Routing such a request takes a single await, and needs neither a URL object nor a table lookup.
  */
 
+import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import type { Cluster, Kv, ServedDoor, UserDoor } from '@quorate/replica';
 import { directDoor, type Limits, type Member } from '@quorate/replica';
 import type { Audit } from '../auth/audit.js';
@@ -149,6 +150,19 @@ export class HttpApi implements RequestHandler {
   }
 
   handle(request: HttpRequest): Answer {
+    if ((request.body?.length ?? 0) < COSTLY_BYTES) return this.#handle(request);
+    return new Promise((resolve, reject) =>
+      turns.run(() => {
+        try {
+          resolve(this.#handle(request));
+        } catch (error) {
+          reject(error);
+        }
+      }),
+    );
+  }
+
+  #handle(request: HttpRequest): Answer {
     const { audit, callers, requestLimits } = this.#options;
     const refusal = requestLimits?.isOff === false ? this.#limit(request, requestLimits) : undefined;
     if (refusal !== undefined) return refusal;

@@ -12,7 +12,7 @@ import { withoutPlace } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
-import { BODY_LIMITS, decodeStringFields } from './json-body.js';
+import { BODY_LIMITS, decodeStringFields, excessIn } from './json-body.js';
 import { readOptions } from './key-calls.js';
 
 const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'instance', 'former_id'] as const;
@@ -46,7 +46,9 @@ export class ClusterCalls {
     const wantsJson = acceptsJson(request);
     const fields = decodeStringFields(request.body, REGISTRATION_FIELDS);
     if (fields === undefined) {
-      return wantsJson ? badRequest('the body is not valid JSON') : answers.BAD_REGISTRATION_BODY;
+      return wantsJson
+        ? badRequest(excessIn(request.body) ?? 'the body is not valid JSON')
+        : answers.BAD_REGISTRATION_BODY;
     }
     const { follower_id: name = '', follower_addr: peerAddress = '', client_addr: clientAddress, instance } = fields;
     if (name === '' || peerAddress === '') {
@@ -91,7 +93,7 @@ export class ClusterCalls {
 
   async add(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = decodeObject(body);
-    if (fields === undefined) return badRequest('the body is not a JSON object in UTF-8');
+    if (fields === undefined) return badRequest(excessIn(body) ?? 'the body is not a JSON object in UTF-8');
     const { name, peerAddress, clientAddress, promoteWhenCaughtUp } = fields;
     if (fields['peerUrls'] !== undefined) return this.#addByUrls(fields['peerUrls'], fields['isLearner']);
     if (typeof name !== 'string' || name === '') return badRequest('name must be a text that is not empty');
@@ -147,7 +149,7 @@ export class ClusterCalls {
 
   async transferLeadership(body: Uint8Array | undefined): Promise<HttpResponse> {
     const fields = body === undefined || body.length === 0 ? {} : decodeObject(body);
-    if (fields === undefined) return badRequest('the body is not a JSON object in UTF-8');
+    if (fields === undefined) return badRequest(excessIn(body) ?? 'the body is not a JSON object in UTF-8');
     const { target } = fields;
     const transfer = async (id?: number): Promise<HttpResponse> => {
       await this.#cluster.transferLeadership(id);
@@ -181,7 +183,7 @@ export class ClusterCalls {
   async raiseRevision(body: Uint8Array | undefined): Promise<HttpResponse> {
     const above = decodeObject(body)?.['above'];
     if (typeof above !== 'number' || !Number.isSafeInteger(above) || above < 0) {
-      return badRequest('above must be a revision: an integer from 0');
+      return badRequest(excessIn(body) ?? 'above must be a revision: an integer from 0');
     }
     try {
       const operation = { kind: 'raise-revision', revision: above } as const;

@@ -10,7 +10,7 @@
  * Unlike Go, this decoder refuses invalid UTF-8, which would be stored garbled, and a body beyond BODY_LIMITS.
  */
 import { isUtf8 } from 'node:buffer';
-import { type DecodeLimits, endOfString, excessOf } from '@quorate/proto';
+import { type DecodeLimits, endOfString, excessOf, TooManyPartsError } from '@quorate/proto';
 import { isDecoded } from '../config/text-file.js';
 
 /** No route has more than a few fields, but unknown ones are ignored. */
@@ -40,6 +40,12 @@ export function decodeStringFields<Name extends string>(
     fields[known] = field;
   }
   return fields;
+}
+
+/** Names the limit if a body could not be decoded because of its many parts. */
+export function excessIn(body: Uint8Array | undefined): string | undefined {
+  const excess = body && excessOf(asText(body), BODY_LIMITS);
+  return excess instanceof TooManyPartsError ? excess.message : undefined;
 }
 
 function asText(body: Uint8Array): string {

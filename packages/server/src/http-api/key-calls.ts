@@ -22,7 +22,7 @@ import { textOf } from '../auth/callers.js';
 import { momentAt } from '../common/moments.js';
 import * as answers from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
-import { decodeStringFields } from './json-body.js';
+import { decodeStringFields, excessIn } from './json-body.js';
 import { decodeKeySegment, isLongerThan, queryParameter } from './key-path.js';
 
 const CREATE_FIELDS = ['key', 'value'] as const;
@@ -169,6 +169,8 @@ export class KeyCalls {
 }
 
 function badBody(body: Uint8Array | undefined): HttpResponse {
+  const excess = excessIn(body);
+  if (excess !== undefined) return { ...answers.BAD_BODY, body: `Unable to decode body: ${excess}\n` };
   return body === undefined || isUtf8(body) ? answers.BAD_BODY : answers.BODY_NOT_UTF8;
 }
 

@@ -504,5 +504,6 @@ test('a body that is nested too deep is refused before it is parsed', async (t) 
     const { status } = await call(api, method, path, deep, { accept: 'application/json' });
     assert.equal(status, 400, path);
   }
-  assert.equal(parse.mock.callCount(), 0);
+  // Large bodies take turns, so other tests in this process may parse meanwhile.
+  assert.equal(parse.mock.calls.filter(({ arguments: [text] }) => String(text).startsWith('[[')).length, 0);
 });

@@ -11,6 +11,7 @@
  * onDrain(). The request body is read only as fast as its messages are processed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import {
   type Codec,
   GRPC_CODES,
@@ -57,6 +58,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #hasBodyEnded = false;
   #isHalfClosed = false;
   #isPaused = false;
+  #awaitsTurn = false;
   #isEnded = false;
   #hasReceived = false;
   /** False for a client of HTTP/1.0, which has no chunks. */
@@ -170,9 +172,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#deliverInbox();
-    this.#charge(true);
-    if (!this.#isPaused && !this.#isDone) this.#incoming.resume();
+    this.#proceed();
   }
 
   end(failure?: RpcFailure): void {
@@ -246,28 +246,49 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   #deliverInbox(): void {
-    while (!this.#isPaused && !this.#isDone) {
+    while (!this.#isPaused && !this.#awaitsTurn && !this.#isDone) {
       const text = this.#inbox[this.#delivered];
       if (text === undefined) break;
-      this.#delivered += 1;
-      let message: unknown;
-      try {
-        message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
-      } catch (error) {
-        if (!(error instanceof ProtoError)) throw error;
-        this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
-        return;
-      }
-      this.#hasReceived = true;
-      this.#options.count.streamedIn += 1;
-      this.#options.count.traffic?.streamed(this.call, 1, text.length);
-      this.#run(() => this.#receive(message));
+      if (text.length < COSTLY_BYTES) this.#deliverText(text);
+      else if (turns.isSpent) this.#awaitTurn();
+      else turns.run(() => this.#deliverText(text));
     }
     if (this.#delivered < this.#inbox.length) return;
     this.#clearInbox();
     if (!this.#hasBodyEnded || this.#isHalfClosed || this.#isDone) return;
     this.#isHalfClosed = true;
     this.#run(this.#halfClosed);
+  }
+
+  #deliverText(text: string): void {
+    this.#delivered += 1;
+    let message: unknown;
+    try {
+      message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
+    } catch (error) {
+      if (!(error instanceof ProtoError)) throw error;
+      this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
+      return;
+    }
+    this.#hasReceived = true;
+    this.#options.count.streamedIn += 1;
+    this.#options.count.traffic?.streamed(this.call, 1, text.length);
+    this.#run(() => this.#receive(message));
+  }
+
+  #awaitTurn(): void {
+    this.#awaitsTurn = true;
+    this.#incoming.pause();
+    turns.wait(() => {
+      this.#awaitsTurn = false;
+      this.#run(() => this.#proceed());
+    });
+  }
+
+  #proceed(): void {
+    this.#deliverInbox();
+    this.#charge(true);
+    if (!this.#isPaused && !this.#awaitsTurn && !this.#isDone) this.#incoming.resume();
   }
 
   #clearInbox(): void {

@@ -1,0 +1,50 @@
+/** A burst of costly messages leaves turns of the event loop to others, and loses nothing. */
+import assert from 'node:assert/strict';
+import { type AddressInfo, createServer } from 'node:net';
+import { test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+import { GrpcServer, turns } from '../src/index.js';
+import { listening } from './support/echo-server.js';
+import { data, headers, message, RawClient, requestFields } from './support/raw-client.js';
+import { until } from './support/until.js';
+
+const NUMBERS = Array.from({ length: 20 }, (_, index) => index);
+const GZIP = ['grpc-encoding', 'gzip'] as const;
+const zipped = (number: number): Buffer => message(gzipSync(Buffer.of(number)), 1);
+
+const BURSTS: Readonly<Record<string, readonly Buffer[]>> = {
+  'large calls': NUMBERS.flatMap((n) => [headers(2 * n + 1), data(2 * n + 1, message(Buffer.alloc(9_000, n)))]),
+  'compressed calls': NUMBERS.flatMap((n) => [
+    headers(2 * n + 1, requestFields('Unary', GZIP)),
+    data(2 * n + 1, zipped(n)),
+  ]),
+  'messages in one frame': [headers(1, requestFields('Chat', GZIP)), data(1, Buffer.concat(NUMBERS.map(zipped)))],
+};
+
+for (const [name, frames] of Object.entries(BURSTS)) {
+  test(`${name} take turns, in their order`, async (t) => {
+    const events: unknown[] = [];
+    const work = (request: Uint8Array): void => {
+      events.push(request.at(-1));
+      setImmediate(() => events.push('other work'));
+      turns.spend(1_000);
+    };
+    const grpc = new GrpcServer({});
+    grpc.unary('/test.Echo/Unary', (_call, request) => work(request));
+    grpc.bidi('/test.Echo/Chat', (call) => call.onMessage(work));
+    const listener = createServer((socket) => grpc.accept(socket));
+    await listening(listener);
+    const client = await RawClient.connect((listener.address() as AddressInfo).port);
+    t.after(async () => {
+      client.close();
+      listener.close();
+      await grpc.close(0);
+    });
+    client.send(...frames);
+    await until(() => events.length === 2 * NUMBERS.length);
+    assert.deepEqual(
+      events,
+      NUMBERS.flatMap((number) => [number, 'other work']),
+    );
+  });
+}
