@@ -2,7 +2,9 @@
 export type { Codec } from './codec/codec.js';
 export type { Method, MethodKind } from './codec/method.js';
 export { MessageTooLargeError, ProtoError } from './common/error.js';
-export { type DecodeLimits, TooManyPartsError } from './common/limits.js';
+export type { DecodeLimits } from './common/limits.js';
+/** @internal */
+export { TooManyPartsError } from './common/limits.js';
 export { ENUMS, type EnumTable, MESSAGES, type MessageTable } from './common/tables.generated.js';
 export { ETCD_ERRORS, type EtcdErrorEntry, type EtcdErrorName, etcdErrorNameOf } from './etcd-errors.js';
 /** @internal */

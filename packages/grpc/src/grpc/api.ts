@@ -55,7 +55,11 @@ export interface UnaryCall extends Call {
    * A cancellation also triggers `fn`, so `fn` should check `isCancelled`.
    */
   whenRoom(fn: () => void): void;
-  /** Charges what the decoded request takes beyond its bytes. Call this before acting on it. Returns false if the call has ended for lack of room. */
+  /**
+   * Charges what the decoded request takes beyond its bytes. Call this before acting on it. Returns false if the call has ended for lack
+   * of room.
+   * @internal
+   */
   keep(bytes: number): boolean;
   /** Ends the call with an error. */
   fail(code: GrpcStatus, message: string, trailers?: MetadataFields): void;

@@ -505,5 +505,5 @@ test('a body that is nested too deep is refused before it is parsed', async (t) 
     assert.equal(status, 400, path);
   }
   // Large bodies take turns, so other tests in this process may parse meanwhile.
-  assert.equal(parse.mock.calls.filter(({ arguments: [text] }) => String(text).startsWith('[[')).length, 0);
+  assert.equal(parse.mock.calls.filter(({ arguments: [text] }) => text.startsWith('[[')).length, 0);
 });

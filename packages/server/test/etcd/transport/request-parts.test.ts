@@ -13,7 +13,8 @@ const TOTAL_TEXT = `${ETCD_TEXT}; allowed: 16384 comparisons and operations, wit
 const PARTS_TEXT = 'the request has too many parts; allowed: 20000 objects and 20000 fields';
 const RANGE = { requestRange: { key: bytes('a') } };
 
-const times = <Item>(count: number, item: Item): Item[] => new Array<Item>(count).fill(item);
+const asIs = (buffer: Buffer): Buffer => buffer;
+const times = <Item>(count: number, item: Item): Item[] => Array.from({ length: count }, () => item);
 
 /** A transaction whose levels have the given numbers of operations. */
 function nested(...widths: readonly number[]): MessageInit<TxnRequest> {
@@ -24,7 +25,6 @@ function nested(...widths: readonly number[]): MessageInit<TxnRequest> {
 
 /** Sends one message to a method of any kind, and returns the text of the status. */
 function statusOf({ client }: RunningEtcd, path: string, message: Buffer): Promise<string> {
-  const asIs = (buffer: Buffer): Buffer => buffer;
   return new Promise((resolve) => {
     client.makeUnaryRequest(path, asIs, asIs, message, (error: ServiceError | null) => resolve(error?.details ?? 'ok'));
   });
