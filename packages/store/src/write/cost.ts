@@ -52,6 +52,8 @@ export class Cost {
   leaseUser: string | undefined = undefined;
   /** The lease that a single command asks for. */
   grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
+  /** The merges of a single command, in any branch. */
+  merges: PutOperation[] | undefined = undefined;
   /** The markers of a single command. A sum of costs has none. */
   markers: MarkerPuts | undefined = undefined;
   /** Whether a single command may use the reserve above the quota. */
@@ -103,6 +105,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
     addOperation(cost, operation, presentBytes);
+    if (cost.workBytes > 0) addMerges(cost, operation);
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
   if (operation?.kind !== 'lease-grant') return cost;
@@ -120,6 +123,14 @@ function addOperation(cost: Cost, operation: Operation, presentBytes: PresentByt
   for (const nested of operation.failure) addOperation(failure, nested, presentBytes);
   success.cover(failure);
   cost.add(success);
+}
+
+function addMerges(cost: Cost, operation: Operation): void {
+  if (operation.kind === 'txn')
+    for (const nested of [...operation.success, ...operation.failure]) addMerges(cost, nested);
+  if (operation.kind !== 'put' || operation.update?.computation !== 'merge') return;
+  cost.merges ??= [];
+  cost.merges.push(operation);
 }
 
 function addMarkers(cost: Cost, operation: Operation, author: NamedAuthor): void {

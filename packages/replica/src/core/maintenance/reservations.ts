@@ -101,7 +101,7 @@ export class Reservations {
 
   /** Returns the most that a command can cost if it is applied after the pending entries. */
   costOf(data: Uint8Array): Cost {
-    return costOf(this.#platform, data, this.#presentBytes);
+    return costOf(this.#platform, data, this.presentBytes);
   }
 
   /** Reserves the cost of the command that the leader proposes next, at `index`. */
@@ -127,8 +127,13 @@ export class Reservations {
     this.#grants.set(cost.leaseUser, indexes);
   }
 
+  /** Whether a pending put may give the key a large or computed value. */
+  mayGrow(key: Key): boolean {
+    return this.#older.growth?.has(key) === true || this.#newer.growth?.has(key) === true;
+  }
+
   /** Any pending put of a small value may have replaced the value, and every other pending put of the key may have lengthened it. */
-  readonly #presentBytes = (key: Key): number => {
+  readonly presentBytes = (key: Key): number => {
     const [older, newer] = [this.#older, this.#newer];
     const storedBytes = this.#store().get(key)?.value.length ?? 0;
     const grownBytes = (older.growth?.get(key) ?? 0) + (newer.growth?.get(key) ?? 0);

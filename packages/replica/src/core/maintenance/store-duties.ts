@@ -33,6 +33,7 @@ import { HistoryKeeper, type HistoryRoom } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { Maintenance } from './maintenance.js';
 import { checkMarkerLeases, checkMarkerRoom } from './marker-limits.js';
+import { checkMerges } from './merge-limits.js';
 import { OverdueKeys } from './overdue-keys.js';
 import { NO_SPACE, Quota } from './quota.js';
 import { Reservations } from './reservations.js';
@@ -256,7 +257,9 @@ export class StoreDuties {
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
-    const refusal = cost.markers && this.#checkMarkers(store, cost.markers);
+    const refusal =
+      (cost.markers && this.#checkMarkers(store, cost.markers)) ??
+      (cost.merges && checkMerges(store, cost.merges, reservations));
     if (refusal !== undefined) return refusal;
     const verdict = this.#quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;

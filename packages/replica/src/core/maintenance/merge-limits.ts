@@ -1,0 +1,55 @@
+/**
+ * The leader's limits on the merges of one command. Every member applies them in one turn, in which it sends no heartbeat.
+ *
+ * The state machine does not enforce the limits, because existing logs must replay with the same results.
+ */
+import type { Key, PutOperation, Store } from '@quorate/store';
+import { type Failure, failure } from '../common/failure.js';
+
+/** Most properties outside arrays, in the patches and the values together. A merge indexes those, in about 2 µs each. */
+const PROPERTIES_MAX = 50_000;
+/** Length of the shortest property, `"":0,`. */
+const PROPERTY_BYTES_MIN = 5;
+const VALUE_BYTES_MAX = 4 * 1024 * 1024;
+
+const [QUOTE, COLON, OPEN_ARRAY, BACKSLASH, CLOSE_ARRAY] = [0x22, 0x3a, 0x5b, 0x5c, 0x5d];
+
+/** What the pending entries may do to a key's value. */
+export interface PendingValues {
+  presentBytes(key: Key): number;
+  mayGrow(key: Key): boolean;
+}
+
+function propertiesIn(json: Uint8Array): number {
+  let [count, arrays] = [0, 0];
+  for (let at = 0; at < json.length; at += 1) {
+    const byte = json[at];
+    if (byte === QUOTE) {
+      for (at += 1; at < json.length && json[at] !== QUOTE; at += 1) if (json[at] === BACKSLASH) at += 1;
+    } else if (byte === OPEN_ARRAY) arrays += 1;
+    else if (byte === CLOSE_ARRAY) arrays -= 1;
+    else if (byte === COLON && arrays === 0) count += 1;
+  }
+  return count;
+}
+
+/** Returns `wait` if the values are large, and not known before the pending entries are applied. */
+export function checkMerges(
+  store: Store,
+  merges: readonly PutOperation[],
+  pending: PendingValues,
+): Failure | 'wait' | undefined {
+  const bytes = merges.reduce((sum, { key, value }) => sum + value.length + pending.presentBytes(key), 0);
+  if (bytes <= PROPERTIES_MAX * PROPERTY_BYTES_MIN) return undefined;
+  if (merges.some(({ key }) => pending.mayGrow(key))) return 'wait';
+  const values = merges.flatMap(({ key }) => store.get(key)?.value ?? []);
+  const isSmall = values.reduce((sum, { length }) => sum + length, 0) <= VALUE_BYTES_MAX;
+  const texts = [...values, ...merges.map(({ value }) => value)];
+  if (isSmall && texts.reduce((sum, text) => sum + propertiesIn(text), 0) <= PROPERTIES_MAX) return undefined;
+  const allowed = `${PROPERTIES_MAX} properties outside arrays in all values and patches, and values of ${VALUE_BYTES_MAX} bytes`;
+  return failure(
+    'configuration-refused',
+    'invalid',
+    `the merge is too large; allowed: ${allowed}. Use a put, or smaller values`,
+  );
+}
