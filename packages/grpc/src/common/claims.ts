@@ -10,6 +10,8 @@ export interface Claim {
   keep(bytes: number): boolean;
   /** `waiting`: for the rest of a message. `standing`: for as long as the client likes. `working`: for the server. */
   enter(state: 'waiting' | 'standing' | 'working'): void;
+  /** Reports bytes of an unfinished message, which put off its deadline. */
+  progress(bytes: number): void;
   setUnread(bytes: number): void;
   /** Whether a response may be built now. If not, whenRoom() calls back once. */
   readonly hasRoom: boolean;

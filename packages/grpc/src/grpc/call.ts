@@ -423,6 +423,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         'protocol',
       );
     }
+    this.claim?.progress(end - start);
     inbox.append(bytes, start, end);
     this.drainInbox();
   }

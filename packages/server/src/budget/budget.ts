@@ -16,7 +16,7 @@ export interface Sender {
 export interface BudgetOptions {
   readonly requestsMax: number;
   readonly connectionsMax: number;
-  /** Milliseconds within which a message that has begun must arrive. */
+  /** Milliseconds for which a message that has begun may make no progress. */
   readonly receiveTimeoutMs: number;
   /** Returns the user whom the credentials prove, `null` if they prove none, or undefined if no login is needed. */
   readonly userOf?: ((sender: Sender) => string | null | undefined) | undefined;
@@ -138,7 +138,7 @@ export class Budget implements Ledgers {
     // The margin lets a route's own timeout come first.
     const lateMs = nowMs - receiveTimeoutMs - SWEEP_MS;
     for (const { holder } of [this.memory, this.#probes].flatMap((pool) => pool.waitingSince(lateMs))) {
-      if (holder instanceof Claim) holder.end(reason, 'late');
+      if (holder instanceof Claim && holder.movedMs <= lateMs) holder.end(reason, 'late');
     }
     this.unread.sweep(nowMs);
     this.#isSweepDue = false;

@@ -1,6 +1,6 @@
 /** The part of the budget that one request, stream or watch holds. Its transport reports what it keeps, and ends it when told to. */
 import type { Hold, Holder, Pool, State, Who } from './pool.js';
-import type { Reader, Unread } from './unread.js';
+import type { Reader, Unread, Weight } from './unread.js';
 
 /** Why a claim ends early: there is no room for it, its request has not arrived in time, or its response stays unread. */
 export type Cause = 'full' | 'late' | 'unread';
@@ -25,9 +25,15 @@ export interface ClaimTerms {
   readonly identify?: (() => Who) | undefined;
   /** Whether a request may be evicted even while the member works on it. */
   readonly isExpendable?: boolean | undefined;
+  readonly isForWatch?: boolean | undefined;
 }
 
+/** Bytes per millisecond below which a message falls behind its deadline. */
+const RATE_MIN = 1;
+
 export class Claim implements Holder, Reader {
+  /** Tells whether the response would be small, if it were built now. */
+  isSmall: (() => boolean) | undefined = undefined;
   readonly #claimant: Claimant;
   readonly #terms: ClaimTerms;
   readonly #memory: Hold;
@@ -40,6 +46,10 @@ export class Claim implements Holder, Reader {
   #awaitsRoom = false;
   #parent: Claim | undefined = undefined;
   #parts = 0;
+  /** Milliseconds by which progress has put off the deadline of the current message. */
+  #earnedMs = 0;
+  #pins = 0;
+  #isOver = false;
 
   /** Returns the reason instead if there is no room for `baseBytes`. */
   static open(terms: ClaimTerms, baseBytes: number, claimant: Claimant): Claim | string {
@@ -59,6 +69,7 @@ export class Claim implements Holder, Reader {
     this.#terms = terms;
     this.#baseBytes = baseBytes;
     this.#memory = terms.pool.open(terms.who, this);
+    if (terms.isForWatch === true) terms.pool.markForWatch(this.#memory);
   }
 
   get isShared(): boolean {
@@ -76,27 +87,49 @@ export class Claim implements Holder, Reader {
   /** Counts the claim towards the limit on requests. Returns the reason if there is no room. */
   count(): string | undefined {
     const { requests } = this.#terms.ledgers;
-    if (this.#memory.account === undefined) return undefined;
+    if (this.#isOver) return undefined;
     this.#slot = requests.open(this.#who, this);
     return requests.resize(this.#slot, 1);
   }
 
   /** Sets the bytes of input that are kept. If there is no room, evicts the claimant and returns false. */
   keep(bytes: number): boolean {
-    if (this.#memory.account === undefined) return false;
+    if (this.#isOver) return false;
     const refusal = this.#terms.pool.resize(this.#memory, this.#baseBytes + bytes);
     if (refusal !== undefined) this.end(refusal, 'full');
-    return refusal === undefined;
+    return !this.#isOver;
   }
 
   /** Each entry into `waiting` starts the deadline of a message. */
   enter(state: State): void {
     this.#state = state;
+    this.#earnedMs = 0;
     this.#show();
     if (state === 'waiting') this.#terms.ledgers.watchTime();
   }
 
+  /** Reports bytes of an unfinished message. They put off its deadline, but a slow message is still the first to be evicted. */
+  progress(bytes: number): void {
+    this.#earnedMs = Math.min(this.#earnedMs + bytes / RATE_MIN, performance.now() - this.#memory.sinceMs);
+  }
+
+  /** Time from which the deadline of the current message counts. */
+  get movedMs(): number {
+    return this.#memory.sinceMs + this.#earnedMs;
+  }
+
+  /** Keeps the bytes charged until the returned function is called, even if the client leaves: the member's queues still hold them. */
+  pin(): () => void {
+    let isPinned = true;
+    this.#pins += 1;
+    return () => {
+      if (isPinned && --this.#pins === 0 && this.#isOver) this.#terms.pool.release(this.#memory);
+      isPinned = false;
+    };
+  }
+
   #show(): void {
+    if (this.#isOver) return;
     let state = this.#state;
     if (state === 'working' && this.#terms.isExpendable === true) state = 'standing';
     // The client decides how long an unread response lasts.
@@ -111,8 +144,9 @@ export class Claim implements Holder, Reader {
   part(bytes: number, claimant: Claimant): Claim | string {
     const { ledgers, pool } = this.#terms;
     pool.recheck(this.#memory);
+    pool.markForWatch(this.#memory);
     this.#countPart(1);
-    const part = Claim.open({ ledgers, pool, who: this.#who, isExpendable: true }, bytes, claimant);
+    const part = Claim.open({ ledgers, pool, who: this.#who, isExpendable: true, isForWatch: true }, bytes, claimant);
     if (typeof part === 'string') this.#countPart(-1);
     else part.#parent = this;
     return part;
@@ -125,7 +159,7 @@ export class Claim implements Holder, Reader {
 
   /** Sets the bytes of output that the client has yet to read. A call that does not raise them counts as progress. */
   setUnread(bytes: number): void {
-    if ((bytes === 0 && this.#unreadBytes === 0) || this.#memory.account === undefined) return;
+    if ((bytes === 0 && this.#unreadBytes === 0) || this.#isOver) return;
     this.#unreadBytes = bytes;
     this.#terms.ledgers.unread.set(this.#beginReading(), this, bytes);
     this.#endReading();
@@ -134,7 +168,12 @@ export class Claim implements Holder, Reader {
   /** Whether a response may be built now. If not, call whenRoom(). */
   get hasRoom(): boolean {
     const { unread } = this.#terms.ledgers;
-    return unread.used === 0 || this.#memory.account === undefined || unread.hasRoom(this.#readerName);
+    return unread.used === 0 || this.#isOver || unread.hasRoom(this.#readerName, this);
+  }
+
+  weigh(): Weight {
+    if (this.isSmall?.() === true) return 'small';
+    return this.#parts > 0 && this.#unreadBytes === 0 ? 'events' : 'any';
   }
 
   /** Calls `then` once, unless the claim is released first. Replaces an earlier callback. */
@@ -169,9 +208,11 @@ export class Claim implements Holder, Reader {
 
   /** A second call does nothing. */
   release(): void {
-    if (this.#memory.account === undefined) return;
+    if (this.#isOver) return;
     const { ledgers, pool } = this.#terms;
-    pool.release(this.#memory);
+    this.#isOver = true;
+    if (this.#pins === 0 || this.#terms.isExpendable === true) pool.release(this.#memory);
+    else this.#memory.enter('working');
     if (this.#slot !== undefined) ledgers.requests.release(this.#slot);
     if (this.#reader !== undefined) ledgers.unread.forget(this.#reader, this);
     if (this.#parent !== undefined) this.#parent.#countPart(-1);
@@ -186,7 +227,7 @@ export class Claim implements Holder, Reader {
   }
 
   end(reason: string, cause: Cause): void {
-    if (this.#memory.account === undefined) return;
+    if (this.#isOver) return;
     this.release();
     this.#claimant.evict(reason, cause);
   }

@@ -27,7 +27,7 @@ export interface Holder {
 }
 
 export interface PoolRules {
-  /** Fraction of the limit that small callers may add to it, so that a large caller seldom loses anything. */
+  /** Fraction of the limit that small callers may add to it, so that a large caller seldom loses anything. Watches get only half of it. */
   readonly headroom: number;
   strangersMax(limit: number): number;
   /** Names a limit for the client. */
@@ -49,6 +49,7 @@ class Account {
   readonly waiting: Link = new Link();
   readonly standing: Link = new Link();
   used = 0;
+  usedByWatches = 0;
   holds = 0;
 
   constructor(who: Who) {
@@ -64,6 +65,8 @@ export class Hold extends Link {
   state: State = 'working';
   /** Time at which the hold last became `waiting`. */
   sinceMs = 0;
+  /** Whether the hold is for a watch, or for a stream that has asked for one. */
+  isForWatch = false;
 
   constructor(holder: Holder, account: Account) {
     super();
@@ -131,6 +134,11 @@ export class Pool {
     hold.enter(hold.state);
   }
 
+  markForWatch(hold: Hold): void {
+    if (!hold.isForWatch && hold.account !== undefined) hold.account.usedByWatches += hold.amount;
+    hold.isForWatch = true;
+  }
+
   /** Adds to the hold if that much is free, whoever asks. */
   takeIfFree(hold: Hold, more: number): boolean {
     const isFree = this.used + more <= this.limit;
@@ -189,12 +197,17 @@ export class Pool {
       const isCapped = this.#isCapped(hold, more);
       const rivals = this.#rivalsOf(account, more, isCapped);
       let victim = firstOf(rivals, (rival) => stalledOf(rival, stalledMs, hold));
-      if (victim === undefined && !isCapped && this.used + more <= this.limit * (1 + this.#rules.headroom)) {
-        if (hold.holder.isShared || (rivals[0]?.used ?? 0) >= 2 * (account.used + more)) return true;
+      const headroom = (this.limit * this.#rules.headroom) / (hold.isForWatch ? 2 : 1);
+      // Watches never end by themselves, so they must not keep out the other requests of their own caller.
+      const { used, usedByWatches } = account;
+      const isCrowdedOut = !hold.isForWatch && usedByWatches > 0 && used - usedByWatches + more <= headroom;
+      if (victim === undefined && !isCapped && this.used + more <= this.limit + headroom) {
+        if (isCrowdedOut || hold.holder.isShared || (rivals[0]?.used ?? 0) >= 2 * (account.used + more)) return true;
       }
       victim ??= firstOf(rivals, (rival) => evictableOf(rival, hold));
       // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
       victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
+      if (isCrowdedOut) victim ??= newestWatchOf(account);
       if (victim === undefined) return false;
       if (this.recheck(victim)) continue;
       this.evictions += 1;
@@ -221,6 +234,7 @@ export class Pool {
     if (account === undefined) return;
     hold.amount += more;
     account.used += more;
+    if (hold.isForWatch) account.usedByWatches += more;
     this.used += more;
     if (account.who.isStranger) this.#usedByStrangers += more;
   }
@@ -250,6 +264,11 @@ function firstOf(accounts: readonly Account[], find: (account: Account) => Hold 
 function stalledOf({ waiting }: Account, stalledMs: number, asking: Hold): Hold | undefined {
   const oldest = waiting.newer === asking ? asking.newer : waiting.newer;
   return oldest instanceof Hold && oldest.sinceMs <= stalledMs ? oldest : undefined;
+}
+
+function newestWatchOf({ standing }: Account): Hold | undefined {
+  for (let hold = standing.older; hold instanceof Hold; hold = hold.older) if (hold.isForWatch) return hold;
+  return undefined;
 }
 
 function evictableOf({ waiting, standing, who }: Account, asking: Hold): Hold | undefined {

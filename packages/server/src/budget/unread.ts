@@ -1,10 +1,21 @@
 /**
  * Shares the memory for responses that clients have not read yet. A response cannot be refused as a request can, so a caller above its
  * share waits before its next response is built, and loses the responses that it has stopped reading.
+ *
+ * Responses that are likely to leave at once may exceed the share, so that slow connections do not hold up the caller's other ones.
  */
 import { STALLED_MS } from './pool.js';
 
+/** What a reader would send next: a `small` response, the `events` of a stream that has no backlog, or `any` response. */
+export type Weight = 'small' | 'events' | 'any';
+
+/** The multiple of its share up to which a caller may send each weight. */
+const LEEWAY: Readonly<Record<Weight, number>> = { small: 2, events: 1.5, any: 1 };
+const WEIGHTS = Object.keys(LEEWAY) as readonly Weight[];
+export const SMALL_BYTES: number = 16 * 1024;
+
 export interface Reader {
+  weigh(): Weight;
   /** Must set the reader's backlog to 0. */
   drop(reason: string): void;
 }
@@ -18,7 +29,8 @@ interface Backlog {
 interface Account {
   bytes: number;
   readonly backlogs: Map<Reader, Backlog>;
-  readonly waiting: Map<Reader, () => void>;
+  /** The lines that exist are not empty. */
+  readonly waiting: Map<Weight, Map<Reader, () => void>>;
 }
 
 /** A response below this size is never dropped on arrival. */
@@ -42,13 +54,31 @@ export class Unread {
     return this.limit / this.#accounts.size;
   }
 
-  hasRoom(name: string): boolean {
-    return this.used === 0 || (this.#accounts.get(name)?.bytes ?? 0) <= this.#share;
+  /** Whether responses may soon have to wait. */
+  get isFilling(): boolean {
+    return 8 * this.used > this.#share;
+  }
+
+  hasRoom(name: string, reader: Reader): boolean {
+    return this.#allows(name, 'any') || this.#allows(name, reader.weigh());
+  }
+
+  #allows(name: string, weight: Weight): boolean {
+    return (this.#accounts.get(name)?.bytes ?? 0) <= this.#share * LEEWAY[weight];
   }
 
   /** Calls `then` in a later turn, once the caller has room. Call this only if it has none now. */
   wait(name: string, reader: Reader, then: () => void): void {
-    this.#accounts.get(name)?.waiting.set(reader, then);
+    const waiting = this.#accounts.get(name)?.waiting;
+    const weight = reader.weigh();
+    // A reader that waits already keeps its place.
+    if (waiting?.get(weight)?.has(reader) !== true) this.#leave(name, reader);
+    waiting?.set(weight, (waiting.get(weight) ?? new Map()).set(reader, then));
+  }
+
+  #leave(name: string, reader: Reader): void {
+    const waiting = this.#accounts.get(name)?.waiting;
+    for (const [weight, line] of waiting ?? []) if (line.delete(reader) && line.size === 0) waiting?.delete(weight);
   }
 
   set(name: string, reader: Reader, bytes: number): void {
@@ -67,11 +97,14 @@ export class Unread {
     else account.backlogs.set(reader, backlog);
     if (account.bytes === 0 && account.waiting.size === 0) this.#accounts.delete(name);
     else this.#accounts.set(name, account);
+    // A stream that has lost its backlog may belong in a faster line now.
+    const then = bytes === 0 ? account.waiting.get('any')?.get(reader) : undefined;
+    if (then !== undefined) this.wait(name, reader, then);
     if (more < 0 && account.waiting.size > 0) this.#serveSoon();
   }
 
   forget(name: string, reader: Reader): void {
-    this.#accounts.get(name)?.waiting.delete(reader);
+    this.#leave(name, reader);
     this.set(name, reader, 0);
   }
 
@@ -100,10 +133,12 @@ export class Unread {
   #serve(): void {
     this.#isDue = false;
     for (const [name, account] of this.#accounts) {
-      for (const [reader, then] of account.waiting) {
-        if (!this.hasRoom(name)) break;
-        account.waiting.delete(reader);
-        then();
+      for (const weight of WEIGHTS) {
+        for (const [reader, then] of account.waiting.get(weight) ?? []) {
+          if (!this.#allows(name, weight)) break;
+          this.#leave(name, reader);
+          then();
+        }
       }
       if (account.bytes === 0 && account.waiting.size === 0 && this.#accounts.get(name) === account) {
         this.#accounts.delete(name);

@@ -2,6 +2,7 @@
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
+import type { Budget } from '../budget/budget.js';
 import { AuthService } from './auth/auth.js';
 import { ClusterService } from './cluster/cluster.js';
 import type { EtcdOwner } from './common/owner.js';
@@ -9,6 +10,7 @@ import type { Served } from './common/service.js';
 import { ElectionService } from './concurrency/election.js';
 import { LockService } from './concurrency/lock.js';
 import { audited } from './guards/audited.js';
+import { budgeted } from './guards/budgeted.js';
 import { limited } from './guards/limited.js';
 import { guarded } from './guards/require-leader.js';
 import { ServicesByCaller } from './guards/services-by-caller.js';
@@ -21,6 +23,7 @@ import { WatchService } from './watch/watch.js';
 export interface ServicesOptions {
   /** The audit log, or undefined if auditing is disabled. */
   readonly audit?: Audit | undefined;
+  readonly budget?: Budget | undefined;
   /** The rate limits, or undefined if there are none. */
   readonly requestLimits?: RequestLimits | undefined;
   /** Receives the exception of a handler that had to wait, which the transport can no longer catch. */
@@ -30,11 +33,10 @@ export interface ServicesOptions {
 export function etcdServices(
   owner: EtcdOwner,
   callers: Callers,
-  { audit, requestLimits, onFault }: ServicesOptions,
+  { audit, budget, requestLimits, onFault }: ServicesOptions,
 ): readonly Served[] {
   const make = (one: EtcdOwner): readonly Served[] => [
-    ...new KvService(one).methods(),
-    ...new LeaseService(one).methods(),
+    ...budgeted(one, [...new KvService(one).methods(), ...new LeaseService(one).methods()], budget),
     ...new WatchService(one).methods(),
     ...new ClusterService(one).methods(),
     ...new MaintenanceService(one).methods(),

@@ -41,8 +41,12 @@ export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
   claimOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
 }
 
+export function fieldBytesOf(fields: readonly string[]): number {
+  return fields.reduce((sum, text) => sum + text.length + FIELD_BYTES, 0);
+}
+
 export function headBytesOf({ rawHeaders, url = '' }: IncomingMessage): number {
-  return rawHeaders.reduce((sum, text) => sum + text.length + FIELD_BYTES, COSTS.httpRequest + url.length);
+  return COSTS.httpRequest + url.length + fieldBytesOf(rawHeaders);
 }
 
 class HttpClaim implements Claimant {

@@ -8,6 +8,7 @@ import type { HttpHandler } from '@quorate/grpc';
 import type { TlsAcceptor } from '@quorate/replica/tls';
 import onDemand from '../common/on-demand.cjs';
 import { detectProtocol } from './first-bytes.js';
+import { chargeHeads, releaseHead } from './heads.js';
 import { Http2Requests } from './http2-requests.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
@@ -56,10 +57,14 @@ export class Connections {
     });
     answerHalfClosed(this.server);
     const [serve] = this.server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
-    this.#serveByNode = (socket) => serve?.call(this.server, socket);
+    const serveWhole = (socket: Socket): void => serve?.call(this.server, socket);
+    this.#serveByNode = (socket) => {
+      serveWhole(socket);
+      chargeHeads(socket, owner.claims, () => this.#pipelines.isBusy(socket));
+    };
     this.#http2Requests = new Http2Requests({
       headerBytesMax: HEADER_BYTES_MAX,
-      serve: this.#serveByNode,
+      serve: serveWhole,
     });
     this.server.removeAllListeners('connection');
     this.server.on('request', (incoming, outgoing) => this.#enter(incoming, outgoing));
@@ -125,6 +130,9 @@ export class Connections {
   }
 
   #enter(incoming: IncomingMessage, outgoing: ServerResponse): void {
+    releaseHead(incoming.socket);
+    // The parser finishes its chunk after an eviction, which has dropped some of the headers.
+    if (incoming.socket.destroyed) return;
     const begin = (): void => {
       this.#fresh.delete(incoming.socket);
       this.#owner.onRequest(incoming, outgoing);

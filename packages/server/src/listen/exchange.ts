@@ -133,7 +133,7 @@ export class NodeExchange implements Exchange {
     const { method, path } = this;
     const peer = new Peer(this.#incoming.socket);
     this.request = { method, path, headers: this.#incoming.headers, body, peer };
-    ask(this.#owner, this.request, (response) => this.#send(response, false));
+    ask(this.#owner, this.request, this.claim, (response) => this.#send(response, false));
   }
 
   /** Sends the response. Pass `isCutOff` as true if the rest of the request will not be read; the connection then closes afterwards. */
@@ -199,8 +199,18 @@ export class NodeExchange implements Exchange {
   }
 }
 
-/** Calls the API and passes its response to `send`, possibly synchronously. If the API throws, sends status 500. */
-export function ask(owner: ExchangeOwner, request: HttpRequest, send: (response: HttpResponse) => void): void {
+/** Calls the API and passes its response to `respond`, possibly synchronously. If the API throws, sends status 500. */
+export function ask(
+  owner: ExchangeOwner,
+  request: HttpRequest,
+  claim: Claim | undefined,
+  respond: (response: HttpResponse) => void,
+): void {
+  const unpin = claim?.pin();
+  const send = (response: HttpResponse): void => {
+    unpin?.();
+    respond(response);
+  };
   const fail = (error: unknown): void => {
     owner.onFault(error);
     send(answers.INTERNAL_ERROR);

@@ -48,6 +48,10 @@ export class Pipelines {
     // connection closes once that rejection is sent.
   }
 
+  isBusy(socket: Socket): boolean {
+    return this.#bySocket.get(socket)?.isBusy === true;
+  }
+
   /** Closes the connection if there is no room, because no response can overtake the one that is awaited. */
   #charge(incoming: IncomingMessage, pipeline: Pipeline, bytes: number): boolean {
     const { socket } = incoming;

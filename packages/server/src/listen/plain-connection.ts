@@ -201,7 +201,7 @@ class PlainExchange implements Exchange {
   }
 
   start(): void {
-    ask(this.#owner, this.request, (response) => this.#send(response));
+    ask(this.#owner, this.request, this.claim, (response) => this.#send(response));
   }
 
   refuse(response: HttpResponse): void {

@@ -1,16 +1,18 @@
 /** Tests whose share the requests, watches and connections of real clients spend, and what they see when it is used up. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { connect } from 'node:http2';
+import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
-import { SERVICES } from '@quorate/proto';
+import { PutRequest, RangeRequest, SERVICES } from '@quorate/proto';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import {
   base64,
   bytes,
   call,
+  doorWith,
   type EtcdOptions,
   JsonStream,
+  postJson,
   runEtcd,
   until,
   Watching,
@@ -187,4 +189,164 @@ test('connections are shared out, and a probe needs none', async (t) => {
   assert.match(await ask('/v3/watch', tokens.writer), /"created":true/);
   await opened[3]?.ended;
   for (const { socket } of opened) socket.destroy();
+});
+
+const post = (path: string, body: object): string =>
+  `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${JSON.stringify(body).length}\r\n\r\n${JSON.stringify(body)}`;
+
+/** Opens a call on a connection of its own, and returns it with the bytes that carry `message`. */
+function rawCall(t: TestContext, address: string, path: string, message: Uint8Array): [ClientHttp2Stream, Buffer] {
+  const session = connect(`http://${address}`).on('error', () => {});
+  t.after(() => session.destroy());
+  const framed = Buffer.concat([Buffer.alloc(5), message]);
+  framed.writeUInt32BE(message.length, 1);
+  const stream = session.request({ ':method': 'POST', ':path': path, 'content-type': 'application/grpc' });
+  return [stream.on('error', () => {}), framed];
+}
+
+test('an unfinished HTTP head is charged, also after an earlier request, and trailers are not kept', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 80 * KIB } });
+  const { memory } = server.budget;
+  const fields = (count: number): string => 'name: value\r\n'.repeat(count);
+  const connection = await RawConnection.open(server.address);
+  t.after(() => connection.socket.destroy());
+  connection.write(`POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n${fields(100)}\r\n`);
+  connection.write(`e\r\n{"key":"YQ=="}\r\n0\r\n${fields(990)}\r\n`);
+  await connection.until(/^HTTP\/1\.1 200 [^]*revision/);
+  await until(() => memory.used === 0);
+  connection.write(`GET /key/a HTTP/1.1\r\n${fields(500)}`);
+  await until(() => memory.used > 40 * KIB);
+  connection.write(fields(490));
+  await connection.until(/HTTP\/1\.1 503 [^]*heap allows 81920 bytes/);
+  assert.equal(memory.used, 0);
+});
+
+test('large unread responses hold up neither the small reads nor the events of the same caller', async (t) => {
+  const server = await runEtcd(t, { budget: { unreadBytesMax: 1000 * KIB } });
+  const { unread } = server.budget;
+  // The readers stand for slow ones, which are not dropped.
+  t.mock.method(unread, 'sweep', () => {});
+  await server.member.kv.put('large', Buffer.alloc(400 * KIB));
+  const watching = new Watching(server);
+  watching.create({ key: bytes('small') });
+  await watching.next();
+  for (let count = 0; count < 8; count += 1) {
+    const [stream, framed] = rawCall(t, server.address, KV.Range.path, RangeRequest.encode({ key: bytes('large') }));
+    stream.end(framed);
+  }
+  await until(() => unread.used > unread.limit);
+  await server.member.kv.put('small', '1');
+  assert.equal((await watching.next()).events.length, 1);
+  assert.equal((await call(server, KV.Range, { key: bytes('small') })).count, 1);
+  assert.equal((await call(server, KV.Txn, { success: [{ requestRange: { key: bytes('small') } }] })).succeeded, true);
+  // An event that exceeds the stream's window leaves a backlog for a moment, and the next one must not wait because of it.
+  await Promise.all([server.member.kv.put('small', Buffer.alloc(70 * KIB)), server.member.kv.put('small', '2')]);
+  await watching.until(() => watching.received.flatMap(({ events }) => events).length === 2);
+  const list = await postJson(server, '/v3/kv/range', { key: base64('s'), range_end: base64('t') });
+  assert.equal(list.status, 200);
+  assert.ok(unread.used <= unread.limit + 400 * KIB, `${unread.used} bytes`);
+  watching.stream.cancel();
+});
+
+test('a steady upload outlasts the deadline of a message, and a trickle does not', async (t) => {
+  const server = await runEtcd(t, { budget: { receiveTimeoutMs: 1_000 } });
+  const message = PutRequest.encode({ key: bytes('a'), value: Buffer.alloc(1000 * KIB) });
+  const [steady, framed] = rawCall(t, server.address, KV.Put.path, message);
+  const [trickle] = rawCall(t, server.address, KV.Put.path, message);
+  const responses = [once(trickle, 'response'), once(steady, 'response')] as const;
+  let sent = 0;
+  const timer = setInterval(() => {
+    steady.write(framed.subarray(sent * KIB, (sent + 1) * KIB));
+    // The trickle begins later, so its deadline is not the first.
+    if (sent > 0) trickle.write(framed.subarray(sent - 1, sent));
+    sent += 1;
+  }, 50);
+  t.after(() => clearInterval(timer));
+  assert.match((await responses[0])[0]['grpc-message'], /did not arrive in time/);
+  clearInterval(timer);
+  steady.end(framed.subarray(sent * KIB));
+  assert.equal((await responses[1])[0]['grpc-message'], undefined);
+});
+
+test('the ids of compacted watches are charged, and released when there is no room', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 32 * KIB } });
+  const { memory } = server.budget;
+  for (const value of ['1', '2', '3']) await server.member.kv.put('a', value);
+  await call(server, KV.Compact, { revision: 3 });
+  const stream = new Watching(server);
+  const retry = async (): Promise<void> => {
+    stream.create({ key: bytes('a'), startRevision: 1 });
+    await stream.next();
+    await stream.next();
+  };
+  await retry();
+  const before = memory.used;
+  for (let count = 0; count < 300; count += 1) await retry();
+  assert.equal(memory.used - before, 300 * 64);
+  memory.limit = 16 * KIB;
+  assert.equal((await call(server, KV.Range, { key: bytes('a') })).count, 1);
+  assert.ok(memory.used < before);
+  stream.stream.cancel();
+  await until(() => memory.used === 0);
+});
+
+/** Runs a member whose writes wait in `held` until the test runs them. */
+async function withHeldWrites(t: TestContext) {
+  const held: (() => void)[] = [];
+  const server = await runEtcd(t, {
+    door: (door) => doorWith(door, { execute: (...given) => void held.push(() => door.execute(...given)) }),
+  });
+  return { server, held };
+}
+
+test('a pipelined watch ends if its client has closed before it begins', async (t) => {
+  const { server, held } = await withHeldWrites(t);
+  const connection = await RawConnection.open(server.address);
+  t.after(() => connection.socket.destroy());
+  connection.socket.end(post('/v3/kv/put', { key: 'YQ==' }) + post('/v3/watch', { create_request: { key: 'YQ==' } }));
+  await until(() => held.length === 1);
+  // The end of the input has arrived once a later connection is served.
+  await postJson(server, '/v3/kv/range', { key: 'YQ==' });
+  held[0]?.();
+  await connection.until(/^HTTP\/1\.1 200 /);
+  await until(() => connection.socket.destroyed && server.budget.memory.used === 0);
+});
+
+test('a write stays charged after its client has left, until it is decided', async (t) => {
+  const { server, held } = await withHeldWrites(t);
+  const { memory, connections } = server.budget;
+  const value = Buffer.alloc(100 * KIB);
+  const [stream, framed] = rawCall(t, server.address, KV.Put.path, PutRequest.encode({ key: bytes('a'), value }));
+  stream.end(framed);
+  const connection = await RawConnection.open(server.address);
+  connection.write(post('/v3/kv/put', { key: 'YQ==', value: value.toString('base64') }));
+  await until(() => held.length === 2);
+  const open = connections.used;
+  stream.session?.destroy();
+  connection.socket.resetAndDestroy();
+  await until(() => connections.used === open - 2);
+  assert.ok(memory.used > 200 * KIB, `${memory.used} bytes`);
+  for (const write of held) write();
+  await until(() => memory.used === 0);
+});
+
+test('the watches of a caller leave room for its other requests', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
+  const stream = new Watching(server);
+  for (let count = 0; count < 1100; count += 1) stream.create({ key: bytes('a') });
+  await stream.until(() => stream.received.length === 1100);
+  assert.equal(stream.received.at(-1)?.canceled, true);
+  await call(server, KV.Put, { key: bytes('b'), value: Buffer.alloc(100 * KIB) });
+  assert.equal(server.budget.memory.evictions, 0);
+  // Streams whose watches are refused cannot take that room either.
+  const others: Watching[] = [];
+  for (let count = 0; count < 70; count += 1) {
+    const other = new Watching(server);
+    others.push(other);
+    other.create({ key: bytes('a') });
+    await other.next();
+  }
+  await call(server, KV.Put, { key: bytes('b'), value: Buffer.alloc(100 * KIB) });
+  assert.equal(stream.received.length, 1100);
+  for (const one of [stream, ...others]) one.stream.cancel();
 });

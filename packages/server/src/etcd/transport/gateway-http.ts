@@ -12,6 +12,7 @@ import type { Cause, Claim } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
 import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
+import { onInputEnd } from '../../listen/input-end.js';
 import { Peer } from '../../listen/peer.js';
 import { StreamSocket } from '../../listen/stream-socket.js';
 import { JSON_TYPE } from '../../listen/types.js';
@@ -59,10 +60,9 @@ export class HttpCall implements CallContext {
     if (typeof timeoutMs === 'number') this.#timer = setTimeout(() => cutShort(DEADLINE), timeoutMs);
     onEviction(incoming, (reason, cause) => cutShort(evicted(reason, cause)));
     const { socket } = incoming;
-    const halfClosed = (): void => this.#halfClosed(socket);
-    socket.once('end', halfClosed);
+    const stopListening = onInputEnd(socket, () => this.#halfClosed(socket));
     outgoing.once('close', () => {
-      socket.off('end', halfClosed);
+      stopListening();
       this.cancel();
     });
   }

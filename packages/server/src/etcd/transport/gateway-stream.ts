@@ -203,6 +203,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   #read(chunk: Buffer): void {
     if (this.#isDone) return;
+    this.call.claim?.progress(chunk.length);
     const wasBetween = this.#objects.isEmpty;
     const result = this.#objects.push(chunk);
     const isNew = wasBetween || this.#inbox.length > 0;

@@ -31,6 +31,7 @@ const TOO_MANY = 'etcdserver: too many requests';
  * Maximum number of watch ids that stay reserved after compaction has ended their watches. Beyond this limit, the oldest id is released.
  */
 const ENDED_IDS_MAX = 10_000;
+const ENDED_ID_BYTES = 64;
 /**
  * Maximum number of paused watches to resume per event loop turn. Resuming all of them at once would waste work, because a single watch can
  * fill the send buffer again.
@@ -47,6 +48,8 @@ export class WatchStream implements WatchOwner {
   readonly #claims = new Map<number, Claim>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
+  /** The claim for `#ended`. Without room, all those ids are released. */
+  #endedClaim: Claim | undefined;
   #nextId = 0;
   /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
   readonly #waiting = new Set<SingleWatch>();
@@ -84,6 +87,7 @@ export class WatchStream implements WatchOwner {
     for (const { watcher } of this.#watches.values()) watcher.close();
     for (const claim of this.#claims.values()) claim.release();
     this.#claims.clear();
+    this.#releaseEnded();
     this.#watches.clear();
     this.#waiting.clear();
   }
@@ -172,6 +176,7 @@ export class WatchStream implements WatchOwner {
   #cancel(id: number, cancelReason = ''): void {
     const watch = this.#watches.get(id);
     if (watch === undefined && !this.#ended.delete(id)) return;
+    if (watch === undefined) this.#chargeEnded();
     watch?.watcher.close();
     this.#forget(id);
     this.#send({ watchId: id, canceled: true, cancelReason });
@@ -188,8 +193,23 @@ export class WatchStream implements WatchOwner {
       const [oldest = id] = this.#ended;
       this.#ended.delete(oldest);
     }
+    this.#chargeEnded();
     const header = this.etcd.headers.now(0);
     this.stream.send({ ...BLANK, header, watchId: id, canceled: true, compactRevision });
+  }
+
+  #chargeEnded(): void {
+    if (this.#ended.size === 0 || this.#isClosed) return this.#releaseEnded();
+    const claim = this.#endedClaim ?? this.#call?.claim?.part(0, { evict: () => this.#releaseEnded() });
+    if (typeof claim === 'string') return this.#releaseEnded();
+    this.#endedClaim = claim;
+    claim?.keep(this.#ended.size * ENDED_ID_BYTES);
+  }
+
+  #releaseEnded(): void {
+    this.#ended.clear();
+    this.#endedClaim?.release();
+    this.#endedClaim = undefined;
   }
 
   denied(id: number, failure: RpcFailure): void {

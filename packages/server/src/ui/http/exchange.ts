@@ -4,6 +4,7 @@ import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:
 import { onAbort } from '@quorate/api';
 import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
+import { onInputEnd } from '../../listen/input-end.js';
 import { CallError, callErrorOf } from '../common/errors.js';
 import { parsedJson } from '../common/json.js';
 
@@ -69,11 +70,11 @@ export class Exchange {
     });
     // A member's port allows half-closed connections, so a closed tab shows only as the end of the socket's input.
     const { socket } = incoming;
-    const left = (): void => void (this.isWriting || outgoing.destroy());
-    socket.once('end', left);
+    const stopListening = onInputEnd(socket, () => void (this.isWriting || outgoing.destroy()));
     this.closed = new Promise((resolve) => {
       const close = (): void => {
-        socket.off('end', left).off('close', close);
+        stopListening();
+        socket.off('close', close);
         clearTimeout(this.#deadline);
         this.#over.abort(OVER);
         resolve();
