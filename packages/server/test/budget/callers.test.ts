@@ -191,6 +191,7 @@ test('connections are shared out, and a probe needs none', async (t) => {
   for (const { socket } of opened) socket.destroy();
 });
 
+const fields = (count: number): string => 'name: value\r\n'.repeat(count);
 const post = (path: string, body: object): string =>
   `POST ${path} HTTP/1.1\r\nHost: x\r\nContent-Length: ${JSON.stringify(body).length}\r\n\r\n${JSON.stringify(body)}`;
 
@@ -207,7 +208,6 @@ function rawCall(t: TestContext, address: string, path: string, message: Uint8Ar
 test('an unfinished HTTP head is charged, also after an earlier request, and trailers are not kept', async (t) => {
   const server = await runEtcd(t, { budget: { bytesMax: 80 * KIB } });
   const { memory } = server.budget;
-  const fields = (count: number): string => 'name: value\r\n'.repeat(count);
   const connection = await RawConnection.open(server.address);
   t.after(() => connection.socket.destroy());
   connection.write(`POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n${fields(100)}\r\n`);

@@ -220,7 +220,8 @@ export class WatchStream implements WatchOwner {
   mayOverfill(): boolean {
     const hasDrained = this.#hasDrained;
     this.#hasDrained = false;
-    return hasDrained;
+    // The budget wakes all streams that wait for room, so the first ones may have used it up.
+    return hasDrained && this.#call?.claim?.hasRoom !== false;
   }
 
   awaitDrain(watch: SingleWatch): void {
