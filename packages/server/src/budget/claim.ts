@@ -34,6 +34,8 @@ const RATE_MIN = 1;
 export class Claim implements Holder, Reader {
   /** Tells whether the response would be small, if it were built now. */
   isSmall: (() => boolean) | undefined = undefined;
+  /** Whether a watch of this stream has been up to date. Until then its events come from the history, and may be many. */
+  isLive = false;
   readonly #claimant: Claimant;
   readonly #terms: ClaimTerms;
   readonly #memory: Hold;
@@ -173,7 +175,7 @@ export class Claim implements Holder, Reader {
 
   weigh(): Weight {
     if (this.isSmall?.() === true) return 'small';
-    return this.#parts > 0 && this.#unreadBytes === 0 ? 'events' : 'any';
+    return this.isLive && this.#unreadBytes === 0 ? 'events' : 'any';
   }
 
   /** Calls `then` once, unless the claim is released first. Replaces an earlier callback. */

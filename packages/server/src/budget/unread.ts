@@ -6,7 +6,7 @@
  */
 import { STALLED_MS } from './pool.js';
 
-/** What a reader would send next: a `small` response, the `events` of a stream that has no backlog, or `any` response. */
+/** What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any` response. */
 export type Weight = 'small' | 'events' | 'any';
 
 /** The multiple of its share up to which a caller may send each weight. */

@@ -46,6 +46,8 @@ export interface WatchOwner {
   awaitDrain(watch: SingleWatch): void;
   /** Whether a watch may add a large revision to the full send buffer. Returns true at most once each time the buffer has drained. */
   mayOverfill(): boolean;
+  /** Called when a watch that is up to date is about to get new events. */
+  markLive(): void;
   /** Called when the watch ends because its permission was revoked. */
   denied(id: number, failure: RpcFailure): void;
   /** Called when the watch ends because its next revision is compacted. */
@@ -153,6 +155,7 @@ export class SingleWatch implements WatchSink {
    * watch to be resumed later.
    */
   isFull(isRetry = false): boolean {
+    if (!this.watcher.isBehind && this.#gathered === undefined) this.#owner.markLive();
     if (!this.#stream.isFull || (isRetry && this.#owner.mayOverfill())) return false;
     this.#owner.awaitDrain(this);
     return true;

@@ -217,6 +217,11 @@ export class WatchStream implements WatchOwner {
     this.#send({ watchId: id, canceled: true, cancelReason: reasonOf(failure) });
   }
 
+  markLive(): void {
+    const claim = this.#call?.claim;
+    if (claim !== undefined) claim.isLive = true;
+  }
+
   mayOverfill(): boolean {
     const hasDrained = this.#hasDrained;
     this.#hasDrained = false;
