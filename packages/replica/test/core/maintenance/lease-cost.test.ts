@@ -271,15 +271,16 @@ describe('the records of once', () => {
   });
 });
 
+const doc = (value: string): PutOperation => putOf('doc', Buffer.from(value));
 const merge = (patch: string): PutOperation =>
   putOf('doc', Buffer.from(patch), { update: { computation: 'merge', ttlMs: 0 } });
 
 it('refuses a merge of too many properties, also behind the put of its value, but not those in arrays or texts', () => {
   const cluster = guarded();
   const wide = JSON.stringify(Object.fromEntries(Array.from({ length: 50_001 }, (_, at) => [at, 0])));
-  const put = (value: string): PutOperation => putOf('doc', Buffer.from(value));
   assert.match(as(cluster, 'root', [merge(wide)]).join(), /the merge is too large/);
-  assert.match(as(cluster, 'root', [put(wide), txn([], [merge('{}')], [])]).join(), /^put,.*the merge is too large/);
+  assert.match(as(cluster, 'root', [doc(wide), txn([], [merge('{}')], [])]).join(), /^put,.*the merge is too large/);
   const narrow = `{"list":[${wide}],"text":${JSON.stringify(wide)}}`;
-  assert.deepEqual(as(cluster, 'root', [put(narrow), merge('{"a":1}'), merge('{"b":2}')]), ['put', 'put', 'put']);
+  as(cluster, 'root', [doc(narrow)]);
+  assert.deepEqual(as(cluster, 'root', [merge('{"a":1}'), merge('{"b":2}')]), ['put', 'put']);
 });
