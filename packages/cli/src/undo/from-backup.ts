@@ -102,7 +102,7 @@ async function requireNoCopy(
       ? `the cluster writes to ${own}`
       : undefined;
   if (!hasLastFile || !isInStep) {
-    const problem = `${url} is not the backup that this cluster writes now: it ends at entry ${lastIndex}, and does not continue the cluster's uploads up to ${uploadedIndex}. If it is a former prefix, or has lost files, restore it elsewhere and export the keys`;
+    const problem = `${url} is not the backup that this cluster writes now: it ends at entry ${lastIndex}, and does not continue the cluster's uploads up to ${uploadedIndex}. If this member lags, ask the leader. If it is a former prefix, or has lost files, restore it elsewhere and export the keys`;
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);

@@ -116,8 +116,8 @@ export async function proposeTimeline(
 }
 
 export type Continuation =
-  /** `gap` is set if the log continues a full that the earlier log does not reach. */
-  | { readonly kind: 'continue'; readonly end: LogEnd; readonly gap?: string | undefined }
+  /** `writer` has written the file at `end`. `gap` is set if the log continues a full that the earlier log does not reach. */
+  | { readonly kind: 'continue'; readonly end: LogEnd; readonly writer: string; readonly gap?: string | undefined }
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
   | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
   /** The bucket's entries up to `index` are under another key. Only a reader with both keys can compare them with this member's. */
@@ -140,8 +140,12 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   if (index > replica.state.appliedIndex || (compared !== undefined && contradicts(compared, replica)))
     return { kind: 'fork' };
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
-  if (file !== undefined && isAtHand(replica, file.last + 1)) {
-    return { kind: 'continue', end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } } };
+  if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
+    return {
+      kind: 'continue',
+      end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } },
+      writer: listed.writer,
+    };
   }
   const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
   const full = newestFull(fulls)?.record;
@@ -155,7 +159,7 @@ export async function findContinuation(context: LeaderContext, timeline: string)
     const logged = listed?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
     const gap = logged < full.index ? gapAfter(logged) : undefined;
     if (isAtHand(replica, full.index + 1))
-      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, gap };
+      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, gap };
   }
   const last = Math.max(index, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };

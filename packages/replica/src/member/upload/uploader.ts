@@ -315,7 +315,8 @@ export class Uploader {
     if (next.kind === 'continue') {
       this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
       this.#base = 'assumed';
-      this.#advance(next.end.index, false);
+      this.#advance(next.end.index);
+      this.#lastWriter = next.writer;
       if (next.gap !== undefined) this.#reportGap(next.gap);
       return;
     }
@@ -386,8 +387,8 @@ export class Uploader {
     this.#loseBase(`the bucket has lost ${link.name}`);
   }
 
-  #advance(index: number, isOwnFile = true): void {
-    if (index !== this.#uploadedIndex) this.#lastWriter = isOwnFile ? this.#writers[0] : undefined;
+  #advance(index: number): void {
+    if (index !== this.#uploadedIndex) this.#lastWriter = this.#writers[0];
     this.#uploadedIndex = index;
     this.#context.backlog.settle(index);
   }

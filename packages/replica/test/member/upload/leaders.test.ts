@@ -364,3 +364,17 @@ test('a difference that derails the replay is a dispute too, and a child timelin
   }
   assert.equal(backed.names('timelines/').length, 2);
 });
+
+test('a leader names the writer of the last file also after a restart, while it cannot upload', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(3);
+  await backed.uploaded();
+  const { writer } = backed.status();
+  assert.equal(writer, backed.logs.at(-1)?.writer);
+  backed.bucket.intercept = (operation, ...rest) => (operation === 'put' ? failing : working)(operation, ...rest);
+  const { leader } = backed;
+  leader.kill();
+  leader.start();
+  await backed.run(3_000);
+  assert.equal(backed.status().writer, writer);
+});
