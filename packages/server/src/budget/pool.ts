@@ -208,13 +208,24 @@ export class Pool {
       // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
       victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
       if (isCrowdedOut) victim ??= newestWatchOf(account);
-      if (victim === undefined) return false;
+      if (victim === undefined) return isCapped && this.#fitsBesideStrangers(account, more, rivals);
       if (this.recheck(victim)) continue;
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
       if (hold.account === undefined) return false;
     }
     return true;
+  }
+
+  /** Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address. */
+  #fitsBesideStrangers(account: Account, more: number, rivals: readonly Account[]): boolean {
+    const factor = 1 + this.#rules.headroom;
+    const isSmall = (rivals[0]?.used ?? 0) >= 2 * (account.used + more);
+    return (
+      isSmall &&
+      this.#usedByStrangers + more <= factor * this.#rules.strangersMax(this.limit) &&
+      this.used + more <= factor * this.limit
+    );
   }
 
   /** The callers that must give way to `account`, the largest first. */

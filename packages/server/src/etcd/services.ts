@@ -38,9 +38,9 @@ export function etcdServices(
   const make = (one: EtcdOwner): readonly Served[] => [
     ...budgeted(one, [...new KvService(one).methods(), ...new LeaseService(one).methods()], budget),
     ...new WatchService(one).methods(),
-    ...new ClusterService(one).methods(),
+    ...budgeted(one, new ClusterService(one).methods(), budget),
     ...new MaintenanceService(one).methods(),
-    ...new AuthService(one, callers).methods(),
+    ...budgeted(one, new AuthService(one, callers).methods(), budget),
     ...new LockService(one).methods(),
     ...new ElectionService(one).methods(),
   ];

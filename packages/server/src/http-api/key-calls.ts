@@ -19,6 +19,7 @@ import {
   type WriteOptions,
 } from '@quorate/replica';
 import { textOf } from '../auth/callers.js';
+import { SMALL_BYTES } from '../budget/unread.js';
 import { momentAt } from '../common/moments.js';
 import * as answers from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
@@ -90,11 +91,35 @@ export class KeyCalls {
     if (isHistory === undefined) return answers.BAD_HISTORY;
     if (isHistory) return await this.#history(key, options);
     try {
-      const found = await this.#kv.get(key, options);
-      if (found === undefined) return answers.KEY_NOT_FOUND;
-      const name = typeof key === 'string' ? key : key.toString();
-      const body = `{ ${JSON.stringify(name)} : ${JSON.stringify(found.value.toString())} }`;
-      return { status: 200, contentType: JSON_TYPE, body };
+      // kv.get() would copy a large value for every request that waits.
+      if (this.#isLarge(key)) await readable(this.#door, options.consistency ?? 'linearizable');
+      else {
+        const value = (await this.#kv.get(key, options))?.value;
+        if ((value?.length ?? 0) <= SMALL_BYTES) return valueResponse(key, value);
+      }
+      return { ...answers.text(200, ''), later: () => this.#presentValue(key) };
+    } catch (error) {
+      return this.#answerTo(error);
+    }
+  }
+
+  #stored(key: string | Uint8Array): Uint8Array | undefined {
+    return this.#door.store().get(Buffer.from(key).toString('latin1'))?.value;
+  }
+
+  #isLarge(key: string | Uint8Array): boolean {
+    try {
+      return (this.#stored(key)?.length ?? 0) > SMALL_BYTES;
+    } catch {
+      // This member may lack a recent permission. The read itself decides.
+      return false;
+    }
+  }
+
+  /** The state may be later than the one that the request has waited for, which is just as consistent. */
+  #presentValue(key: string | Uint8Array): HttpResponse {
+    try {
+      return valueResponse(key, this.#stored(key));
     } catch (error) {
       return this.#answerTo(error);
     }
@@ -166,6 +191,16 @@ export class KeyCalls {
     if (error.code === 'value-too-long') return answers.valueTooLong(this.#limits.valueBytesMax);
     return error.code === 'too-many-keys' ? answers.tooManyKeys(this.#limits.keysMax) : undefined;
   }
+}
+
+function valueResponse(key: string | Uint8Array, value: Uint8Array | undefined): HttpResponse {
+  if (value === undefined) return answers.KEY_NOT_FOUND;
+  const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString();
+  return {
+    status: 200,
+    contentType: JSON_TYPE,
+    body: `{ ${JSON.stringify(key.toString())} : ${JSON.stringify(text)} }`,
+  };
 }
 
 function badBody(body: Uint8Array | undefined): HttpResponse {

@@ -1,5 +1,7 @@
 /** Handles one HTTP request: reads the body up to the size limit, calls the API and responds exactly once, no later than the deadline. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { turns } from '@quorate/grpc';
 import type { Claim } from '../budget/claim.js';
 import { chargeUnread, claimOf, onEviction } from './claims.js';
 import type { Deadline } from './deadlines.js';
@@ -209,7 +211,9 @@ export function ask(
   const unpin = claim?.pin();
   const send = (response: HttpResponse): void => {
     unpin?.();
-    respond(response);
+    const { later } = response;
+    if (later === undefined) respond(response);
+    else whenRoom(claim, () => respond(later()));
   };
   const fail = (error: unknown): void => {
     owner.onFault(error);
@@ -222,4 +226,12 @@ export function ask(
   } catch (error) {
     fail(error);
   }
+}
+
+/** Builds, sends and charges a large response in one step, so that the next one sees how much room is left. */
+function whenRoom(claim: Claim | undefined, send: () => void): void {
+  turns.run(() => {
+    if (claim === undefined || claim.hasRoom) send();
+    else claim.whenRoom(() => whenRoom(claim, send));
+  });
 }

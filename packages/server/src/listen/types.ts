@@ -18,6 +18,8 @@ export interface HttpResponse {
   readonly contentType: string;
   readonly body: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Builds the real response, which is large, once its caller has room for it. It does not throw. */
+  readonly later?: () => HttpResponse;
 }
 
 export interface RequestHandler {

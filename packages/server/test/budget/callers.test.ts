@@ -350,3 +350,52 @@ test('the watches of a caller leave room for its other requests', async (t) => {
   assert.equal(stream.received.length, 1100);
   for (const one of [stream, ...others]) one.stream.cancel();
 });
+
+test('a large value at /key is built only when its caller has room, and only for a user who may read it', async (t) => {
+  const { server, tokens } = await scene(t, { bytesMax: 16_384 * KIB, unreadBytesMax: 100 * KIB });
+  const value = Buffer.alloc(900 * KIB, 1);
+  for (const key of ['shared', 'secret'])
+    await call(server, KV.Put, { key: bytes(key), value }, { token: tokens.root });
+  const get = (key: string, authorization: string): Promise<Response> =>
+    fetch(`http://${server.address}/key/${key}`, { headers: { authorization } });
+  assert.deepEqual([(await get('secret', tokens.reader)).status, (await get('secret', '')).status], [403, 401]);
+  const slow = await RawConnection.open(server.address);
+  t.after(() => slow.socket.destroy());
+  slow.socket.pause();
+  slow.write(`GET /key/shared HTTP/1.1\r\nHost: x\r\nAuthorization: ${tokens.reader}\r\n\r\n`);
+  await until(() => server.budget.unread.used > 0);
+  const waits = t.mock.method(server.budget.unread, 'wait');
+  const second = get('shared', tokens.reader);
+  await until(() => waits.mock.callCount() > 0);
+  slow.socket.destroy();
+  assert.deepEqual(await (await second).json(), { shared: value.toString() });
+});
+
+test('a login stays charged after its client has left, while it waits for the leader', async (t) => {
+  const held: (() => void)[] = [];
+  let isHolding = false;
+  const server = await runEtcd(t, {
+    door: (door) =>
+      doorWith(door, {
+        read: (...given) => (isHolding ? void held.push(() => door.read(...given)) : door.read(...given)),
+      }),
+  });
+  await guard(server);
+  isHolding = true;
+  const { memory, connections } = server.budget;
+  const { path, request } = SERVICES['etcdserverpb.Auth'].Authenticate;
+  const [stream, framed] = rawCall(
+    t,
+    server.address,
+    path,
+    request.encode({ name: 'a', password: 'p'.repeat(100 * KIB) }),
+  );
+  stream.end(framed);
+  await until(() => held.length === 1);
+  const open = connections.used;
+  stream.session?.destroy();
+  await until(() => connections.used < open);
+  assert.ok(memory.used > 100 * KIB, `${memory.used} bytes`);
+  held[0]?.();
+  await until(() => memory.used === 0);
+});

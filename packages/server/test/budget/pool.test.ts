@@ -85,3 +85,10 @@ test('the total follows the heap', () => {
     [16, 28, 1024, 4096],
   );
 });
+
+test('a small stranger gets in beside one whose requests cannot be evicted', () => {
+  const { fill, take } = scene(1 / 4);
+  fill('?flood', 'working');
+  assert.notEqual(typeof take('?login', 5, 'working'), 'string');
+  assert.equal(take('?another', 1), 'allows 20');
+});

@@ -189,8 +189,10 @@ export class ServicesByCaller {
   /** Verifies the password of a call with `Authorization: Basic`. */
   #checkPassword(waiting: Waiting): void {
     const { call } = waiting;
+    const unpin = call.claim?.pin();
     this.#callers
       .check(authorizationOf(call) ?? '', call.address ?? '', waiting.isLimited, () => !call.isCancelled)
+      .finally(unpin)
       .then(
         (verdict) => {
           if (verdict.outcome === 'ok') this.#judge(waiting, 'checked');
