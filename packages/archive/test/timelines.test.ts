@@ -261,3 +261,18 @@ test('a restore from a distant ancestor inherits its doubts, wherever the timeli
   const inherited = catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length);
   assert.deepEqual(inherited, [0, 0, 0, 1]);
 });
+
+test('a moment before a gap comes with a warning if another writer has gone on after it', async () => {
+  for (const [digit, isWarned] of [
+    ['a', false],
+    ['b', true],
+  ] as const) {
+    const { archive } = inMemory();
+    const first = new Writer(archive, 'a');
+    await first.full(1);
+    await first.log(2, 6);
+    await new Writer(archive, digit).full(20);
+    assert.equal((await restore(archive, at(3))).reading.warnings.join().includes('other copy'), isWarned);
+    assert.deepEqual((await restore(archive)).reading.warnings, []);
+  }
+});

@@ -196,6 +196,17 @@ function* suspicionsOf(
     yield `${newest.name} is in doubt after a check of the members, so this restore starts from ${start.name}`;
 }
 
+/** A leader compares the bucket with its own log when it takes over. If that leaves a gap, its log no longer had the bucket's entries. */
+function* uncomparedOf({ gaps, runs, fulls }: Timeline, start: Full): Generator<string> {
+  const gap = gaps.find(({ first, last }) => {
+    const before = runs.find((run) => run.last === first - 1) ?? fulls.findLast((full) => full.index < first);
+    const after = fulls.find((full) => isFinished(full) && full.index >= last);
+    return first > start.index && after !== undefined && after.writer !== before?.writer;
+  });
+  if (gap === undefined) return;
+  yield `the leader that went on after the gap at entry ${gap.first} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy`;
+}
+
 function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
   yield* suspicionsOf(catalog, timeline, target, start);
   for (const { message } of timeline.problems) yield message;
@@ -204,6 +215,7 @@ function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: T
     if (from <= last)
       yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
   }
+  yield* uncomparedOf(timeline, start);
   if (target.kind !== 'latest') return;
   for (const { problem } of leftEntries(catalog, timeline)) yield problem;
   for (const full of timeline.fulls) {

@@ -5,16 +5,19 @@ import {
   type LogRef,
   listFulls,
   noteBranch,
+  parseLogName,
   readNotes,
   type TimelineRecord,
 } from '@quorate/archive';
 import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
+import { dateIn } from '../../core/state/command-version.js';
 import { REVISION_GAP } from '../../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
+const FILES_COMPARED_MAX = 100;
 const KEYLESS =
   'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix';
 
@@ -137,7 +140,7 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   if (unread?.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
   const index = listed?.last ?? 0;
   const compared = unread?.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : file;
-  if (index > replica.state.appliedIndex || (compared !== undefined && contradicts(compared, replica)))
+  if (index > replica.state.appliedIndex || (compared !== undefined && (await isOfAnotherCopy(context, compared))))
     return { kind: 'fork' };
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
@@ -163,6 +166,24 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   }
   const last = Math.max(index, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
+}
+
+/**
+ * Compares the files from `last` backwards with this member's log, until one has a write. The entries of an election prove nothing,
+ * because two copies of a cluster's disks make the same ones.
+ */
+async function isOfAnotherCopy({ replica, archive, attempts }: LeaderContext, last: LogFile): Promise<boolean> {
+  let file = last;
+  for (let count = 1; !contradicts(file, replica); count += 1) {
+    const hasDate = file.entries.some(({ type, data }) => type === 'normal' && dateIn(data) !== undefined);
+    const previous = parseLogName(file.previous?.name ?? '');
+    if (hasDate || previous === undefined || !isAtHand(replica, previous.last) || count === FILES_COMPARED_MAX)
+      return false;
+    const read = await attempts.repeated((signal) => orFault(archive.readLog(previous, signal)));
+    if (read instanceof ArchiveError) return false;
+    file = read;
+  }
+  return true;
 }
 
 async function readPlain({ archive, attempts }: LeaderContext, log: LogRef): Promise<LogFile | undefined> {

@@ -315,8 +315,7 @@ export class Uploader {
     if (next.kind === 'continue') {
       this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
       this.#base = 'assumed';
-      this.#advance(next.end.index);
-      this.#lastWriter = next.writer;
+      this.#advance(next.end.index, next.writer);
       if (next.gap !== undefined) this.#reportGap(next.gap);
       return;
     }
@@ -387,8 +386,12 @@ export class Uploader {
     this.#loseBase(`the bucket has lost ${link.name}`);
   }
 
-  #advance(index: number): void {
-    if (index !== this.#uploadedIndex) this.#lastWriter = this.#writers[0];
+  /** `writer` has written a file that reaches `index`. */
+  #advance(
+    index: number,
+    writer: string | undefined = index === this.#uploadedIndex ? this.#lastWriter : this.#writers[0],
+  ): void {
+    this.#lastWriter = writer;
     this.#uploadedIndex = index;
     this.#context.backlog.settle(index);
   }
@@ -453,7 +456,7 @@ export class Uploader {
     this.#base = 'present';
     this.#baselessMs = undefined;
     this.#warnings.delete('gap');
-    this.#advance(Math.max(full.index, log.end.index));
+    this.#advance(Math.max(full.index, log.end.index), full.index >= log.end.index ? writer : this.#writers[0]);
   }
 
   // ---- survey ----------------------------------------------------------------------------------------------------

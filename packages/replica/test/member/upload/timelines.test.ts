@@ -574,3 +574,25 @@ test('a child whose clock was behind at its start notes the times that it shares
   const longest = child?.notes.clocks.findLast(({ fromMs }) => fromMs === child.record?.timeMs);
   assert.deepEqual(longest, { fromMs: child?.record?.timeMs, untilMs: parent?.latest?.timeMs });
 });
+
+test("a leader finds another copy's writes behind a file that has only an election", async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_000);
+  await backed.uploaded();
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const written = await archive.readLog(backed.logs.at(-1) ?? assert.fail());
+  const restart = async (): Promise<void> => {
+    leader.kill();
+    leader.start();
+    await backed.run(3_000);
+    await backed.uploaded();
+  };
+  await restart();
+  assert.equal(backed.status().timeline, timeline);
+  const entries = written.entries.map((entry) => ({ ...entry, data: entry.data.toReversed() }));
+  backed.bucket.files.delete(written.name);
+  await archive.put(await archive.sealLog(timeline, written.writer, { ...written, entries }));
+  await restart();
+  assert.notEqual(backed.status().timeline, timeline);
+});
