@@ -200,7 +200,7 @@ function* suspicionsOf(
 function* uncomparedOf({ gaps, runs, fulls }: Timeline, start: Full): Generator<string> {
   const gap = gaps.find(({ first, last }) => {
     const before = runs.find((run) => run.last === first - 1) ?? fulls.findLast((full) => full.index < first);
-    const after = fulls.find((full) => isFinished(full) && full.index >= last);
+    const after = runs.find((run) => run.first > last) ?? fulls.find((full) => full.index >= last);
     return first > start.index && after !== undefined && after.writer !== before?.writer;
   });
   if (gap === undefined) return;

@@ -5,19 +5,17 @@ import {
   type LogRef,
   listFulls,
   noteBranch,
-  parseLogName,
   readNotes,
   type TimelineRecord,
 } from '@quorate/archive';
 import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
-import { dateIn } from '../../core/state/command-version.js';
 import { REVISION_GAP } from '../../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
-import { contradicts, isAtHand, type LogEnd } from './log-upload.js';
+import { kinshipOfLog, postdates } from './kinship.js';
+import { isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
-const FILES_COMPARED_MAX = 100;
 const KEYLESS =
   'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix';
 
@@ -119,8 +117,15 @@ export async function proposeTimeline(
 }
 
 export type Continuation =
-  /** `writer` has written the file at `end`. `gap` is set if the log continues a full that the earlier log does not reach. */
-  | { readonly kind: 'continue'; readonly end: LogEnd; readonly writer: string; readonly gap?: string | undefined }
+  /** `writer` has written the file at `end`, and `isProven` says that the files have a write of this cluster.
+   * `gap` is set if the log continues a full that the earlier log does not reach. */
+  | {
+      readonly kind: 'continue';
+      readonly end: LogEnd;
+      readonly writer: string;
+      readonly isProven: boolean;
+      readonly gap?: string | undefined;
+    }
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
   | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
   /** The bucket's entries up to `index` are under another key. Only a reader with both keys can compare them with this member's. */
@@ -140,17 +145,23 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   if (unread?.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
   const index = listed?.last ?? 0;
   const compared = unread?.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : file;
-  if (index > replica.state.appliedIndex || (compared !== undefined && (await isOfAnotherCopy(context, compared))))
-    return { kind: 'fork' };
+  const kinship = compared === undefined ? 'unproven' : await kinshipOfLog(context, compared);
+  if (index > replica.state.appliedIndex || kinship === 'other') return { kind: 'fork' };
+  const listAll = () => attempts.repeated((signal) => listFulls(archive, timeline, signal));
+  const isProven = kinship === 'own';
+  const early = isProven ? undefined : await listAll();
+  const base = newestFull(early ?? [])?.record;
+  if (base !== undefined && postdates(context, base)) return { kind: 'fork' };
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
     return {
       kind: 'continue',
       end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } },
       writer: listed.writer,
+      isProven,
     };
   }
-  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
+  const fulls = early ?? (await listAll());
   const full = newestFull(fulls)?.record;
   if (unread !== undefined && (full?.index ?? 0) < index) {
     const isRepeatable = unread.kind === 'wrong-key' && isAtHand(replica, index);
@@ -162,28 +173,10 @@ export async function findContinuation(context: LeaderContext, timeline: string)
     const logged = listed?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
     const gap = logged < full.index ? gapAfter(logged) : undefined;
     if (isAtHand(replica, full.index + 1))
-      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, gap };
+      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, isProven, gap };
   }
   const last = Math.max(index, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
-}
-
-/**
- * Compares the files from `last` backwards with this member's log, until one has a write. The entries of an election prove nothing,
- * because two copies of a cluster's disks make the same ones.
- */
-async function isOfAnotherCopy({ replica, archive, attempts }: LeaderContext, last: LogFile): Promise<boolean> {
-  let file = last;
-  for (let count = 1; !contradicts(file, replica); count += 1) {
-    const hasDate = file.entries.some(({ type, data }) => type === 'normal' && dateIn(data) !== undefined);
-    const previous = parseLogName(file.previous?.name ?? '');
-    if (hasDate || previous === undefined || !isAtHand(replica, previous.last) || count === FILES_COMPARED_MAX)
-      return false;
-    const read = await attempts.repeated((signal) => orFault(archive.readLog(previous, signal)));
-    if (read instanceof ArchiveError) return false;
-    file = read;
-  }
-  return true;
 }
 
 async function readPlain({ archive, attempts }: LeaderContext, log: LogRef): Promise<LogFile | undefined> {

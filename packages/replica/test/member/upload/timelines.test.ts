@@ -596,3 +596,37 @@ test("a leader finds another copy's writes behind a file that has only an electi
   await restart();
   assert.notEqual(backed.status().timeline, timeline);
 });
+
+test('a leader takes a full if no write vouches for the bucket, and leaves a full that is older than its own writes', async (t) => {
+  const backed = await BackedUpCluster.started();
+  const { leader } = backed;
+  const { timeline } = backed.status();
+  const restart = async (): Promise<void> => {
+    leader.kill();
+    leader.start();
+    await backed.run(3_000);
+    await backed.uploaded();
+  };
+  await restart();
+  assert.deepEqual([backed.fulls, backed.status().timeline], [2, timeline]);
+  await backed.write(2, 1_000);
+  await backed.uploaded();
+  await restart();
+  assert.equal(backed.fulls, 2);
+  backed.bucket.files.clear();
+  await backed.until(() => backed.fulls === 1, 120_000);
+  await backed.run(3_000);
+  const { readDone } = Archive.prototype as {
+    readDone: (this: Archive, ...given: Parameters<Archive['readDone']>) => ReturnType<Archive['readDone']>;
+  };
+  t.mock.method(
+    Archive.prototype,
+    'readDone',
+    async function (this: Archive, ...given: Parameters<Archive['readDone']>) {
+      const record = await readDone.apply(this, given);
+      return { ...record, timeMs: record.timeMs - 3_600_000 };
+    },
+  );
+  await restart();
+  assert.notEqual(backed.status().timeline, timeline);
+});

@@ -1,0 +1,48 @@
+/**
+ * Decides whether the bucket's last files are this cluster's own, or those of a copy of its disks. Indexes, terms and the entries of an
+ * election prove nothing, because two copies make the same ones.
+ */
+import { ArchiveError, BucketError, type FullRecord, type LogFile, parseLogName } from '@quorate/archive';
+import { dateIn } from '../../core/state/command-version.js';
+import type { LeaderContext } from './context.js';
+import { contradicts, isAtHand } from './log-upload.js';
+import { orFault } from './survey.js';
+
+const FILES_COMPARED_MAX = 100;
+
+export type Kinship = 'own' | 'other' | 'unproven';
+
+/** Compares the files from `last` backwards with this member's log, until one has a write. */
+export async function kinshipOfLog({ replica, archive, attempts }: LeaderContext, last: LogFile): Promise<Kinship> {
+  let file = last;
+  for (let count = 1; !contradicts(file, replica); count += 1) {
+    const hasDate = file.entries.some(
+      ({ index, type, data }) => type === 'normal' && dateIn(data) !== undefined && isAtHand(replica, index),
+    );
+    if (hasDate) return 'own';
+    const previous = parseLogName(file.previous?.name ?? '');
+    if (previous === undefined || !isAtHand(replica, previous.last) || count === FILES_COMPARED_MAX) return 'unproven';
+    const read = await attempts.repeated((signal) => orFault(archive.readLog(previous, signal)).catch(ifDenied));
+    if (read === undefined || read instanceof ArchiveError) return 'unproven';
+    file = read;
+  }
+  return 'other';
+}
+
+/** An old file may be archived, which must not stop the uploads. */
+function ifDenied(error: unknown): undefined {
+  if (!(error instanceof BucketError) || error.kind !== 'denied') throw error;
+  return undefined;
+}
+
+/** Whether this member's log has a write that the full would hold, but that was made after the full. Its disks were rolled back then. */
+export function postdates({ replica, calendar }: LeaderContext, full: FullRecord): boolean {
+  const { log } = replica.raft.core;
+  for (let index = Math.min(full.index, replica.state.appliedIndex); isAtHand(replica, index); index -= 1) {
+    const { type, data } = log.entry(index);
+    const second = type === 'normal' ? dateIn(data) : undefined;
+    // A date in the future shows only that a clock was wrong.
+    if (second !== undefined) return second * 1000 > full.timeMs && second * 1000 <= calendar.dateMs();
+  }
+  return false;
+}
