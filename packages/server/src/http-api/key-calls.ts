@@ -19,7 +19,6 @@ import {
   type WriteOptions,
 } from '@quorate/replica';
 import { textOf } from '../auth/callers.js';
-import { SMALL_BYTES } from '../budget/unread.js';
 import { momentAt } from '../common/moments.js';
 import * as answers from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
@@ -31,6 +30,8 @@ const PUT_FIELDS = ['value'] as const;
 const LINEARIZABLE: ReadOptions = { consistency: 'linearizable' };
 const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
 
+/** Longest value whose response is built without a wait for room. As JSON, a value can take twelve times its bytes of the heap. */
+const AT_ONCE_BYTES_MAX = 1024;
 /** Maximum number of changes in a key history response. Older changes are omitted. */
 const CHANGES_MAX = 1000;
 
@@ -95,9 +96,9 @@ export class KeyCalls {
       if (this.#isLarge(key)) await readable(this.#door, options.consistency ?? 'linearizable');
       else {
         const value = (await this.#kv.get(key, options))?.value;
-        if ((value?.length ?? 0) <= SMALL_BYTES) return valueResponse(key, value);
+        if ((value?.length ?? 0) <= AT_ONCE_BYTES_MAX) return valueResponse(key, value);
       }
-      return { ...answers.text(200, ''), later: () => this.#presentValue(key) };
+      return this.#later(() => valueResponse(key, this.#stored(key)));
     } catch (error) {
       return this.#answerTo(error);
     }
@@ -109,7 +110,7 @@ export class KeyCalls {
 
   #isLarge(key: string | Uint8Array): boolean {
     try {
-      return (this.#stored(key)?.length ?? 0) > SMALL_BYTES;
+      return (this.#stored(key)?.length ?? 0) > AT_ONCE_BYTES_MAX;
     } catch {
       // This member may lack a recent permission. The read itself decides.
       return false;
@@ -117,30 +118,39 @@ export class KeyCalls {
   }
 
   /** The state may be later than the one that the request has waited for, which is just as consistent. */
-  #presentValue(key: string | Uint8Array): HttpResponse {
-    try {
-      return valueResponse(key, this.#stored(key));
-    } catch (error) {
-      return this.#answerTo(error);
-    }
+  #later(build: () => HttpResponse): HttpResponse {
+    const later = (): HttpResponse => {
+      try {
+        return build();
+      } catch (error) {
+        return this.#answerTo(error);
+      }
+    };
+    return { ...answers.text(200, ''), later };
   }
 
   async #history(key: string | Uint8Array, { consistency = 'linearizable' }: ReadOptions): Promise<HttpResponse> {
     const bytes = Buffer.from(key);
     try {
       await readable(this.#door, consistency);
-      const found = this.#door.store().changesOf(bytes.toString('latin1'), CHANGES_MAX);
-      if (found.length === 0) return answers.KEY_NOT_FOUND;
-      const changes = found.map(({ revision, version, user, dateMs }) => ({
-        revision,
-        ...(version === 0 ? { change: 'delete' } : { change: 'put', version }),
-        ...(user !== undefined && { user: textOf(user) }),
-        dateMs,
-      }));
-      return { status: 200, contentType: JSON_TYPE, body: JSON.stringify({ key: bytes.toString(), changes }) };
+      // A refusal comes at once, so that the audit log has it.
+      if (this.#door.store().changesOf(bytes.toString('latin1'), 1).length === 0) return answers.KEY_NOT_FOUND;
+      return this.#later(() => this.#changesOf(bytes));
     } catch (error) {
       return this.#answerTo(error);
     }
+  }
+
+  #changesOf(bytes: Buffer): HttpResponse {
+    const found = this.#door.store().changesOf(bytes.toString('latin1'), CHANGES_MAX);
+    if (found.length === 0) return answers.KEY_NOT_FOUND;
+    const changes = found.map(({ revision, version, user, dateMs }) => ({
+      revision,
+      ...(version === 0 ? { change: 'delete' } : { change: 'put', version }),
+      ...(user !== undefined && { user: textOf(user) }),
+      dateMs,
+    }));
+    return { status: 200, contentType: JSON_TYPE, body: JSON.stringify({ key: bytes.toString(), changes }) };
   }
 
   /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */

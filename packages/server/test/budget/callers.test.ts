@@ -399,3 +399,14 @@ test('a login stays charged after its client has left, while it waits for the le
   held[0]?.();
   await until(() => memory.used === 0);
 });
+
+test('an observation of an election is charged for the copies of its name, until it ends', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
+  const { memory } = server.budget;
+  const { path, request } = SERVICES['v3electionpb.Election'].Observe;
+  const [stream, framed] = rawCall(t, server.address, path, request.encode({ name: Buffer.alloc(100 * KIB, 1) }));
+  stream.end(framed);
+  await until(() => memory.used > 500 * KIB);
+  stream.session?.destroy();
+  await until(() => memory.used === 0);
+});

@@ -5,11 +5,15 @@
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
 import type { KeyValue } from '@quorate/store';
+import type { Claim } from '../../budget/claim.js';
 import { etcdFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, keyValueMessage } from '../common/translate.js';
 import { Candidates, candidatesOf, endOf, oldestOf } from './candidates.js';
+
+/** Copies of its name that an observation keeps: the name itself, and the ends of the ranges that it reads and watches. */
+const NAME_COPIES = 5;
 
 export class Observation {
   readonly #owner: EtcdOwner;
@@ -17,6 +21,7 @@ export class Observation {
   readonly #leaders: Duplex<LeaderRequest, LeaderResponse>;
   #endStop: () => void = () => {};
   #name = '';
+  #claim: Claim | undefined;
   #watcher: Watcher | undefined;
   /** True while the stream's send buffer is full. */
   #isFull = false;
@@ -32,6 +37,10 @@ export class Observation {
     call.onCancel(() => this.#end());
     leaders.onDrain(() => this.#drained());
     leaders.onMessage((request) => {
+      const evict = (message: string): void => this.#fail({ ...etcdFailure('TooManyRequests'), message });
+      const claim = call.claim?.part(NAME_COPIES * request.name.length, { evict });
+      if (typeof claim === 'string') return evict(claim);
+      this.#claim = claim;
       this.#name = keyOf(request.name);
       this.#look();
     });
@@ -49,7 +58,9 @@ export class Observation {
     this.#watcher = undefined;
     this.#looksLater = this.#isFull;
     if (this.#isFull) return;
+    const unpin = this.#claim?.pin();
     this.#candidates.first(oldestOf(this.#name), (outcome) => {
+      unpin?.();
       if (this.#isOver) return;
       if (!outcome.ok) this.#fail(outcome.failure);
       else if (outcome.value === undefined) this.#await();
@@ -113,6 +124,7 @@ export class Observation {
   #end(): void {
     this.#isOver = true;
     this.#watcher?.close();
+    this.#claim?.release();
     this.#endStop();
   }
 }

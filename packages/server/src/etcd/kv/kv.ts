@@ -214,11 +214,18 @@ export class KvService {
 
   #rangeStream(parts: Duplex<RangeRequest, RangeStreamResponse>, call: CallContext): void {
     parts.onMessage((request) => {
-      const failed: Pick<Reply<never>, 'fail'> = { fail: (failure) => parts.end(failure) };
+      // The wait for the leader outlasts a client that leaves.
+      const unpin = call.claim?.pin();
+      const fail: Reply<never>['fail'] = (failure) => {
+        unpin?.();
+        parts.end(failure);
+      };
+      const failed = { fail };
       try {
         const operation = rangeOperation(request);
         checkStreamable(operation);
         this.#read(request.serializable, failed, () => {
+          unpin?.();
           const walk = this.#store.walkRange(operation);
           if ('kind' in walk) parts.end(storeFailure(walk.code));
           else streamRange(walk, parts, call, this.#owner.headers.now());
