@@ -35,8 +35,17 @@ function ifDenied(error: unknown): undefined {
   return undefined;
 }
 
+export function isOfAnotherCopy(context: LeaderContext, full: FullRecord): boolean {
+  const { raft, state } = context.replica;
+  return (
+    (raft.entryTerm(full.index) ?? full.term) !== full.term ||
+    full.index > state.appliedIndex ||
+    postdates(context, full)
+  );
+}
+
 /** Whether this member's log has a write that the full would hold, but that was made after the full. Its disks were rolled back then. */
-export function postdates({ replica, calendar }: LeaderContext, full: FullRecord): boolean {
+function postdates({ replica, calendar }: LeaderContext, full: FullRecord): boolean {
   const { log } = replica.raft.core;
   for (let index = Math.min(full.index, replica.state.appliedIndex); isAtHand(replica, index); index -= 1) {
     const { type, data } = log.entry(index);

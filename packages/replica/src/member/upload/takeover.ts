@@ -12,7 +12,7 @@ import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
 import { REVISION_GAP } from '../../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
-import { kinshipOfLog, postdates } from './kinship.js';
+import { isOfAnotherCopy, kinshipOfLog } from './kinship.js';
 import { isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
@@ -147,11 +147,12 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   const compared = unread?.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : file;
   const kinship = compared === undefined ? 'unproven' : await kinshipOfLog(context, compared);
   if (index > replica.state.appliedIndex || kinship === 'other') return { kind: 'fork' };
-  const listAll = () => attempts.repeated((signal) => listFulls(archive, timeline, signal));
-  const isProven = kinship === 'own';
-  const early = isProven ? undefined : await listAll();
-  const base = newestFull(early ?? [])?.record;
-  if (base !== undefined && postdates(context, base)) return { kind: 'fork' };
+  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
+  const full = newestFull(fulls)?.record;
+  // A log file does not vouch for a later full, which a copy may have written after a gap.
+  const isProven = kinship === 'own' && (full === undefined || full.index <= index || full.writer === listed?.writer);
+  if (full !== undefined && (!isProven || full.index > index) && isOfAnotherCopy(context, full))
+    return { kind: 'fork' };
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
     return {
@@ -161,15 +162,11 @@ export async function findContinuation(context: LeaderContext, timeline: string)
       isProven,
     };
   }
-  const fulls = early ?? (await listAll());
-  const full = newestFull(fulls)?.record;
   if (unread !== undefined && (full?.index ?? 0) < index) {
     const isRepeatable = unread.kind === 'wrong-key' && isAtHand(replica, index);
     return isRepeatable ? { kind: 'unread', index } : { kind: 'anew', gap: unread.message, timeMs: 0 };
   }
   if (full !== undefined) {
-    const isOther = (replica.raft.entryTerm(full.index) ?? full.term) !== full.term;
-    if (isOther || full.index > replica.state.appliedIndex) return { kind: 'fork' };
     const logged = listed?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
     const gap = logged < full.index ? gapAfter(logged) : undefined;
     if (isAtHand(replica, full.index + 1))

@@ -72,7 +72,7 @@ test('a new leader does not list the log before a full that a survey has seen', 
   leader.start();
   await backed.uploaded();
   await backed.run(1_000);
-  assert.equal(bucket.requests.list - list, 8);
+  assert.equal(bucket.requests.list - list, 9);
 });
 
 test('a full is taken by age, but not of a cluster that has no new entry', async () => {
