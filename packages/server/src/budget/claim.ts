@@ -213,7 +213,9 @@ export class Claim implements Holder, Reader {
     if (this.#isOver) return;
     const { ledgers, pool } = this.#terms;
     this.#isOver = true;
-    if (this.#pins === 0 || this.#terms.isExpendable === true) pool.release(this.#memory);
+    // A probe gives way even while it is pinned, so that a new one always gets in.
+    const isProbe = this.#terms.isExpendable === true && this.#parent === undefined;
+    if (this.#pins === 0 || isProbe) pool.release(this.#memory);
     else this.#memory.enter('working');
     if (this.#slot !== undefined) ledgers.requests.release(this.#slot);
     if (this.#reader !== undefined) ledgers.unread.forget(this.#reader, this);

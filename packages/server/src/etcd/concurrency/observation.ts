@@ -73,7 +73,7 @@ export class Observation {
   #await(): void {
     const range = { key: candidatesOf(this.#name), rangeEnd: endOf(this.#name), noPut: false, noDelete: true };
     this.#watch(range, ([event]) => {
-      if (event !== undefined) this.#follow(event.keyValue, event.keyValue.modRevision);
+      if (event !== undefined && !this.#defers()) this.#follow(event.keyValue, event.keyValue.modRevision);
       return true;
     });
   }
@@ -89,10 +89,19 @@ export class Observation {
           this.#look();
           return true;
         }
+        if (this.#defers()) return true;
         this.#tell(keyValue, through);
       }
       return !this.#isFull;
     });
+  }
+
+  /** One write reaches all observers in one turn. Those without room look for the leader again once they have some. */
+  #defers(): boolean {
+    if (!this.#leaders.isFull) return false;
+    this.#isFull = true;
+    this.#look();
+    return true;
   }
 
   #tell(leader: KeyValue, revision: number): void {

@@ -6,6 +6,7 @@ import { type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
 import type { ServedStore } from '@quorate/replica';
 import type { RangeOperation } from '@quorate/store';
 import type { Budget } from '../../budget/budget.js';
+import type { Claim } from '../../budget/claim.js';
 import { SMALL_BYTES } from '../../budget/unread.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { Reply, Served, UnaryHandler } from '../common/service.js';
@@ -31,13 +32,7 @@ export function budgeted(
       if (claim === undefined) return one.handler(request, call, reply);
       const reads = readsOf(method.path, request);
       if (reads !== undefined) claim.isSmall = () => isSmall(door.store(), reads);
-      const unpin = claim.pin();
-      try {
-        one.handler(request, call, reporting(reply, unpin));
-      } catch (error) {
-        unpin();
-        throw error;
-      }
+      pinned(claim, reply, (reported) => one.handler(request, call, reported));
     };
     // The direct path has no claim, so it serves only the calls that are small and unlikely to wait.
     const isEasy = (request: Uint8Array): boolean =>
@@ -46,18 +41,30 @@ export function budgeted(
   });
 }
 
-/** A wait for capacity counts as an answer too, because the transport drops it when the client leaves. */
-function reporting(reply: Reply<unknown>, answered: () => void): Reply<unknown> {
+/** Pins the claim until the call is answered, except during a wait for capacity, which the transport drops when the client leaves. */
+function pinned(claim: Claim, reply: Reply<unknown>, handle: (reply: Reply<unknown>) => void): void {
+  let unpin: (() => void) | undefined;
+  const run = (work: () => void): void => {
+    unpin = claim.pin();
+    try {
+      work();
+    } catch (error) {
+      unpin();
+      throw error;
+    }
+  };
   const after = (): Reply<unknown> => {
-    answered();
+    unpin?.();
     return reply;
   };
-  return {
-    ok: (message) => after().ok(message),
-    fail: (failure) => after().fail(failure),
-    list: (list) => after().list(list),
-    whenCapacity: (then) => after().whenCapacity(then),
-  };
+  run(() =>
+    handle({
+      ok: (message) => after().ok(message),
+      fail: (failure) => after().fail(failure),
+      list: (list) => after().list(list),
+      whenCapacity: (then) => after().whenCapacity(() => run(then)),
+    }),
+  );
 }
 
 /** Returns the ranges of a call that consists of nothing else. */
