@@ -8,7 +8,7 @@ export { TooManyPartsError } from './common/limits.js';
 export { ENUMS, type EnumTable, MESSAGES, type MessageTable } from './common/tables.generated.js';
 export { ETCD_ERRORS, type EtcdErrorEntry, type EtcdErrorName, etcdErrorNameOf } from './etcd-errors.js';
 /** @internal */
-export { endOfString, excessOf } from './json/depth.js';
+export { endOfString, excessOf, isNestedTooDeep } from './json/depth.js';
 export type { JsonObject, JsonValue } from './json/kinds.js';
 export { parseJson } from './json/parse.js';
 /** @internal */
