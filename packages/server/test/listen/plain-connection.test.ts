@@ -3,7 +3,7 @@
  * other requests.
  */
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, mock } from 'node:test';
 import type { FakeMember, Trouble } from '@quorate/testkit/servers/fake-member';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';
@@ -46,7 +46,16 @@ async function answerTo(connection: RawConnection, bytes: string): Promise<strin
 /** Opens a connection and requests more data than the socket buffers can hold, without reading any of it. */
 async function askedWithoutReading(address: string, member: FakeMember): Promise<RawConnection> {
   const value = Buffer.alloc(8 * 1024 * 1024, 'v');
-  member.entries.set('big', { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1 });
+  const big = { key: Buffer.from('big'), value, createRevision: 1, modRevision: 1, version: 1 };
+  member.entries.set('big', big);
+  // A large value is read again from the door's store, which the fake member keeps apart. It has the value once after each read.
+  const found: unknown[] = [];
+  const read = member.kv.get.bind(member.kv);
+  mock.method(member.kv, 'get', (...given: Parameters<typeof read>) => {
+    if (String(given[0]) === 'big') found.push(big);
+    return read(...given);
+  });
+  mock.method(member.door, 'store', () => ({ get: (key: string) => (key === 'big' ? found.pop() : undefined) }));
   const connection = await RawConnection.open(address);
   connection.socket.pause();
   connection.write(text(get('big')));
