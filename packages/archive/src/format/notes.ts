@@ -9,6 +9,7 @@ const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
 const LEFT = /\/left-([0-9a-f]{16})$/;
 const BRANCH = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
 const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})$/;
+const UNPROVEN = /\/unproven-(\d{1,16})$/;
 const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
 const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
 /** Some services take an empty file for a folder. */
@@ -45,6 +46,8 @@ export interface Notes {
   readonly clocks: readonly ClockNote[];
   /** Names of the log files and fulls that a rehearsal has found damaged. */
   readonly bad: readonly string[];
+  /** The last index up to which a leader could not show that the files are its cluster's own, or 0. */
+  readonly unprovenIndex: number;
 }
 
 /** The folder sorts before the log, so that a tool which copies a live bucket in order has no note that is newer than its log. */
@@ -63,6 +66,7 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
   const restores = new Map<number, number>();
   const clocks: ClockNote[] = [];
   const bad: string[] = [];
+  let unprovenIndex = 0;
   for await (const page of archive.bucket.list(notesFolder(timeline), '', signal)) {
     for (const { name } of page) {
       const [, index, keepMs, writer] = END.exec(name) ?? [];
@@ -76,9 +80,11 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
       if (untilMs !== undefined) clocks.push({ fromMs: Number(fromMs), untilMs: Number(untilMs) });
+      unprovenIndex = Math.max(unprovenIndex, Number(UNPROVEN.exec(name)?.[1] ?? 0));
     }
   }
-  return { ends: ends.toSorted((one, other) => one.index - other.index), unchosen, branches, restores, clocks, bad };
+  ends.sort((one, other) => one.index - other.index);
+  return { ends, unchosen, branches, restores, clocks, bad, unprovenIndex };
 }
 
 export function longestKeepMs(ends: readonly EndNote[]): number {
@@ -95,6 +101,10 @@ export function deleteEnd(archive: Archive, timeline: string, note: EndNote, sig
 
 export function noteUnchosen(archive: Archive, parent: string, child: string, signal?: AbortSignal): Promise<void> {
   return archive.bucket.put(`${notesFolder(parent)}left-${child}`, CONTENT, signal);
+}
+
+export function noteUnproven(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<void> {
+  return archive.bucket.put(`${notesFolder(timeline)}unproven-${index}`, CONTENT, signal);
 }
 
 export function noteBranch(

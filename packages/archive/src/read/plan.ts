@@ -196,15 +196,16 @@ function* suspicionsOf(
     yield `${newest.name} is in doubt after a check of the members, so this restore starts from ${start.name}`;
 }
 
-/** A leader compares the bucket with its own log when it takes over. If that leaves a gap, its log no longer had the bucket's entries. */
-function* uncomparedOf({ gaps, runs, fulls }: Timeline, start: Full): Generator<string> {
+/** A leader compares the bucket with its own log when it takes over, and notes if it cannot. At release 0.6.0, only a gap shows that. */
+function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Generator<string> {
   const gap = gaps.find(({ first, last }) => {
     const before = runs.find((run) => run.last === first - 1) ?? fulls.findLast((full) => full.index < first);
     const after = runs.find((run) => run.first > last) ?? fulls.find((full) => full.index >= last);
     return first > start.index && after !== undefined && after.writer !== before?.writer;
   });
-  if (gap === undefined) return;
-  yield `the leader that went on after the gap at entry ${gap.first} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy`;
+  const index = start.index <= notes.unprovenIndex ? notes.unprovenIndex : gap && gap.first - 1;
+  if (index === undefined) return;
+  yield `the leader that went on after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy`;
 }
 
 function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {

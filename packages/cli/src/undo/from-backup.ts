@@ -80,6 +80,9 @@ export async function readBackup(
   return { revision: moment.revision, keys: keysOf(state.store, prefix), isEarlierTimeline: read !== timeline };
 }
 
+const UNCOMPARED =
+  "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
+
 /**
  * A cluster that runs on a copy of the disks has the same ids. The URL proves nothing, because one place may have two URLs, and one URL
  * two endpoints. So the backup must have the cluster's last file, and end where the cluster's own does. `before` is the status from before the catalog was read.
@@ -106,6 +109,7 @@ async function requireNoCopy(
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);
+  if (uploadedIndex === 0) warn(context.io, [UNCOMPARED]);
 }
 
 /** Returns undefined for a server that is not Quorate. */

@@ -2,18 +2,18 @@
  * Decides whether the bucket's last files are this cluster's own, or those of a copy of its disks. Indexes, terms and the entries of an
  * election prove nothing, because two copies make the same ones.
  */
-import { ArchiveError, BucketError, type FullRecord, type LogFile, parseLogName } from '@quorate/archive';
+import { ArchiveError, asProblem, type FullRecord, type LogFile, type LogRef, parseLogName } from '@quorate/archive';
 import { dateIn } from '../../core/state/command-version.js';
 import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand } from './log-upload.js';
-import { orFault } from './survey.js';
 
 const FILES_COMPARED_MAX = 100;
 
 export type Kinship = 'own' | 'other' | 'unproven';
 
 /** Compares the files from `last` backwards with this member's log, until one has a write. */
-export async function kinshipOfLog({ replica, archive, attempts }: LeaderContext, last: LogFile): Promise<Kinship> {
+export async function kinshipOfLog(context: LeaderContext, last: LogFile): Promise<Kinship> {
+  const { replica } = context;
   let file = last;
   for (let count = 1; !contradicts(file, replica); count += 1) {
     const hasDate = file.entries.some(
@@ -22,17 +22,16 @@ export async function kinshipOfLog({ replica, archive, attempts }: LeaderContext
     if (hasDate) return 'own';
     const previous = parseLogName(file.previous?.name ?? '');
     if (previous === undefined || !isAtHand(replica, previous.last) || count === FILES_COMPARED_MAX) return 'unproven';
-    const read = await attempts.repeated((signal) => orFault(archive.readLog(previous, signal)).catch(ifDenied));
-    if (read === undefined || read instanceof ArchiveError) return 'unproven';
+    const read = await readOrFault(context, previous);
+    if (read instanceof ArchiveError) return 'unproven';
     file = read;
   }
   return 'other';
 }
 
-/** An old file may be archived, which must not stop the uploads. */
-function ifDenied(error: unknown): undefined {
-  if (!(error instanceof BucketError) || error.kind !== 'denied') throw error;
-  return undefined;
+/** A file may be archived, which must not stop the uploads. */
+export function readOrFault({ archive, attempts }: LeaderContext, log: LogRef): Promise<LogFile | ArchiveError> {
+  return attempts.repeated((signal) => archive.readLog(log, signal).catch(asProblem));
 }
 
 export function isOfAnotherCopy(context: LeaderContext, full: FullRecord): boolean {

@@ -5,6 +5,7 @@ import {
   type LogRef,
   listFulls,
   noteBranch,
+  noteUnproven,
   readNotes,
   type TimelineRecord,
 } from '@quorate/archive';
@@ -12,7 +13,7 @@ import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
 import { REVISION_GAP } from '../../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
-import { isOfAnotherCopy, kinshipOfLog } from './kinship.js';
+import { isOfAnotherCopy, kinshipOfLog, readOrFault } from './kinship.js';
 import { isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
@@ -117,13 +118,11 @@ export async function proposeTimeline(
 }
 
 export type Continuation =
-  /** `writer` has written the file at `end`, and `isProven` says that the files have a write of this cluster.
-   * `gap` is set if the log continues a full that the earlier log does not reach. */
+  /** `writer` has written the file at `end`. `gap` is set if the log continues a full that the earlier log does not reach. */
   | {
       readonly kind: 'continue';
       readonly end: LogEnd;
       readonly writer: string;
-      readonly isProven: boolean;
       readonly gap?: string | undefined;
     }
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
@@ -134,13 +133,16 @@ export type Continuation =
   | { readonly kind: 'fork' }
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Finds the end of the timeline in the bucket, and compares it with this member's log. */
-export async function findContinuation(context: LeaderContext, timeline: string): Promise<Continuation> {
+/** Finds the end of the timeline in the bucket, and compares it with this member's log. `knownWriter` is that of the previous leader. */
+export async function findContinuation(
+  context: LeaderContext,
+  timeline: string,
+  knownWriter: string | undefined,
+): Promise<Continuation> {
   const { replica, archive, attempts } = context;
   const near = replica.state.appliedIndex;
   const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
-  const read = (signal: AbortSignal) => listed && orFault(archive.readLog(listed, signal));
-  const found = await attempts.repeated(async (signal) => await read(signal));
+  const found = listed && (await readOrFault(context, listed));
   const [file, unread] = found instanceof ArchiveError ? [undefined, found] : [found, undefined];
   if (unread?.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
   const index = listed?.last ?? 0;
@@ -153,13 +155,17 @@ export async function findContinuation(context: LeaderContext, timeline: string)
   const isProven = kinship === 'own' && (full === undefined || full.index <= index || full.writer === listed?.writer);
   if (full !== undefined && (!isProven || full.index > index) && isOfAnotherCopy(context, full))
     return { kind: 'fork' };
+  const last = Math.max(index, full?.index ?? 0);
+  const lastWriter = last > index ? full?.writer : listed?.writer;
+  // The note precedes every upload, because a later leader would take these uploads as a proof.
+  if (last > 0 && !isProven && lastWriter !== knownWriter)
+    await attempts.repeated((signal) => noteUnproven(archive, timeline, last, signal));
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
     return {
       kind: 'continue',
       end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } },
       writer: listed.writer,
-      isProven,
     };
   }
   if (unread !== undefined && (full?.index ?? 0) < index) {
@@ -170,9 +176,8 @@ export async function findContinuation(context: LeaderContext, timeline: string)
     const logged = listed?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
     const gap = logged < full.index ? gapAfter(logged) : undefined;
     if (isAtHand(replica, full.index + 1))
-      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, isProven, gap };
+      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, gap };
   }
-  const last = Math.max(index, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
 }
 

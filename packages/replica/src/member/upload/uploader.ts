@@ -95,8 +95,6 @@ export class Uploader {
   #fulls: readonly Full[] = [];
   /** True if the newest full has another key, or is in doubt. */
   #isFullOutdated = false;
-  /** True if the files that this leader continues may be those of a copy of its disks. A new full makes the latest moment right. */
-  #isUnproven = false;
   readonly #doubts: Doubts;
   #begunFullIndex = 0;
   /** Bytes of log after the newest full, minus `#log.bytes`. */
@@ -307,7 +305,7 @@ export class Uploader {
       return await attempts.sleep(limits.retryMsMax);
     }
     const { record } = claim;
-    const next = await findContinuation(context, record.id);
+    const next = await findContinuation(context, record.id, this.#lastWriter);
     if (next.kind === 'refused') return await this.#refuse(next.problem);
     this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
@@ -317,7 +315,6 @@ export class Uploader {
     if (next.kind === 'continue') {
       this.#log = new LogUpload(context, record.id, this.#writers[0], next.end);
       this.#base = 'assumed';
-      this.#isUnproven = !next.isProven && next.writer !== this.#lastWriter;
       this.#advance(next.end.index, next.writer);
       if (next.gap !== undefined) this.#reportGap(next.gap);
       return;
@@ -422,12 +419,7 @@ export class Uploader {
     const full = this.#newestFull;
     const { store, appliedIndex } = replica.state;
     if (full === undefined || this.#isHurried) return false;
-    if (
-      this.#isUnproven ||
-      this.#isFullOutdated ||
-      (this.#doubts.hasSeenDifference && !this.#writers.includes(full.writer))
-    )
-      return true;
+    if (this.#isFullOutdated || (this.#doubts.hasSeenDifference && !this.#writers.includes(full.writer))) return true;
     const logBytes = this.#logBytesBefore + (this.#log?.bytes ?? 0);
     const isHeavy = logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
     const isOld = Math.max(calendar.dateMs() - full.timeMs, clock.nowMs() - this.#fullMs) >= limits.fullMs;
@@ -457,7 +449,6 @@ export class Uploader {
     this.#newestFull = full;
     this.#fullMs = clock.nowMs();
     this.#isFullOutdated = false;
-    this.#isUnproven = false;
     this.#logBytesBefore = -bytes;
     this.#dates = { ...this.#dates, lastFullMs: full.timeMs, earliestMs: this.#dates.earliestMs ?? full.timeMs };
     // A full counts for nothing if the bucket has lost files meanwhile.
@@ -535,6 +526,11 @@ export class Uploader {
       this.#uploadedIndex = reach;
       const isFirst = full === undefined && this.#base === 'assumed';
       this.#loseBase(isFirst ? undefined : (damage ?? `the bucket lacks the entries after index ${reach}`));
+      return timeline;
+    }
+    // The files may be those of a copy of this cluster's disks. A new full makes the latest moment right.
+    if (full.index <= notes.unprovenIndex) {
+      this.#loseBase(undefined);
       return timeline;
     }
     this.#base = 'present';

@@ -274,7 +274,8 @@ for (const writes of [0, 2]) {
     assert.deepEqual([backed.status().state, backed.names('')], ['refused', files]);
     backed.configure(backed.leader, { keys });
     await backed.uploaded();
-    assert.equal(backed.fulls, 1);
+    // Only a write in the bucket spares the leader a new full.
+    assert.equal(backed.fulls, writes === 0 ? 2 : 1);
   });
 }
 
@@ -367,7 +368,7 @@ test('a difference that derails the replay is a dispute too, and a child timelin
 
 test('a leader names the writer of the last file also after a restart, while it cannot upload', async () => {
   const backed = await BackedUpCluster.started();
-  await backed.write(3);
+  await backed.write(3, 1_000);
   await backed.uploaded();
   const { writer } = backed.status();
   assert.equal(writer, backed.logs.at(-1)?.writer);

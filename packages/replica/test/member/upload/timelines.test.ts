@@ -654,3 +654,45 @@ test("the cluster's own last log file does not vouch for another writer's later 
   await backed.uploaded();
   assert.notEqual(backed.status().timeline, timeline);
 });
+
+test('a leader that cannot compare the bucket leaves its debt of a full to the next, and earlier moments warn', async () => {
+  const backed = await BackedUpCluster.started();
+  const { archive, bucket, leader } = backed;
+  const { intercept } = bucket;
+  const warningsAt = async (target: Parameters<typeof rebuild>[1]): Promise<string> =>
+    (await rebuild(archive, target)).warnings.join();
+  bucket.intercept = async (operation, name, perform) =>
+    operation === 'put' && name.includes('/full/') ? Promise.reject(new BucketError('unavailable', 'down')) : perform();
+  leader.kill();
+  leader.start();
+  await backed.run(3_000);
+  await backed.write(2, 1_000);
+  await backed.run(3_000);
+  const { revision = 0 } = leader.replica?.state.store ?? {};
+  assert.notEqual(backed.status().state, 'ok');
+  assert.match(await warningsAt({ kind: 'latest' }), /may be that of the other copy/);
+  leader.kill();
+  bucket.intercept = intercept;
+  leader.start();
+  await backed.run(3_000);
+  await backed.uploaded();
+  assert.equal(backed.fulls, 2);
+  assert.equal(await warningsAt({ kind: 'latest' }), '');
+  assert.match(await warningsAt({ kind: 'revision', revision: revision - 1 }), /may be that of the other copy/);
+});
+
+test('a last log file that is archived does not stop a new leader', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_000);
+  await backed.uploaded();
+  const { bucket, leader } = backed;
+  const archived = [...bucket.files.keys()].filter((name) => name.includes('/log/'));
+  bucket.intercept = async (operation, name, perform) =>
+    operation === 'get' && archived.includes(name) ? Promise.reject(new BucketError('denied', 'archived')) : perform();
+  leader.kill();
+  leader.start();
+  await backed.run(3_000);
+  await backed.write(1, 1_000);
+  await backed.uploaded();
+  await backed.assertRestores();
+});
