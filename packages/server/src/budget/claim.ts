@@ -39,7 +39,7 @@ export class Claim implements Holder, Reader {
   readonly #claimant: Claimant;
   readonly #terms: ClaimTerms;
   readonly #memory: Hold;
-  readonly #baseBytes: number;
+  #baseBytes: number;
   #slot: Hold | undefined = undefined;
   #state: State = 'working';
   /** The name under which the claim has unread bytes or waits for room. */
@@ -102,6 +102,19 @@ export class Claim implements Holder, Reader {
     return !this.#isOver;
   }
 
+  /** Adds the bytes that a handler derives from its request, until the claim ends. Returns the reason if there is no room. */
+  add(bytes: number): string | undefined {
+    const refusal = this.#terms.pool.resize(this.#memory, this.#memory.amount + bytes);
+    if (refusal === undefined) this.#baseBytes += bytes;
+    return refusal;
+  }
+
+  /** Counts the claim among its caller's watches, which must leave room for that caller's other requests. */
+  markForWatch(): void {
+    this.#terms.pool.recheck(this.#memory);
+    this.#terms.pool.markForWatch(this.#memory);
+  }
+
   /** Each entry into `waiting` starts the deadline of a message. */
   enter(state: State): void {
     this.#state = state;
@@ -120,7 +133,10 @@ export class Claim implements Holder, Reader {
     return this.#memory.sinceMs + this.#earnedMs;
   }
 
-  /** Keeps the bytes charged until the returned function is called, even if the client leaves: the member's queues still hold them. */
+  /**
+   * Keeps the bytes charged until the returned function is called, even if the client leaves. Each transport pins a call until its handler
+   * has settled, because whatever the handler waits for still holds the request.
+   */
   pin(): () => void {
     let isPinned = true;
     this.#pins += 1;
@@ -145,8 +161,7 @@ export class Claim implements Holder, Reader {
   /** Claims a lasting part of a stream, such as a watch, which can be refused or evicted alone. */
   part(bytes: number, claimant: Claimant): Claim | string {
     const { ledgers, pool } = this.#terms;
-    pool.recheck(this.#memory);
-    pool.markForWatch(this.#memory);
+    this.markForWatch();
     this.#countPart(1);
     const part = Claim.open({ ledgers, pool, who: this.#who, isExpendable: true, isForWatch: true }, bytes, claimant);
     if (typeof part === 'string') this.#countPart(-1);

@@ -22,7 +22,7 @@ export interface Holder {
   readonly isShared: boolean;
   /** Identifies a stranger again, because its password may have been verified meanwhile. */
   identify(): Who;
-  /** Must release the hold. */
+  /** Must release the hold, or make it `working` until the member has let go of it. */
   evict(reason: string): void;
 }
 
@@ -193,6 +193,7 @@ export class Pool {
     if (account === undefined) return false;
     if (hold.amount + more > (account.who.isStranger ? this.#rules.strangersMax(this.limit) : this.limit)) return false;
     const stalledMs = performance.now() - STALLED_MS;
+    let leaving = 0;
     while (!this.#fits(hold, more)) {
       const isCapped = this.#isCapped(hold, more);
       const rivals = this.#rivalsOf(account, more, isCapped);
@@ -208,11 +209,15 @@ export class Pool {
       // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
       victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
       if (isCrowdedOut) victim ??= newestWatchOf(account);
-      if (victim === undefined) return isCapped && this.#fitsBesideStrangers(account, more, rivals);
+      // Victims that free their room later must not cost the others theirs as well.
+      const isCovered = this.#fits(hold, more - leaving);
+      if (isCovered && !isCapped) return this.used + more <= this.limit + headroom;
+      if (victim === undefined || isCovered) return isCapped && this.#fitsBesideStrangers(account, more, rivals);
       if (this.recheck(victim)) continue;
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
       if (hold.account === undefined) return false;
+      leaving += victim.amount;
     }
     return true;
   }

@@ -36,11 +36,12 @@ export function etcdServices(
   { audit, budget, requestLimits, onFault }: ServicesOptions,
 ): readonly Served[] {
   const make = (one: EtcdOwner): readonly Served[] => [
-    ...budgeted(one, [...new KvService(one).methods(), ...new LeaseService(one).methods()], budget),
+    ...budgeted(one, new KvService(one).methods(), budget),
+    ...new LeaseService(one).methods(),
     ...new WatchService(one).methods(),
-    ...budgeted(one, new ClusterService(one).methods(), budget),
+    ...new ClusterService(one).methods(),
     ...new MaintenanceService(one).methods(),
-    ...budgeted(one, new AuthService(one, callers).methods(), budget),
+    ...new AuthService(one, callers).methods(),
     ...new LockService(one).methods(),
     ...new ElectionService(one).methods(),
   ];

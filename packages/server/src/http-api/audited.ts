@@ -11,6 +11,7 @@ import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.j
 import type { Callers } from '../auth/callers.js';
 import type { ForeignListener } from '../listen/early-responses.js';
 import { Peer } from '../listen/peer.js';
+import { later } from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import { authorizationOf } from './caller-gate.js';
 import { decodeKeySegment } from './key-path.js';
@@ -80,32 +81,40 @@ export async function audited(
   const { method, peer, headers } = request;
   const who = whoOf(callers, { authorization: authorizationOf(headers), certificateName: peer?.certificateName });
   let change: object | undefined;
-  let status = 500;
-  try {
-    const response = await serve((noted) => {
-      change = noted;
-    });
-    ({ status } = response);
-    return response;
-  } finally {
+  const record = (status: number): void => {
     const [path = ''] = request.path.split('?', 1);
     // A refused join has status 500 unless the caller accepts JSON.
     const isDenied = DENIED.has(status) || (change === undefined && path === '/register-follower' && status === 500);
-    if (change !== undefined || isDenied) {
-      const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
-      const fields = fieldsOf(change ?? (key && ofKey(key)));
-      audit.record(
-        {
-          ...who(),
-          address: peer?.address ?? '',
-          call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
-          about: isDenied ? brieflyAbout(fields) : aboutOf(fields),
-          outcome: status < 300 ? 'ok' : `HTTP ${status}`,
-        },
-        isDenied,
-      );
-    }
+    if (change === undefined && !isDenied) return;
+    const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
+    const fields = fieldsOf(change ?? (key && ofKey(key)));
+    audit.record(
+      {
+        ...who(),
+        address: peer?.address ?? '',
+        call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
+        about: isDenied ? brieflyAbout(fields) : aboutOf(fields),
+        outcome: status < 300 ? 'ok' : `HTTP ${status}`,
+      },
+      isDenied,
+    );
+  };
+  let response: HttpResponse | undefined;
+  try {
+    response = await serve((noted) => {
+      change = noted;
+    });
+  } finally {
+    record(response?.status ?? 500);
   }
+  const build = response.later;
+  if (build === undefined || change !== undefined) return response;
+  // A read may lose its permission while it waits for room.
+  return later(() => {
+    const built = build();
+    record(built.status);
+    return built;
+  });
 }
 
 /**

@@ -75,7 +75,7 @@ export class ClusterCalls {
     const status = { ...this.#cluster.status(), ...(givesWay !== undefined && { givesWay }) };
     if (status.backup !== undefined && !this.#mayMonitor()) status.backup = withoutPlace(status.backup);
     const isFounding = status.leaderId === 0 && this.#founders !== undefined;
-    return answers.json(200, isFounding ? { ...status, founders: this.#founders } : status);
+    return answers.jsonOfState(isFounding ? { ...status, founders: this.#founders } : status);
   }
 
   async members(query: string): Promise<HttpResponse> {
@@ -85,7 +85,7 @@ export class ClusterCalls {
       const members = await this.#cluster.members(options);
       // `quorate snapshot save` checks a learner's backup against these fields.
       const { clusterId, revision } = this.#cluster.status();
-      return answers.json(200, { members, clusterId, revision });
+      return answers.jsonOfState({ members, clusterId, revision });
     } catch (error) {
       return this.#answerTo(error);
     }
@@ -111,7 +111,7 @@ export class ClusterCalls {
         ...(clientAddress === undefined ? {} : { clientAddress }),
         ...(promoteWhenCaughtUp === undefined ? {} : { promoteWhenCaughtUp }),
       });
-      return answers.json(200, result);
+      return answers.jsonOfState(result);
     } catch (error) {
       return this.#answerTo(error);
     }
@@ -125,7 +125,7 @@ export class ClusterCalls {
     if (isLearner !== undefined && typeof isLearner !== 'boolean') return badRequest('isLearner must be true or false');
     try {
       const request = { peerUrls: peerUrls as string[], isLearner: isLearner === true };
-      return answers.json(200, await this.#cluster.add(request));
+      return answers.jsonOfState(await this.#cluster.add(request));
     } catch (error) {
       return this.#answerTo(error);
     }
@@ -136,14 +136,14 @@ export class ClusterCalls {
     if (rejoin !== 'true' && rejoin !== 'false') return badRequest('rejoin must be true or false');
     return this.#withMember(idOrName, async (member) => {
       await this.#cluster.remove(member.id, { mayRejoin: rejoin === 'true' });
-      return answers.json(200, { removed: member });
+      return answers.jsonOfState({ removed: member });
     });
   }
 
   async promote(idOrName: string): Promise<HttpResponse> {
     return this.#withMember(idOrName, async (member) => {
       await this.#cluster.promote(member.id);
-      return answers.json(200, { promoted: member });
+      return answers.jsonOfState({ promoted: member });
     });
   }
 
@@ -170,7 +170,7 @@ export class ClusterCalls {
     try {
       const status = await this.#cluster.check?.();
       if (status === undefined) return answers.jsonError(501, 'unsupported', 'this member has no checks');
-      return answers.json(200, status);
+      return answers.jsonOfState(status);
     } catch (error) {
       return this.#answerTo(error);
     }

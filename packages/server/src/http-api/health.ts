@@ -39,7 +39,24 @@ const serializableRead: Check = async (member) => {
   const { id, check } = member.cluster.status();
   return check?.differing.includes(id) === true ? undefined : reason;
 };
-const linearizableRead = readCheck({ consistency: 'linearizable' });
+const leaderRead = readCheck({ consistency: 'linearizable' });
+
+/** About as many probes as their part of the budget admits. */
+const WAITING_MAX = 512;
+const waiting = new Set<(reason: string) => void>();
+
+/** The budget ends the oldest probe to let a new one in. The wait for the leader would still hold its request, so that wait ends too. */
+const linearizableRead: Check = (member) =>
+  new Promise((resolve) => {
+    const end = (reason: string | undefined): void => {
+      waiting.delete(end);
+      resolve(reason);
+    };
+    const [oldest] = waiting;
+    if (waiting.size >= WAITING_MAX) oldest?.(`too many probes: at most ${WAITING_MAX} may wait for the leader`);
+    waiting.add(end);
+    void leaderRead(member).then(end);
+  });
 
 /**
  * Checks only whether the CORRUPT alarm is raised. The member's own data is not scanned, because a member that finds corruption stops

@@ -117,23 +117,26 @@ export class KeyCalls {
     }
   }
 
-  /** The state may be later than the one that the request has waited for, which is just as consistent. */
+  /** The state may be later than the one that the request has waited for, which is just as consistent unless it is in quarantine. */
   #later(build: () => HttpResponse): HttpResponse {
-    const later = (): HttpResponse => {
+    return answers.later(() => {
       try {
+        // A serializable read is decided at once.
+        this.#door.read('serializable', (result) => {
+          if (!result.ok) throw new QuorateError(result.code, result.outcome, result.message);
+        });
         return build();
       } catch (error) {
         return this.#answerTo(error);
       }
-    };
-    return { ...answers.text(200, ''), later };
+    });
   }
 
   async #history(key: string | Uint8Array, { consistency = 'linearizable' }: ReadOptions): Promise<HttpResponse> {
     const bytes = Buffer.from(key);
     try {
       await readable(this.#door, consistency);
-      // A refusal comes at once, so that the audit log has it.
+      // A refusal needs no room.
       if (this.#door.store().changesOf(bytes.toString('latin1'), 1).length === 0) return answers.KEY_NOT_FOUND;
       return this.#later(() => this.#changesOf(bytes));
     } catch (error) {

@@ -210,10 +210,10 @@ export function ask(
 ): void {
   const unpin = claim?.pin();
   const send = (response: HttpResponse): void => {
-    unpin?.();
     const { later } = response;
+    if (later !== undefined) whenRoom(claim, () => respond(later()));
+    unpin?.();
     if (later === undefined) respond(response);
-    else whenRoom(claim, () => respond(later()));
   };
   const fail = (error: unknown): void => {
     owner.onFault(error);
@@ -230,7 +230,10 @@ export function ask(
 
 /** Builds, sends and charges a large response in one step, so that the next one sees how much room is left. */
 function whenRoom(claim: Claim | undefined, send: () => void): void {
+  // The line for a turn holds a request whose client has left, but the line for room forgets it.
+  const unpin = claim?.pin();
   turns.run(() => {
+    unpin?.();
     if (claim === undefined || claim.hasRoom) send();
     else claim.whenRoom(() => whenRoom(claim, send));
   });

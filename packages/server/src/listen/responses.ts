@@ -4,6 +4,7 @@
  */
 
 import { type ErrorCode, QuorateError } from '@quorate/replica';
+import { SMALL_BYTES } from '../budget/unread.js';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import { type HttpResponse, JSON_TYPE, TEXT } from './types.js';
 
@@ -21,6 +22,17 @@ export function json(status: number, value: unknown, headers?: Readonly<Record<s
   return headers === undefined
     ? { status, contentType: JSON_TYPE, body }
     : { status, contentType: JSON_TYPE, body, headers };
+}
+
+/** A response that is built once its caller has room for it. */
+export function later(build: () => HttpResponse): HttpResponse {
+  return { ...text(200, ''), later: build };
+}
+
+/** Responds with a value whose bulk the member keeps anyway, such as its members. A long text of it waits for room. */
+export function jsonOfState(value: unknown): HttpResponse {
+  const response = json(200, value);
+  return response.body.length <= SMALL_BYTES ? response : later(() => json(200, value));
 }
 
 export function jsonError(status: number, code: string, message: string, details?: object): HttpResponse {

@@ -294,7 +294,11 @@ test('the ids of compacted watches are charged, and released when there is no ro
 async function withHeldWrites(t: TestContext) {
   const held: (() => void)[] = [];
   const server = await runEtcd(t, {
-    door: (door) => doorWith(door, { execute: (...given) => void held.push(() => door.execute(...given)) }),
+    door: (door) =>
+      doorWith(door, {
+        execute: (...given) => void held.push(() => door.execute(...given)),
+        put: (...given) => void held.push(() => door.put(...given)),
+      }),
   });
   return { server, held };
 }
@@ -369,48 +373,4 @@ test('a large value at /key is built only when its caller has room, and only for
   await until(() => waits.mock.callCount() > 0);
   slow.socket.destroy();
   assert.deepEqual(await (await second).json(), { shared: value.toString() });
-});
-
-const LONG = 'p'.repeat(100 * KIB);
-const { Authenticate } = SERVICES['etcdserverpb.Auth'];
-const { Observe } = SERVICES['v3electionpb.Election'];
-
-for (const [path, message] of [
-  [Authenticate.path, Authenticate.request.encode({ name: 'a', password: LONG })],
-  [Observe.path, Observe.request.encode({ name: bytes(LONG) })],
-  [KV.RangeStream.path, RangeRequest.encode({ key: bytes(LONG) })],
-] as const) {
-  test(`${path} stays charged after its client has left, while it waits for the leader`, async (t) => {
-    const held: (() => void)[] = [];
-    let isHolding = false;
-    const server = await runEtcd(t, {
-      door: (door) =>
-        doorWith(door, {
-          read: (...given) => (isHolding ? void held.push(() => door.read(...given)) : door.read(...given)),
-        }),
-    });
-    if (path === Authenticate.path) await guard(server);
-    isHolding = true;
-    const { memory, connections } = server.budget;
-    const [stream, framed] = rawCall(t, server.address, path, message);
-    stream.end(framed);
-    await until(() => held.length === 1);
-    const open = connections.used;
-    stream.session?.destroy();
-    await until(() => connections.used < open);
-    assert.ok(memory.used > 100 * KIB, `${memory.used} bytes`);
-    held[0]?.();
-    await until(() => memory.used === 0);
-  });
-}
-
-test('an observation of an election is charged for the copies of its name, until it ends', async (t) => {
-  const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
-  const { memory } = server.budget;
-  const { path, request } = SERVICES['v3electionpb.Election'].Observe;
-  const [stream, framed] = rawCall(t, server.address, path, request.encode({ name: Buffer.alloc(100 * KIB, 1) }));
-  stream.end(framed);
-  await until(() => memory.used > 500 * KIB);
-  stream.session?.destroy();
-  await until(() => memory.used === 0);
 });

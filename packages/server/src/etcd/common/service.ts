@@ -52,7 +52,7 @@ export interface List extends LongAnswer {
   release(): void;
 }
 
-/** Answers a unary call. Exactly one of ok(), list() and fail() is called, now or later. */
+/** Answers a unary call. Exactly one of ok(), list() and fail() is called, also after a cancellation: the answer ends the call's charge. */
 export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
@@ -119,7 +119,10 @@ export interface Duplex<Request, Response> {
   /** Pauses message delivery until resume() is called. Meanwhile, flow control throttles a client that keeps sending. */
   pause(): void;
   resume(): void;
-  /** Ends the stream after the queued messages, as OK or with a failure. */
+  /**
+   * Ends the stream after the queued messages, as OK or with a failure. A handler also calls this after a cancellation, as soon as nothing
+   * that it waits for holds the call. That sends nothing, and ends the call's charge.
+   */
   end(failure?: RpcFailure): void;
 }
 

@@ -34,6 +34,10 @@ import {
 /** Maximum number of attempts to delete the key. An attempt can fail if the leader is lost, for example. */
 const RELEASE_ATTEMPTS_MAX = 30;
 const RELEASE_PAUSE_MS = 1_000;
+/** Copies of its name that a candidacy keeps: eight in the command that joins the queue, and the keys that it reads and watches. */
+const NAME_COPIES = 16;
+/** Copies of its value: its own, and two in that command. */
+const VALUE_COPIES = 3;
 
 export interface CandidacyOptions {
   readonly name: Key;
@@ -74,10 +78,13 @@ export class Candidacy {
 
   /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
   static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>): void {
+    const { call, name, value } = options;
+    const message = call.claim?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
+    if (message !== undefined) return done({ ok: false, failure: { ...etcdFailure('TooManyRequests'), message } });
     const candidacy = new Candidacy(owner, options, done);
     candidacy.#candidates.session(options.lease, (session) => {
       if (!session.ok) candidacy.#end(session.failure);
-      else if (options.call.isCancelled) candidacy.#end(etcdFailure('RequestCanceled'));
+      else if (call.isCancelled) candidacy.#end(etcdFailure('RequestCanceled'));
       else candidacy.#enter(session.value);
     });
   }
@@ -174,17 +181,22 @@ export class Candidacy {
   #giveUp(ticket: Ticket, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#release(ticket, 1, () => this.#done({ ok: false, failure }));
+    // The retries outlast the answer, which would end the call's charge.
+    const unpin = this.#options.call.claim?.pin();
+    this.#release(ticket, 1, (attempt, isLast) => {
+      if (attempt === 1) this.#done({ ok: false, failure });
+      if (isLast) unpin?.();
+    });
   }
 
   /** Deletes the key, with retries. If all attempts fail, the key remains until its lease ends. */
-  #release(ticket: Ticket, attempt: number, tried: () => void): void {
+  #release(ticket: Ticket, attempt: number, tried: (attempt: number, isLast: boolean) => void): void {
     const { key, revision } = ticket;
     this.#candidates.decide(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {
-      tried();
-      if (decision.ok || attempt === RELEASE_ATTEMPTS_MAX) return;
-      if (decision.failure.message === etcdFailure('Stopped').message) return;
-      setTimeout(() => this.#release(ticket, attempt + 1, () => {}), RELEASE_PAUSE_MS).unref();
+      const isLast =
+        decision.ok || attempt === RELEASE_ATTEMPTS_MAX || decision.failure.message === etcdFailure('Stopped').message;
+      tried(attempt, isLast);
+      if (!isLast) setTimeout(() => this.#release(ticket, attempt + 1, tried), RELEASE_PAUSE_MS).unref();
     });
   }
 }

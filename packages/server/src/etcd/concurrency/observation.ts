@@ -5,7 +5,6 @@
 import type { LeaderRequest, LeaderResponse } from '@quorate/proto';
 import type { WatchEvent, Watcher, WatchOptions } from '@quorate/replica';
 import type { KeyValue } from '@quorate/store';
-import type { Claim } from '../../budget/claim.js';
 import { etcdFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
@@ -21,7 +20,8 @@ export class Observation {
   readonly #leaders: Duplex<LeaderRequest, LeaderResponse>;
   #endStop: () => void = () => {};
   #name = '';
-  #claim: Claim | undefined;
+  /** Lookups of the leader that wait for the member. */
+  #looks = 0;
   #watcher: Watcher | undefined;
   /** True while the stream's send buffer is full. */
   #isFull = false;
@@ -34,13 +34,15 @@ export class Observation {
     this.#candidates = new Candidates(owner);
     this.#leaders = leaders;
     this.#endStop = owner.onStop(() => this.#fail(etcdFailure('Stopped')));
-    call.onCancel(() => this.#end());
+    call.onCancel(() => {
+      this.#close();
+      this.#settle();
+    });
     leaders.onDrain(() => this.#drained());
     leaders.onMessage((request) => {
-      const evict = (message: string): void => this.#fail({ ...etcdFailure('TooManyRequests'), message });
-      const claim = call.claim?.part(NAME_COPIES * request.name.length, { evict });
-      if (typeof claim === 'string') return evict(claim);
-      this.#claim = claim;
+      call.claim?.markForWatch();
+      const message = call.claim?.add(NAME_COPIES * request.name.length);
+      if (message !== undefined) return this.#fail({ ...etcdFailure('TooManyRequests'), message });
       this.#name = keyOf(request.name);
       this.#look();
     });
@@ -58,10 +60,10 @@ export class Observation {
     this.#watcher = undefined;
     this.#looksLater = this.#isFull;
     if (this.#isFull) return;
-    const unpin = this.#claim?.pin();
+    this.#looks += 1;
     this.#candidates.first(oldestOf(this.#name), (outcome) => {
-      unpin?.();
-      if (this.#isOver) return;
+      this.#looks -= 1;
+      if (this.#isOver) return this.#settle();
       if (!outcome.ok) this.#fail(outcome.failure);
       else if (outcome.value === undefined) this.#await();
       else if (this.#leaders.isFull) this.#looksLater = true;
@@ -126,14 +128,17 @@ export class Observation {
 
   #fail(failure: RpcFailure): void {
     if (this.#isOver) return;
-    this.#end();
+    this.#close();
     this.#leaders.end(failure);
   }
 
-  #end(): void {
+  #settle(): void {
+    if (this.#looks === 0) this.#leaders.end();
+  }
+
+  #close(): void {
     this.#isOver = true;
     this.#watcher?.close();
-    this.#claim?.release();
     this.#endStop();
   }
 }

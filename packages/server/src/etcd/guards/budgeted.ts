@@ -1,15 +1,11 @@
-/**
- * Tells the budget what only a call's method knows: that the member still holds a request whose client has left, and that a read is small.
- * The handlers must answer every call, also a cancelled one, because the answer ends the charge.
- */
+/** Tells the budget that a read is small, which only its method knows. */
 import { type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
 import type { ServedStore } from '@quorate/replica';
 import type { RangeOperation } from '@quorate/store';
 import type { Budget } from '../../budget/budget.js';
-import type { Claim } from '../../budget/claim.js';
 import { SMALL_BYTES } from '../../budget/unread.js';
 import type { EtcdOwner } from '../common/owner.js';
-import type { Reply, Served, UnaryHandler } from '../common/service.js';
+import type { Served, UnaryHandler } from '../common/service.js';
 import { Refused, rangeOperation } from '../common/translate.js';
 
 const { Range, Txn } = SERVICES['etcdserverpb.KV'];
@@ -25,53 +21,28 @@ export function budgeted(
 ): readonly Served[] {
   if (budget === undefined) return served;
   return served.map((one) => {
-    if (one.kind !== 'unary') return one;
-    const { method, direct } = one;
+    const { path } = one.method;
+    if (one.kind !== 'unary' || (path !== Range.path && path !== Txn.path)) return one;
+    const { direct } = one;
     const handler: UnaryHandler<unknown, unknown> = (request, call, reply) => {
       const { claim } = call;
-      if (claim === undefined) return one.handler(request, call, reply);
-      const reads = readsOf(method.path, request);
-      if (reads !== undefined) claim.isSmall = () => isSmall(door.store(), reads);
-      pinned(claim, reply, (reported) => one.handler(request, call, reported));
+      const reads = claim && readsOf(path, request);
+      if (claim !== undefined && reads !== undefined) claim.isSmall = () => isSmall(door.store(), reads);
+      one.handler(request, call, reply);
     };
-    // The direct path has no claim, so it serves only the calls that are small and unlikely to wait.
-    const isEasy = (request: Uint8Array): boolean =>
-      request.length <= SMALL_BYTES && door.hasLeader() && !(method.path === Range.path && budget.unread.isFilling);
-    return { ...one, handler, direct: direct && ((request, call) => isEasy(request) && direct(request, call)) };
+    // The direct path cannot tell that a read is small, so it serves none that may have to wait for room.
+    return {
+      ...one,
+      handler,
+      direct: direct && ((request, call) => !budget.unread.isFilling && direct(request, call)),
+    };
   });
-}
-
-/** Pins the claim until the call is answered, except during a wait for capacity, which the transport drops when the client leaves. */
-function pinned(claim: Claim, reply: Reply<unknown>, handle: (reply: Reply<unknown>) => void): void {
-  let unpin: (() => void) | undefined;
-  const run = (work: () => void): void => {
-    unpin = claim.pin();
-    try {
-      work();
-    } catch (error) {
-      unpin();
-      throw error;
-    }
-  };
-  const after = (): Reply<unknown> => {
-    unpin?.();
-    return reply;
-  };
-  run(() =>
-    handle({
-      ok: (message) => after().ok(message),
-      fail: (failure) => after().fail(failure),
-      list: (list) => after().list(list),
-      whenCapacity: (then) => after().whenCapacity(() => run(then)),
-    }),
-  );
 }
 
 /** Returns the ranges of a call that consists of nothing else. */
 function readsOf(path: string, request: unknown): readonly RangeOperation[] | undefined {
   try {
     if (path === Range.path) return [rangeOperation(request as RangeRequest)];
-    if (path !== Txn.path) return undefined;
     const { success, failure } = request as TxnRequest;
     if (success.length + failure.length > STEPS_MAX) return undefined;
     const ranges = [...success, ...failure].map(({ requestRange }) => requestRange);

@@ -54,7 +54,7 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
     const early = this.#early ?? [];
     this.#early = undefined;
     this.#judge = judge;
-    if (this.isCancelled) return;
+    if (this.isCancelled) return this.end();
     handler(this, this);
     for (const request of early) this.#deliver(request);
     if (this.#isHalfClosed && !this.#isRefused) this.#halfClosed();

@@ -160,9 +160,7 @@ export class ServicesByCaller {
   #admit(waiting: Waiting): void {
     const { purpose = 'data' } = waiting.right;
     const isLocalBackup = purpose === 'backup' && !this.#gate.isOpen && isLocalCaller(waiting.call.address);
-    const unpin = waiting.call.claim?.pin();
     this.#gate.pass(isLocalBackup ? 'local-backup' : purpose, (result) => {
-      unpin?.();
       if (result.ok) this.#judge(waiting, 'first');
       else waiting.fail(memberFailure(result));
     });
@@ -177,9 +175,7 @@ export class ServicesByCaller {
     else if (step !== 'first') waiting.fail(services);
     else {
       // A refusal is not sent yet, because this member may lack a recent grant or password.
-      const unpin = call.claim?.pin();
       this.#owner.door.read('linearizable', (result) => {
-        unpin?.();
         if (result.ok) this.#judge(waiting, 'caught-up');
         else waiting.fail(memberFailure(result));
       });
@@ -189,10 +185,8 @@ export class ServicesByCaller {
   /** Verifies the password of a call with `Authorization: Basic`. */
   #checkPassword(waiting: Waiting): void {
     const { call } = waiting;
-    const unpin = call.claim?.pin();
     this.#callers
       .check(authorizationOf(call) ?? '', call.address ?? '', waiting.isLimited, () => !call.isCancelled)
-      .finally(unpin)
       .then(
         (verdict) => {
           if (verdict.outcome === 'ok') this.#judge(waiting, 'checked');

@@ -95,7 +95,7 @@ export class KvService {
 
   #range(request: RangeRequest, reply: Reply<RangeResponse>): void {
     const operation = rangeOperation(request);
-    this.#read(request.serializable, reply, () => this.#answerRange(operation, reply));
+    this.#readWithBackpressure(request.serializable, reply, () => this.#answerRange(operation, reply));
   }
 
   #getDirectly(request: Uint8Array, call: DirectCall): boolean {
@@ -111,15 +111,13 @@ export class KvService {
   }
 
   #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
-    reply.whenCapacity(() => {
-      if (operation.rangeEnd !== undefined) {
-        this.#whenSortable([operation], reply, (reservation) => this.#list(operation, reply, reservation));
-        return;
-      }
-      const response = this.#store.range(operation);
-      if (response.kind === 'error') reply.fail(storeFailure(response.code));
-      else reply.ok(rangeMessage(response, this.#owner.headers.now()));
-    });
+    if (operation.rangeEnd !== undefined) {
+      this.#whenSortable([operation], reply, (reservation) => this.#list(operation, reply, reservation));
+      return;
+    }
+    const response = this.#store.range(operation);
+    if (response.kind === 'error') reply.fail(storeFailure(response.code));
+    else reply.ok(rangeMessage(response, this.#owner.headers.now()));
   }
 
   #whenSortable(
@@ -128,7 +126,17 @@ export class KvService {
     then: (reservation: SortReservation) => void,
   ): void {
     const lists = this.#sortedLists;
-    if (lists.whenCapacity(this.#store, operations, then)) return;
+    let hasWaited = false;
+    const fits = lists.whenCapacity(this.#store, operations, (reservation) => {
+      if (!hasWaited) return then(reservation);
+      const fail: Reply<never>['fail'] = (failure) => {
+        reservation.release();
+        reply.fail(failure);
+      };
+      this.#read(true, { fail }, () => then(reservation));
+    });
+    hasWaited = true;
+    if (fits) return;
     const message = `etcdserver: a request may sort at most ${lists.keysMax} keys with this member's heap: ask for fewer`;
     reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message });
   }
@@ -213,19 +221,15 @@ export class KvService {
   }
 
   #rangeStream(parts: Duplex<RangeRequest, RangeStreamResponse>, call: CallContext): void {
+    const failed: Pick<Reply<never>, 'fail'> = { fail: (failure) => parts.end(failure) };
+    let hasRequest = false;
+    call.onCancel(() => void (hasRequest || parts.end()));
     parts.onMessage((request) => {
-      // The wait for the leader outlasts a client that leaves.
-      const unpin = call.claim?.pin();
-      const fail: Reply<never>['fail'] = (failure) => {
-        unpin?.();
-        parts.end(failure);
-      };
-      const failed = { fail };
+      hasRequest = true;
       try {
         const operation = rangeOperation(request);
         checkStreamable(operation);
         this.#read(request.serializable, failed, () => {
-          unpin?.();
           const walk = this.#store.walkRange(operation);
           if ('kind' in walk) parts.end(storeFailure(walk.code));
           else streamRange(walk, parts, call, this.#owner.headers.now());
@@ -242,7 +246,12 @@ export class KvService {
     reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>,
     then: () => void,
   ): void {
-    this.#read(isSerializable, reply, () => reply.whenCapacity(then));
+    this.#read(isSerializable, reply, () => {
+      let hasWaited = false;
+      // The member may have been found to differ from the others during the wait.
+      reply.whenCapacity(() => (hasWaited ? this.#read(true, reply, then) : then()));
+      hasWaited = true;
+    });
   }
 
   #read(isSerializable: boolean, reply: Pick<Reply<never>, 'fail'>, then: () => void): void {

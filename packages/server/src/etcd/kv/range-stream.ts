@@ -18,8 +18,8 @@ export function streamRange(
 ): void {
   let isPaused = false;
   const sendPart = (): boolean => {
-    if (call.isCancelled) return false;
-    if (walk.isGivenUp) {
+    if (call.isCancelled || walk.isGivenUp) {
+      walk.release();
       parts.end(TOO_SLOW);
       return false;
     }
@@ -38,11 +38,15 @@ export function streamRange(
     return true;
   };
   walk.keep();
-  call.onCancel(() => walk.release());
-  parts.onDrain(() => {
+  const goOn = (): void => {
     if (!isPaused) return;
     isPaused = false;
     slicedWork.add(sendPart, call.address);
+  };
+  call.onCancel(() => {
+    walk.release();
+    goOn();
   });
+  parts.onDrain(goOn);
   if (!slicedWork.mayBegin() || sendPart()) slicedWork.add(sendPart, call.address);
 }

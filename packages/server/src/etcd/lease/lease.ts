@@ -155,6 +155,8 @@ class KeepAlive {
   #last: Renewed | undefined;
   #received = 0;
   #answered = 0;
+  /** Renewals that the member has yet to decide. */
+  #undecided = 0;
   #isFull = false;
   #isPaused = false;
   #isHalfClosed = false;
@@ -170,7 +172,10 @@ class KeepAlive {
     this.#renewals = renewals;
     this.#stream = stream;
     this.#endStop = owner.onStop(() => this.#end(etcdFailure('Stopped')));
-    call.onCancel(() => this.#close());
+    call.onCancel(() => {
+      this.#close();
+      this.#settle();
+    });
     stream.onMessage((request) => this.#renew(request.ID));
     stream.onDrain(() => {
       this.#isFull = false;
@@ -186,8 +191,10 @@ class KeepAlive {
     if (this.#isOver) return;
     const number = this.#received++;
     this.#regulate();
+    this.#undecided += 1;
     this.#renewals.renew(ID, (result) => {
-      if (this.#isOver) return;
+      this.#undecided -= 1;
+      if (this.#isOver) return this.#settle();
       if (!result.ok) {
         this.#end(memberFailure(result));
         return;
@@ -239,6 +246,10 @@ class KeepAlive {
     if (this.#isOver) return;
     this.#close();
     this.#stream.end(failure);
+  }
+
+  #settle(): void {
+    if (this.#undecided === 0) this.#stream.end();
   }
 
   #close(): void {

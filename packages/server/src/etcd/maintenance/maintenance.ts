@@ -55,6 +55,7 @@ export class MaintenanceService {
       unary(methods.MoveLeader, (request, _call, reply) => this.#moveLeader(request, reply)),
       unary(methods.Downgrade, (request, _call, reply) => this.#downgrade(request, reply)),
       stream(methods.Snapshot, (blobs, call) => {
+        call.onCancel(() => blobs.end());
         blobs.onMessage(() => {
           try {
             streamSnapshot(this.#snapshot(call), blobs, call, ETCD_VERSION);

@@ -57,7 +57,10 @@ export function streamSnapshot(
     blobs.end();
     snapshot.release();
   };
-  call.onCancel(() => snapshot.release());
+  call.onCancel(() => {
+    snapshot.release();
+    blobs.end();
+  });
   blobs.onDrain(() => {
     if (next === undefined) sendChunk();
   });

@@ -51,6 +51,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   readonly #objects: JsonObjects;
   readonly #begunMs: number;
   readonly #isDuplex: boolean;
+  readonly #unpin: (() => void) | undefined;
   /** Received messages, buffered while the stream is paused. */
   #inbox: string[] = [];
   /** Number of messages at the start of #inbox that have already been passed to the handler. */
@@ -80,7 +81,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#outgoing = outgoing;
     this.#options = options;
     this.#objects = new JsonObjects(options.messageBytesMax, (text) => this.#inbox.push(text));
-    this.call = new HttpCall(incoming, outgoing, (failure) => this.end(failure));
+    this.call = new HttpCall(incoming, outgoing, (failure) => this.#finish(failure));
+    this.#unpin = this.call.claim?.pin();
     const begunMs = performance.now();
     options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));
     this.#begunMs = begunMs;
@@ -176,6 +178,11 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   end(failure?: RpcFailure): void {
+    this.#unpin?.();
+    if (!this.call.isCancelled) this.#finish(failure);
+  }
+
+  #finish(failure: RpcFailure | undefined): void {
     if (this.#isDone) return;
     this.#isEnded = true;
     this.#options.count.end(failure?.code ?? GRPC_CODES.OK, this.#begunMs);
@@ -195,7 +202,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   stop(failure: RpcFailure): void {
     if (this.#isEnded) return;
     this.call.cancel();
-    this.end(failure);
+    this.#finish(failure);
   }
 
   get #isDone(): boolean {

@@ -142,7 +142,7 @@ export class Gateway {
       this.#refuse(incoming, outgoing, evicted(refusal));
       return;
     }
-    const call = new HttpCall(incoming, outgoing, (failure) => reply.fail(failure));
+    const call = new HttpCall(incoming, outgoing, (failure) => reply.cutShort(failure));
     const { response } = served.method;
     const count = this.#options.counts.of(served.method);
     const reply = new HttpReply(call, outgoing, {
@@ -153,7 +153,7 @@ export class Gateway {
     });
     this.#receive(served.method.request, outgoing, call, reply, (message) => {
       count.traffic?.received(reply, message);
-      served.handler(message, call, reply);
+      reply.run(() => served.handler(message, call, reply));
     });
   }
 
@@ -175,7 +175,7 @@ export class Gateway {
     }
     if (served.method.kind === 'duplex') stream.listen();
     else {
-      const failed = { fail: (failure: RpcFailure) => stream.end(failure) };
+      const failed = { fail: (failure: RpcFailure) => stream.stop(failure) };
       this.#receive(served.method.request, outgoing, stream.call, failed, (message) => stream.deliver(message));
     }
   }
@@ -200,6 +200,8 @@ export class Gateway {
         reply.fail(tooLarge(declaredBytes, this.#options.messageBytesMax));
         return;
       }
+      // The line for a turn holds the body, even if the client leaves.
+      const unpin = call.claim?.pin();
       const serve = (): void => {
         try {
           const message = call.isDone ? undefined : this.#admitted(codec, body, call, reply);
@@ -207,6 +209,7 @@ export class Gateway {
         } catch (error) {
           this.#fault(error, reply);
         }
+        unpin?.();
       };
       if (body.length < COSTLY_BYTES) serve();
       else turns.run(serve);
@@ -306,6 +309,7 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
   readonly #options: HttpReplyOptions<Response>;
   readonly #begunMs: number;
   #isAnswered = false;
+  #unpin: (() => void) | undefined;
 
   constructor(call: HttpCall, outgoing: ServerResponse, options: HttpReplyOptions<Response>) {
     this.#call = call;
@@ -322,7 +326,19 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
     return this.#call.requestBytes;
   }
 
+  /** Runs the handler, or its next step. The request stays charged until the handler has settled, even if the client leaves. */
+  run(step: () => void): void {
+    this.#unpin = this.#call.claim?.pin();
+    try {
+      step();
+    } catch (error) {
+      this.#unpin?.();
+      throw error;
+    }
+  }
+
   ok(message: Response): void {
+    this.#unpin?.();
     if (this.#isOver) return;
     const { codec, unreadMs, isLast } = this.#options;
     let parts: readonly JsonPart[];
@@ -352,6 +368,7 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
     const { header, walks, response } = list;
     if (this.#isOver) {
       list.release();
+      this.#unpin?.();
       return;
     }
     this.#options.count.traffic?.listing(this, this.#begunMs);
@@ -371,6 +388,7 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
     const { socket } = this.#outgoing;
     const bytesBefore = socket?.bytesWritten ?? 0;
     sendJsonList(list, kvs, this.#outgoing, sender, (isWhole) => {
+      this.#unpin?.();
       if (!isWhole) return;
       this.#ends(GRPC_CODES.OK, (socket?.bytesWritten ?? 0) - bytesBefore);
       this.#call.over();
@@ -378,6 +396,12 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
   }
 
   fail(failure: RpcFailure): void {
+    this.#unpin?.();
+    this.cutShort(failure);
+  }
+
+  /** Answers in the place of a handler that may still be at work. */
+  cutShort(failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#ends(failure.code, 0);
     // A list has sent its status already, so only a broken connection can tell the client that the response is incomplete.
@@ -388,8 +412,10 @@ class HttpReply<Response> implements Reply<Response>, CallFacts {
 
   whenCapacity(then: () => void): void {
     const { claim } = this.#call;
-    if (claim?.hasRoom === false) claim.whenRoom(() => this.whenCapacity(then));
-    else if (!this.#isOver) then();
+    if (!this.#isOver && claim?.hasRoom !== false) return then();
+    // The budget forgets a call that ends while it waits for room, so that wait needs no pin.
+    this.#unpin?.();
+    if (!this.#isOver) claim?.whenRoom(() => this.run(() => this.whenCapacity(then)));
   }
 
   get #isOver(): boolean {

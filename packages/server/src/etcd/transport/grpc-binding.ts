@@ -33,14 +33,19 @@ export function grpcServer(
       const { handler, direct } = one;
       server.unary(path, (call, bytes) => {
         const reply = new GrpcReply(call, response, count, bytes.length);
-        if (direct?.(bytes, reply) === true) return;
-        const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
-        if (message === undefined) return;
-        count.traffic?.received(reply, message);
-        const weight = parts.weigh(message);
-        if (typeof weight !== 'number') reply.fail(weight);
-        else if (weight > 0 && !call.keep(weight)) reply.fail(NO_ROOM);
-        else handler(message, new GrpcContext(call, bytes.length), reply);
+        try {
+          if (direct?.(bytes, reply) === true) return;
+          const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
+          if (message === undefined) return;
+          count.traffic?.received(reply, message);
+          const weight = parts.weigh(message);
+          if (typeof weight !== 'number') reply.fail(weight);
+          else if (weight > 0 && !call.keep(weight)) reply.fail(NO_ROOM);
+          else handler(message, new GrpcContext(call, bytes.length), reply);
+        } catch (error) {
+          reply.unpin?.();
+          throw error;
+        }
       });
     } else if (kind === 'server-stream') {
       server.serverStream(path, (call, bytes) => {
@@ -86,6 +91,11 @@ function decoded<Message>(
   }
 }
 
+function claimOf(call: UnaryCall | StreamCall): Claim | undefined {
+  const { claim } = call as { readonly claim?: unknown };
+  return claim instanceof Claim ? claim : undefined;
+}
+
 class GrpcContext implements CallContext {
   readonly requestBytes: number;
   readonly #call: UnaryCall | StreamCall;
@@ -111,8 +121,7 @@ class GrpcContext implements CallContext {
   }
 
   get claim(): Claim | undefined {
-    const { claim } = this.#call as { readonly claim?: unknown };
-    return claim instanceof Claim ? claim : undefined;
+    return claimOf(this.#call);
   }
 
   get isCancelled(): boolean {
@@ -169,6 +178,8 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
   isReadOnly = false;
   readonly requestBytes: number;
   phases: CallFacts['phases'] = undefined;
+  /** Called when the handler has settled. Until then the request stays charged, even if its client has left. */
+  readonly unpin: (() => void) | undefined;
   readonly #call: UnaryCall;
   readonly #codec: Codec<Response>;
   readonly #count: CallCount;
@@ -176,6 +187,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
   constructor(call: UnaryCall, codec: Codec<Response>, count: CallCount, requestBytes: number) {
     this.requestBytes = requestBytes;
     this.#call = call;
+    this.unpin = claimOf(call)?.pin();
     this.#codec = codec;
     this.#count = count;
     count.begin(call.metadata.get(CLIENT_VERSION_HEADER));
@@ -227,8 +239,13 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
   whenCapacity(then: () => void): void {
     this.#call.whenRoom(() => {
       const ended = endOf(this.#call);
-      if (ended === undefined) then();
-      else this.#ends(ended, 0);
+      try {
+        if (ended === undefined) then();
+        else this.#ends(ended, 0);
+      } catch (error) {
+        this.unpin?.();
+        throw error;
+      }
     });
   }
 
@@ -239,6 +256,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
 
   /** `ownCode` is the call's status unless the client has stopped waiting. */
   #ends(ownCode: number, responseBytes: number): void {
+    this.unpin?.();
     const code = endOf(this.#call) ?? ownCode;
     const begunMs = this.#call.startedMs;
     const milliseconds = this.#count.end(code, begunMs);
@@ -262,6 +280,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   readonly #parts: RequestParts;
   readonly #response: Codec<Response>;
   readonly #count: CallCount;
+  readonly #unpin: (() => void) | undefined;
   #receive: (request: Request) => void = () => {};
   #halfClosed: () => void = () => {};
   #isEnded = false;
@@ -273,6 +292,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   ) {
     this.#call = call;
     this.#context = context;
+    this.#unpin = context.claim?.pin();
     this.#request = request;
     this.#parts = parts;
     this.#response = response;
@@ -331,6 +351,11 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
   }
 
   end(failure?: RpcFailure): void {
+    this.#unpin?.();
+    if (!this.#context.isCancelled) this.#finish(failure);
+  }
+
+  #finish(failure: RpcFailure | undefined): void {
     if (this.#isEnded || this.#call.isCancelled) return;
     this.#isEnded = true;
     this.#count.end(failure?.code ?? GrpcStatus.ok, this.#call.startedMs);
@@ -358,7 +383,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
 
   #refuse(failure: RpcFailure): void {
     this.#context.refused();
-    this.end(failure);
+    this.#finish(failure);
   }
 }
 

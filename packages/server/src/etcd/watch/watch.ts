@@ -27,18 +27,15 @@ export class WatchService {
       return;
     }
     const ends: (() => void)[] = [];
-    const close = (): void => {
+    const end = (failure?: RpcFailure): void => {
       watchStream.close();
-      for (const end of ends.splice(0)) end();
-    };
-    const fail = (failure: RpcFailure): void => {
-      close();
+      for (const forget of ends.splice(0)) forget();
       watches.end(failure);
     };
-    const watchStream = new WatchStream(this.#owner, watches, fail, call);
-    call.onCancel(close);
-    ends.push(this.#owner.onStop(() => fail(etcdFailure('Stopped'))));
-    if (needsLeader) ends.push(this.#whenLeaderless(() => fail(etcdFailure('NoLeader'))));
+    const watchStream = new WatchStream(this.#owner, watches, end, call);
+    call.onCancel(() => end());
+    ends.push(this.#owner.onStop(() => end(etcdFailure('Stopped'))));
+    if (needsLeader) ends.push(this.#whenLeaderless(() => end(etcdFailure('NoLeader'))));
   }
 
   /**

@@ -3,6 +3,7 @@
  * the playground all use this handler. They differ in the Responder that executes the calls.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { claimOf } from '../../listen/claims.js';
 import type { ForeignListener } from '../../listen/early-responses.js';
 import { OwnHosts } from '../../listen/own-hosts.js';
 import type { AnyTable, BareContext, Call } from '../common/call.js';
@@ -78,6 +79,7 @@ export class PageHandler {
     const exchange = new Exchange(incoming, outgoing, timeoutMs, onFault);
     this.#exchanges.add(exchange);
     void exchange.closed.then(() => this.#exchanges.delete(exchange));
+    const unpin = claimOf(incoming)?.pin();
     try {
       if (mayBeRebound(incoming, this.#hosts)) {
         const { host = '' } = incoming.headers;
@@ -102,6 +104,8 @@ export class PageHandler {
       await responder(name, exchange);
     } catch (error) {
       exchange.fail(error);
+    } finally {
+      unpin?.();
     }
   }
 }
