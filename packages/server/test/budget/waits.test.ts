@@ -90,9 +90,9 @@ for (const hasUsers of [false, true]) {
         const request = requestOf(method);
         const json = Buffer.concat(method.request.toJsonParts(request).map((part) => part.bytes)).toString();
         const socket = isJson ? (await post(server, path ?? '', json)).socket.once('data', answered) : undefined;
-        const stream = isJson ? undefined : send(t, server, method, request).once('response', answered);
+        const session = isJson ? undefined : send(t, server, method, request).once('response', answered).session;
         await until(() => isAnswered || held.length > 0 || (method.name === 'Watch' && memory.used > 4 * KIB));
-        stream?.session?.destroy();
+        session?.destroy();
         socket?.resetAndDestroy();
         await until(() => connections.used === open);
         if (held.length > 0) {
