@@ -195,6 +195,8 @@ export class Pool {
     const stalledMs = performance.now() - STALLED_MS;
     let leaving = 0;
     while (!this.#fits(hold, more)) {
+      // Victims that free their room later must not cost the others theirs as well.
+      if (this.#fits(hold, more - leaving)) return this.#fitsHeadroom(account, more);
       const isCapped = this.#isCapped(hold, more);
       const rivals = this.#rivalsOf(account, more, isCapped);
       let victim = firstOf(rivals, (rival) => stalledOf(rival, stalledMs, hold));
@@ -209,10 +211,7 @@ export class Pool {
       // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
       victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
       if (isCrowdedOut) victim ??= newestWatchOf(account);
-      // Victims that free their room later must not cost the others theirs as well.
-      const isCovered = this.#fits(hold, more - leaving);
-      if (isCovered && !isCapped) return this.used + more <= this.limit + headroom;
-      if (victim === undefined || isCovered) return isCapped && this.#fitsBesideStrangers(account, more, rivals);
+      if (victim === undefined) return isCapped && this.#fitsBesideStrangers(account, more, rivals);
       if (this.recheck(victim)) continue;
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
@@ -224,13 +223,13 @@ export class Pool {
 
   /** Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address. */
   #fitsBesideStrangers(account: Account, more: number, rivals: readonly Account[]): boolean {
+    return (rivals[0]?.used ?? 0) >= 2 * (account.used + more) && this.#fitsHeadroom(account, more);
+  }
+
+  #fitsHeadroom({ who }: Account, more: number): boolean {
     const factor = 1 + this.#rules.headroom;
-    const isSmall = (rivals[0]?.used ?? 0) >= 2 * (account.used + more);
-    return (
-      isSmall &&
-      this.#usedByStrangers + more <= factor * this.#rules.strangersMax(this.limit) &&
-      this.used + more <= factor * this.limit
-    );
+    const isCapped = who.isStranger && this.#usedByStrangers + more > factor * this.#rules.strangersMax(this.limit);
+    return !isCapped && this.used + more <= factor * this.limit;
   }
 
   /** The callers that must give way to `account`, the largest first. */

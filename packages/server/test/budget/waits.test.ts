@@ -4,11 +4,15 @@ import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { METHODS_BY_HTTP_PATH, type Method, SERVICES } from '@quorate/proto';
 import { inDoubt } from '@quorate/replica/core/common/failure';
+import { Budget } from '@quorate/server/budget/budget';
 import { SortedLists } from '@quorate/server/etcd/common/sorted-lists';
 import { Health } from '@quorate/server/http-api/health';
+import { Claims } from '@quorate/server/listen/claims';
+import { PageHandler } from '@quorate/server/ui/http/handler';
 import { guard } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, doorWith, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
 import { RawConnection } from '@quorate/testkit/servers/sockets';
+import { listen } from '../ui/support.js';
 
 const KIB = 1024;
 const LONG = Buffer.alloc(100 * KIB, 'k');
@@ -261,4 +265,29 @@ test('the oldest probe stops waiting for the leader when too many wait', async (
   assert.match((await probes[0])?.body ?? '', /too many probes/);
   answer(undefined);
   assert.equal((await probes[1])?.status, 200);
+});
+
+test('a call of the web page stays charged after its visitor has left, until it has settled', async (t) => {
+  const budget = new Budget({ requestsMax: 10, connectionsMax: 10, receiveTimeoutMs: 10_000 });
+  const claims = new Claims(budget);
+  let settle: (() => void) | undefined;
+  const handler = new PageHandler({
+    responder: async (_name, exchange) => {
+      await exchange.body(LONG.length);
+      exchange.incoming.socket.destroy();
+      await exchange.closed;
+      await new Promise<void>((resolve) => (settle = resolve));
+    },
+    onFault: assert.ifError,
+  });
+  const address = await listen(t, (incoming, outgoing) => {
+    claims.admit(incoming, outgoing);
+    handler.handle(incoming, outgoing, '/ui');
+  });
+  const headers = { 'content-type': 'application/json', 'quorate-ui': '1' };
+  await assert.rejects(fetch(`http://${address}/ui/api/1/any`, { method: 'POST', headers, body: LONG }));
+  await until(() => settle !== undefined);
+  assert.ok(budget.memory.used > LONG.length, `${budget.memory.used} bytes`);
+  settle?.();
+  await until(() => budget.memory.used === 0);
 });
