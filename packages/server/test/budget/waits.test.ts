@@ -256,14 +256,14 @@ test('a long response below /cluster waits for room, and a short one does not', 
 
 test('the oldest probe stops waiting for the leader when too many wait', async (t) => {
   const { member } = await runEtcd(t);
-  let answer = (_: undefined): void => {};
+  let answer: ((value: undefined) => void) | undefined;
   const read = new Promise<undefined>((resolve) => (answer = resolve));
   const stalled = { ...member, kv: { ...member.kv, get: () => read } };
   const health = new Health();
   const life = { member: stalled, stopping: false };
   const probes = Array.from({ length: 513 }, () => health.readyz(life, 'linearizable_read', ''));
   assert.match((await probes[0])?.body ?? '', /too many probes/);
-  answer(undefined);
+  answer?.(undefined);
   assert.equal((await probes[1])?.status, 200);
 });
 
