@@ -22,7 +22,7 @@ export interface Holder {
   readonly isShared: boolean;
   /** Identifies a stranger again, because its password may have been verified meanwhile. */
   identify(): Who;
-  /** Must release the hold. */
+  /** Must release the hold, or make it `working` until the member has let go of it. */
   evict(reason: string): void;
 }
 
@@ -193,7 +193,10 @@ export class Pool {
     if (account === undefined) return false;
     if (hold.amount + more > (account.who.isStranger ? this.#rules.strangersMax(this.limit) : this.limit)) return false;
     const stalledMs = performance.now() - STALLED_MS;
+    let leaving = 0;
     while (!this.#fits(hold, more)) {
+      // Victims that free their room later must not cost the others theirs as well.
+      if (this.#fits(hold, more - leaving)) return this.#fitsHeadroom(account, more);
       const isCapped = this.#isCapped(hold, more);
       const rivals = this.#rivalsOf(account, more, isCapped);
       let victim = firstOf(rivals, (rival) => stalledOf(rival, stalledMs, hold));
@@ -213,19 +216,20 @@ export class Pool {
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
       if (hold.account === undefined) return false;
+      leaving += victim.amount;
     }
     return true;
   }
 
   /** Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address. */
   #fitsBesideStrangers(account: Account, more: number, rivals: readonly Account[]): boolean {
+    return (rivals[0]?.used ?? 0) >= 2 * (account.used + more) && this.#fitsHeadroom(account, more);
+  }
+
+  #fitsHeadroom({ who }: Account, more: number): boolean {
     const factor = 1 + this.#rules.headroom;
-    const isSmall = (rivals[0]?.used ?? 0) >= 2 * (account.used + more);
-    return (
-      isSmall &&
-      this.#usedByStrangers + more <= factor * this.#rules.strangersMax(this.limit) &&
-      this.used + more <= factor * this.limit
-    );
+    const isCapped = who.isStranger && this.#usedByStrangers + more > factor * this.#rules.strangersMax(this.limit);
+    return !isCapped && this.used + more <= factor * this.limit;
   }
 
   /** The callers that must give way to `account`, the largest first. */
