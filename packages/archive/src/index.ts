@@ -35,6 +35,7 @@ export {
   noteUnchosen,
   noteUnproven,
   readNotes,
+  unprovenIndexOf,
 } from './format/notes.js';
 export {
   type Branch,

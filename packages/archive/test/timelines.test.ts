@@ -11,6 +11,7 @@ import {
   noteEnd,
   noteSuspicion,
   noteUnchosen,
+  noteUnproven,
   planPrune,
   readCatalog,
   readTimelines,
@@ -275,4 +276,22 @@ test('a moment before a gap comes with a warning if another writer has gone on a
     assert.equal((await restore(archive, at(3))).reading.warnings.join().includes('other copy'), isWarned);
     assert.deepEqual((await restore(archive)).reading.warnings, []);
   }
+});
+
+test("a full that a copy left after a gap is in doubt once the cluster's own log goes on", async () => {
+  const { archive } = inMemory();
+  const live = new Writer(archive, 'a');
+  await live.full(0);
+  await live.log(1, 10);
+  await noteUnproven(archive, id('1'), 10, id('b'));
+  await new Writer(archive, 'b').full(30);
+  const latest = async () => {
+    const { span, reading } = await restore(archive);
+    return [span, /may be that of a copy/.test(reading.warnings.join())];
+  };
+  assert.deepEqual(await latest(), [[30, 30], false]);
+  await live.log(11, 20);
+  assert.deepEqual(await latest(), [[30, 30], true]);
+  await live.log(21, 40);
+  assert.deepEqual(await latest(), [[0, 40], true]);
 });

@@ -9,6 +9,7 @@ import type { Rehearsal, TimelineRecord } from '../format/records.js';
 import { type Fork, findForks } from './forks.js';
 import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
 import { gapsIn, type IndexRange, listRuns, type Run } from './runs.js';
+import { isStray } from './strays.js';
 
 export interface Timeline {
   readonly id: string;
@@ -131,7 +132,7 @@ async function survey(
   return {
     id,
     record,
-    fulls,
+    fulls: fulls.map((full) => ({ ...full, isStray: isStray(full, runs, notes) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
     forks,

@@ -23,6 +23,8 @@ export interface Full extends FullRef {
   readonly record?: StoredFullRecord;
   /** The reason why a full that has `done` cannot be used. */
   readonly problem?: ArchiveError;
+  /** See strays.ts. Only the catalog sets this field, because it needs the log. */
+  readonly isStray?: boolean;
 }
 
 export interface UsableFull extends Full {
@@ -38,9 +40,9 @@ export function isFinished(full: Full): boolean {
   return full.record !== undefined || full.problem !== undefined;
 }
 
-/** True if a check has found the full's member to differ. The files are sound then, but the state in them may be wrong. */
+/** True if a check has found the full's member to differ, or the full is a stray. The files are sound then, but the state in them may be wrong. */
 export function isDoubted(full: Full): boolean {
-  return full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
+  return full.isStray === true || full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
 }
 
 /** True if the full's state differs from another, and nothing has said which is right. The cluster's later states may then be wrong as well. */

@@ -3,6 +3,7 @@ import { ArchiveError } from '../common/errors.js';
 import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
+import { unprovenIndexOf } from '../format/notes.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
 import { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
@@ -179,6 +180,12 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   return proofs;
 }
 
+function doubtOf({ name, isStray }: Full): string {
+  return isStray === true
+    ? `another leader wrote the log before ${name}, which may be that of a copy of the cluster's disks`
+    : `${name} is in doubt after a check of the members`;
+}
+
 function* suspicionsOf(
   catalog: Catalog,
   { fulls, record: own }: Timeline,
@@ -190,10 +197,9 @@ function* suspicionsOf(
   const dispute = disputeWarning(disputed, 'the restored data');
   if (dispute !== undefined) yield dispute;
   const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
-  if (isDoubted(start))
-    yield `${start.name} is in doubt after a check of the members, so the restored data may be wrong`;
+  if (isDoubted(start)) yield `${doubtOf(start)}, so the restored data may be wrong`;
   else if (newest !== undefined && isDoubted(newest))
-    yield `${newest.name} is in doubt after a check of the members, so this restore starts from ${start.name}`;
+    yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
 }
 
 /** A leader compares the bucket with its own log when it takes over, and notes if it cannot. At release 0.6.0, only a gap shows that. */
@@ -203,7 +209,8 @@ function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Gen
     const after = runs.find((run) => run.first > last) ?? fulls.find((full) => full.index >= last);
     return first > start.index && after !== undefined && after.writer !== before?.writer;
   });
-  const index = start.index <= notes.unprovenIndex ? notes.unprovenIndex : gap && gap.first - 1;
+  const unprovenIndex = unprovenIndexOf(notes);
+  const index = start.index <= unprovenIndex ? unprovenIndex : gap && gap.first - 1;
   if (index === undefined) return;
   yield `the leader that went on after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy`;
 }

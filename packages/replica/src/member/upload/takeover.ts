@@ -1,6 +1,7 @@
 /** The first steps of a leadership: settling the timeline, and finding the place where its log goes on. */
 import {
   ArchiveError,
+  isFinished,
   type LogFile,
   type LogRef,
   listFulls,
@@ -133,11 +134,11 @@ export type Continuation =
   | { readonly kind: 'fork' }
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Finds the end of the timeline in the bucket, and compares it with this member's log. `knownWriter` is that of the previous leader. */
+/** Finds the end of the timeline in the bucket, and compares it with this member's log. `known` is the previous leader's writer. */
 export async function findContinuation(
   context: LeaderContext,
   timeline: string,
-  knownWriter: string | undefined,
+  writers: { readonly own: string; readonly known: string | undefined },
 ): Promise<Continuation> {
   const { replica, archive, attempts } = context;
   const near = replica.state.appliedIndex;
@@ -152,14 +153,15 @@ export async function findContinuation(
   const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
   const full = newestFull(fulls)?.record;
   // A log file does not vouch for a later full, which a copy may have written after a gap.
-  const isProven = kinship === 'own' && (full === undefined || full.index <= index || full.writer === listed?.writer);
+  const finished = fulls.findLast(isFinished);
+  const last = Math.max(index, finished?.index ?? 0);
+  const lastWriter = last > index ? finished?.writer : listed?.writer;
+  const isProven = kinship === 'own' && lastWriter === listed?.writer;
   if (full !== undefined && (!isProven || full.index > index) && isOfAnotherCopy(context, full))
     return { kind: 'fork' };
-  const last = Math.max(index, full?.index ?? 0);
-  const lastWriter = last > index ? full?.writer : listed?.writer;
   // The note precedes every upload, because a later leader would take these uploads as a proof.
-  if (last > 0 && !isProven && lastWriter !== knownWriter)
-    await attempts.repeated((signal) => noteUnproven(archive, timeline, last, signal));
+  if (last > 0 && !isProven && lastWriter !== writers.known)
+    await attempts.repeated((signal) => noteUnproven(archive, timeline, last, writers.own, signal));
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
     return {

@@ -30,6 +30,7 @@ import {
   proveRetention,
   type Timeline,
   type TimelineRecord,
+  unprovenIndexOf,
 } from '@quorate/archive';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
@@ -305,7 +306,7 @@ export class Uploader {
       return await attempts.sleep(limits.retryMsMax);
     }
     const { record } = claim;
-    const next = await findContinuation(context, record.id, this.#lastWriter);
+    const next = await findContinuation(context, record.id, { own: this.#writers[0], known: this.#lastWriter });
     if (next.kind === 'refused') return await this.#refuse(next.problem);
     this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
@@ -529,7 +530,7 @@ export class Uploader {
       return timeline;
     }
     // The files may be those of a copy of this cluster's disks. A new full makes the latest moment right.
-    if (full.index <= notes.unprovenIndex) {
+    if (full.index <= unprovenIndexOf(notes)) {
       this.#loseBase(undefined);
       return timeline;
     }

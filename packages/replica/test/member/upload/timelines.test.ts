@@ -631,29 +631,35 @@ test('a leader takes a full if no write vouches for the bucket, and leaves a ful
   assert.notEqual(backed.status().timeline, timeline);
 });
 
-test("the cluster's own last log file does not vouch for another writer's later full", async () => {
-  const backed = await BackedUpCluster.started();
-  await backed.write(2, 1_000);
-  await backed.uploaded();
-  const { archive, bucket, leader } = backed;
-  const { timeline = '' } = backed.status();
-  const { intercept } = bucket;
-  bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
-  await backed.write(3, 1_000);
-  const index = (leader.replica?.state.appliedIndex ?? 0) - 1;
-  leader.kill();
-  bucket.intercept = intercept;
-  const { record } = (await readCatalog(archive)).timelines[0]?.fulls[0] ?? assert.fail();
-  assert.ok(record);
-  const part = await archive.sealPart({ timeline, writer: OTHER, index }, 0, Uint8Array.of(1));
-  await archive.put(part);
-  const parts = [{ contentBytes: part.contentBytes, sha256: part.sha256 }];
-  await archive.put(await archive.sealDone({ ...record, writer: OTHER, index, parts }));
-  leader.start();
-  await backed.run(3_000);
-  await backed.uploaded();
-  assert.notEqual(backed.status().timeline, timeline);
-});
+for (const isReadable of [true, false])
+  test(`the cluster's own last log file does not vouch for another writer's later full, ${isReadable ? 'readable' : 'archived'}`, async () => {
+    const backed = await BackedUpCluster.started();
+    await backed.write(2, 1_000);
+    await backed.uploaded();
+    const { archive, bucket, leader } = backed;
+    const { timeline = '' } = backed.status();
+    const { intercept } = bucket;
+    bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
+    await backed.write(3, 1_000);
+    const index = (leader.replica?.state.appliedIndex ?? 0) - 1;
+    leader.kill();
+    bucket.intercept = intercept;
+    const { record } = (await readCatalog(archive)).timelines[0]?.fulls[0] ?? assert.fail();
+    assert.ok(record);
+    const part = await archive.sealPart({ timeline, writer: OTHER, index }, 0, Uint8Array.of(1));
+    await archive.put(part);
+    const parts = [{ contentBytes: part.contentBytes, sha256: part.sha256 }];
+    await archive.put(await archive.sealDone({ ...record, writer: OTHER, index, parts }));
+    bucket.intercept = async (operation, name, perform) =>
+      !isReadable && operation === 'get' && name.includes(OTHER)
+        ? Promise.reject(new BucketError('denied', 'archived'))
+        : perform();
+    leader.start();
+    await backed.run(3_000);
+    await backed.uploaded();
+    if (isReadable) assert.notEqual(backed.status().timeline, timeline);
+    else assert.equal(backed.names(`/unproven-${index}-`).length, 1);
+  });
 
 test('a leader that cannot compare the bucket leaves its debt of a full to the next, and earlier moments warn', async () => {
   const backed = await BackedUpCluster.started();
