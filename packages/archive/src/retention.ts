@@ -83,8 +83,11 @@ export async function proveRetention(
   const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
-  const full = fulls.find((one) => isUsable(one) && one.index === plan.earliest?.index)?.name;
-  if (full === undefined) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
+  const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
+  if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
+  // Only the whole log shows a stray, so the plan may not know of it.
+  const full = oldest.find((one) => !isDoubted(one))?.name;
+  if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
   await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, signal });
 }

@@ -13,6 +13,8 @@ import {
   noteUnchosen,
   noteUnproven,
   planPrune,
+  planRetention,
+  proveRetention,
   readCatalog,
   readTimelines,
   type TimelineRecord,
@@ -287,11 +289,39 @@ test("a full that a copy left after a gap is in doubt once the cluster's own log
   await new Writer(archive, 'b').full(30);
   const latest = async () => {
     const { span, reading } = await restore(archive);
-    return [span, /may be that of a copy/.test(reading.warnings.join())];
+    return [span, /on a copy of/.test(reading.warnings.join())];
   };
   assert.deepEqual(await latest(), [[30, 30], false]);
   await live.log(11, 20);
   assert.deepEqual(await latest(), [[30, 30], true]);
-  await live.log(21, 40);
-  assert.deepEqual(await latest(), [[0, 40], true]);
+  await new Writer(archive, 'c').full(31);
+  assert.deepEqual(await latest(), [[31, 31], true]);
+});
+
+async function withStray(): Promise<ReturnType<typeof inMemory> & { readonly first: string }> {
+  const made = inMemory();
+  const live = new Writer(made.archive, 'a');
+  const first = await live.full(0);
+  await live.log(1, 10);
+  await noteUnproven(made.archive, id('1'), 10, id('b'));
+  await new Writer(made.archive, 'b').full(30);
+  await live.log(11, 40);
+  return { ...made, first };
+}
+
+test('a restore passes over a stray, and names it if the older full is damaged', async () => {
+  const { archive, bucket, first } = await withStray();
+  assert.deepEqual((await restore(archive)).span, [0, 40]);
+  const part = bucket.files.get(`${first}/000000`) ?? assert.fail();
+  part[part.length - 1] = (part.at(-1) ?? 0) ^ 1;
+  await assert.rejects(restore(archive), /starts from the doubted full .*30-b/);
+});
+
+test('retention that has not seen the whole log does not make a stray the oldest full', async () => {
+  const { archive } = await withStray();
+  await new Writer(archive, 'a').full(40);
+  const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
+  const plan = planRetention(await listFulls(archive, id('1')), window);
+  assert.equal(plan.earliest?.index, 30);
+  await assert.rejects(proveRetention(archive, id('1'), plan), /in doubt/);
 });

@@ -40,9 +40,14 @@ export function isFinished(full: Full): boolean {
   return full.record !== undefined || full.problem !== undefined;
 }
 
-/** True if a check has found the full's member to differ, or the full is a stray. The files are sound then, but the state in them may be wrong. */
+/** True if the files are sound, but the state in them may be wrong. */
 export function isDoubted(full: Full): boolean {
-  return full.isStray === true || full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
+  return full.isStray === true || isContradicted(full);
+}
+
+/** True if a check has found the full's member to differ. */
+export function isContradicted(full: Full): boolean {
+  return full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
 }
 
 /** True if the full's state differs from another, and nothing has said which is right. The cluster's later states may then be wrong as well. */

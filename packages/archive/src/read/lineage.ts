@@ -4,7 +4,7 @@ import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { type Full, isDisputed, isDoubted, isFinished } from './fulls.js';
+import { type Full, isContradicted, isDisputed, isFinished } from './fulls.js';
 
 export interface Kin {
   /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
@@ -53,7 +53,7 @@ export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | und
     const isUnknown = records.slice(0, at).some((one) => one?.parent?.index === 0);
     const index = isUnknown ? Infinity : (records[at]?.parent?.index ?? 0);
     // No record says from which full a restore began, and an operator may choose any.
-    return fulls.filter((full) => full.index <= index && (isDisputed(full) || isDoubted(full)));
+    return fulls.filter((full) => full.index <= index && (isDisputed(full) || isContradicted(full)));
   });
 }
 

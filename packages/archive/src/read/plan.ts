@@ -50,8 +50,8 @@ export interface Proof {
 export interface Plan {
   readonly timeline: Timeline;
   readonly full: UsableFull;
-  /** The usable full before `full`. */
-  readonly olderFull: UsableFull | undefined;
+  /** The full to start from if `full` cannot be read: the later one that was passed over as doubted, or else the one before. */
+  readonly spareFull: UsableFull | undefined;
   /** The files to read. Each starts at or before the entry that follows the files before it. */
   readonly files: readonly PlannedLog[];
   /** The first file after a gap that ends `files`. */
@@ -98,10 +98,10 @@ function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Ti
 }
 
 /** Adds to the error of a full how to restore without that full. */
-export function withoutFull(problem: ArchiveError, older: UsableFull | undefined): ArchiveError {
-  if (older === undefined) return problem.after(undefined);
-  const advice = `${problem.message}; a restore that starts from the older full ${older.name} does not need this file`;
-  return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(older.record) });
+export function withoutFull(problem: ArchiveError, spare: UsableFull | undefined): ArchiveError {
+  if (spare === undefined) return problem.after(undefined);
+  const advice = `${problem.message}; a restore that starts from the ${isDoubted(spare) ? 'doubted' : 'older'} full ${spare.name} does not need this file`;
+  return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(spare.record) });
 }
 
 function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, name: string | undefined): UsableFull {
@@ -182,13 +182,13 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
 
 function doubtOf({ name, isStray }: Full): string {
   return isStray === true
-    ? `another leader wrote the log before ${name}, which may be that of a copy of the cluster's disks`
+    ? `${name} is in doubt, because another leader wrote the log before it: its own leader was killed just then, or ran on a copy of the cluster's disks`
     : `${name} is in doubt after a check of the members`;
 }
 
 function* suspicionsOf(
   catalog: Catalog,
-  { fulls, record: own }: Timeline,
+  { fulls, gaps, record: own }: Timeline,
   target: Target,
   start: Full,
 ): Generator<string> {
@@ -197,7 +197,13 @@ function* suspicionsOf(
   const dispute = disputeWarning(disputed, 'the restored data');
   if (dispute !== undefined) yield dispute;
   const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
-  if (isDoubted(start)) yield `${doubtOf(start)}, so the restored data may be wrong`;
+  // The fulls that follow a stray may continue its state, unless a log leads past the stray and can be compared with theirs.
+  const stray = fulls.find(
+    ({ isStray, index }) =>
+      isStray === true && index < start.index && gaps.some(({ first, last }) => first <= index && index <= last),
+  );
+  const doubted = isDoubted(start) ? start : stray;
+  if (doubted !== undefined) yield `${doubtOf(doubted)}, so the restored data may be wrong`;
   else if (newest !== undefined && isDoubted(newest))
     yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
 }
@@ -259,11 +265,12 @@ export async function planRead(
     const common = usable.findLast(({ index }) => index < forkIndex);
     throw fork.after(common && momentOf(common.record));
   }
+  const newest = options.full === undefined ? usable.findLast(({ record }) => !isAfter(record, target)) : full;
   const isAtFull = target.kind === 'revision' && full.record.revision === target.revision;
   return {
     timeline,
     full,
-    olderFull: usable[usable.indexOf(full) - 1],
+    spareFull: newest === full ? usable[usable.indexOf(full) - 1] : newest,
     ...(isAtFull ? { files: [], afterGap: undefined } : await filesFor(archive, full, side, signal)),
     fork,
     proofs: proofsOf(catalog, timeline, fulls),

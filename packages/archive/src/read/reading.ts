@@ -54,7 +54,7 @@ export class Reading {
 
   /** Yields the full's bytes, a part at a time. */
   async *state(): AsyncGenerator<Uint8Array> {
-    const { full, olderFull } = this.#plan;
+    const { full, spareFull } = this.#plan;
     const parts = full.record.parts.map((part, at) => ({ ...part, name: partName(full, at) }));
     const load = async (part: (typeof parts)[number], signal: AbortSignal): Promise<Uint8Array> => {
       const stored = await this.#archive.fetch(part.name, part.contentBytes + ENVELOPE_BYTES, signal);
@@ -64,7 +64,7 @@ export class Reading {
     try {
       for await (const [, bytes] of prefetch(parts, (part) => part.contentBytes, load, this.#signal)) yield bytes;
     } catch (error) {
-      throw withoutFull(asProblem(error), olderFull);
+      throw withoutFull(asProblem(error), spareFull);
     }
   }
 

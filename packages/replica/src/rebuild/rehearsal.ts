@@ -55,7 +55,7 @@ interface Stretch {
 export async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
   const listed = await restorable(archive, catalog, { ...options, evidence: 'listed' });
   if (listed.reading === undefined || listed.problem !== undefined) throw listed.problem;
-  const { timeline } = listed.reading;
+  const { timeline, full } = listed.reading;
   // The fulls from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
   const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
@@ -64,7 +64,12 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const isWhole = options.isWhole === true;
   const warnings = isWhole ? beforeFirstFull(timeline) : [];
-  const all = await stretchesOf(archive, timeline, usable.slice(isWhole ? 0 : -2), warnings);
+  // A restore passes over doubted fulls, so it may start before the last two.
+  const start = Math.min(
+    usable.length - 2,
+    usable.findIndex(({ name }) => name === full.name),
+  );
+  const all = await stretchesOf(archive, timeline, usable.slice(isWhole ? 0 : Math.max(0, start)), warnings);
   const stretches = isWhole ? all : all.slice(-1);
   let rebuilt: Rebuilt | undefined;
   for (const stretch of stretches)
