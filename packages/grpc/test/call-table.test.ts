@@ -27,6 +27,7 @@ describe('the table of calls', () => {
         for (const { isEnd, id: at } of steps) {
           if (isEnd) {
             table.delete(at);
+            table.trim();
             model.delete(at);
           } else if (!model.has(at)) {
             const call = callOf(at);

@@ -5,15 +5,20 @@
 
 const ENTRIES_MAX = 8;
 const BLOCK_BYTES_MAX = 512;
+/** Limit on the memory of all entries. It is part of the fixed cost of a connection. */
+const BYTES_MAX = 6 * 1024;
+/** Bytes of an entry besides its block and its value. */
+const ENTRY_BYTES = 256;
 
 interface Entry<T> {
   readonly block: Uint8Array;
   readonly value: T;
+  readonly bytes: number;
 }
 
 export class BlockCache<T> {
   #entries: Entry<T>[] = [];
-  #next = 0;
+  #bytes = 0;
   #generation = 0;
 
   /**
@@ -29,16 +34,24 @@ export class BlockCache<T> {
     return undefined;
   }
 
-  /** Caches a block. Call this only if decoding the block left the dynamic table unchanged. */
-  add(block: Uint8Array, start: number, end: number, generation: number, value: T): void {
-    if (end - start > BLOCK_BYTES_MAX) return;
-    if (generation !== this.#generation) {
-      this.#entries = [];
-      this.#next = 0;
-      this.#generation = generation;
-    }
-    this.#entries[this.#next] = { block: Uint8Array.prototype.slice.call(block, start, end), value };
-    this.#next = (this.#next + 1) % ENTRIES_MAX;
+  /** Caches a block, whose value takes `valueBytes` of memory. Call this only if decoding the block left the dynamic table unchanged. */
+  add(block: Uint8Array, start: number, end: number, generation: number, value: T, valueBytes = 0): void {
+    const bytes = ENTRY_BYTES + end - start + valueBytes;
+    if (end - start > BLOCK_BYTES_MAX || bytes > BYTES_MAX) return;
+    this.expire(generation);
+    const entries = this.#entries;
+    this.#bytes += bytes;
+    while (entries.length === ENTRIES_MAX || this.#bytes > BYTES_MAX)
+      this.#bytes -= (entries.shift() as Entry<T>).bytes;
+    entries.push({ block: Uint8Array.prototype.slice.call(block, start, end), value, bytes });
+  }
+
+  /** Drops the entries of an earlier dynamic table, which would keep that table's strings alive. */
+  expire(generation: number): void {
+    if (generation === this.#generation) return;
+    this.#generation = generation;
+    if (this.#bytes > 0) this.#entries = [];
+    this.#bytes = 0;
   }
 }
 

@@ -13,8 +13,11 @@ export const ENTRY_OVERHEAD_BYTES = 32;
 /** The default of SETTINGS_HEADER_TABLE_SIZE (RFC 9113 6.5.2), which the server never changes. */
 export const TABLE_BYTES_DEFAULT = 4096;
 
-/** Maximum size of the reusable scratch buffer for decoding strings. */
-const SCRATCH_BYTES_MAX = 8192;
+/** All decoders share this buffer for decoding strings, because each string is copied out of it at once. */
+const SCRATCH = Buffer.allocUnsafeSlow(8192);
+const NO_BYTES = Buffer.alloc(0);
+/** Bytes of heap that a string takes besides its text. */
+export const STRING_BYTES = 24;
 
 /** Limit on decoded integers. It is larger than any valid length, index or size. */
 const INTEGER_MAX = 0xfffffff;
@@ -81,13 +84,13 @@ export class HpackDecoder {
   generation = 0;
   /** Decoded size of the last header block in bytes, counted as in RFC 9113 6.5.2. */
   listBytes = 0;
+  /** Bytes of heap for the strings that the last header block spelled out. Its other strings belong to a table. */
+  literalBytes = 0;
   readonly #listBytesMax: number;
   readonly #table = new DynamicTable(TABLE_BYTES_DEFAULT);
-  #block: Buffer = Buffer.alloc(0);
+  #block: Buffer = NO_BYTES;
   #position = 0;
   #end = 0;
-  /** Not from the buffer pool: a connection would keep the pool's whole slab alive, which has 64 KiB on Node.js 24. */
-  #scratch: Buffer = Buffer.allocUnsafeSlow(256);
   #fields: string[] = [];
   #hasField = false;
 
@@ -105,11 +108,17 @@ export class HpackDecoder {
     this.#block = block;
     this.#position = start;
     this.#end = end;
-    this.#fields = [];
     this.#hasField = false;
     this.listBytes = 0;
-    while (this.#position < end) this.#decodeField(block[this.#position] as number);
-    return this.#fields;
+    this.literalBytes = 0;
+    try {
+      while (this.#position < end) this.#decodeField(block[this.#position] as number);
+      return this.#fields;
+    } finally {
+      // The decoder lasts as long as its connection, which is not charged for a header block.
+      this.#block = NO_BYTES;
+      this.#fields = [];
+    }
   }
 
   #decodeField(first: number): void {
@@ -185,14 +194,14 @@ export class HpackDecoder {
     const start = this.#position;
     if (length > this.#end - start) throw malformed('string is cut off');
     this.#position = start + length;
-    if (!isHuffman) return this.#block.toString('latin1', start, this.#position);
-    const needed = decodedBytesMax(length);
-    if (needed > SCRATCH_BYTES_MAX) return this.#decoded(start, Buffer.allocUnsafe(needed));
-    if (this.#scratch.length < needed) this.#scratch = Buffer.allocUnsafeSlow(needed);
-    return this.#decoded(start, this.#scratch);
+    const text = isHuffman ? this.#decoded(start) : this.#block.toString('latin1', start, this.#position);
+    this.literalBytes += STRING_BYTES + text.length;
+    return text;
   }
 
-  #decoded(start: number, into: Buffer): string {
+  #decoded(start: number): string {
+    const needed = decodedBytesMax(this.#position - start);
+    const into = needed > SCRATCH.length ? Buffer.allocUnsafe(needed) : SCRATCH;
     return into.toString('latin1', 0, decodeHuffman(this.#block, start, this.#position, into));
   }
 }

@@ -30,6 +30,9 @@ const SERVED_BYTES_MAX = 1024 * 1024;
  */
 const STREAMS_FACTOR = 8;
 
+/** Bytes of memory that an entry of a send queue takes besides its data. A short message has less data than that. */
+const ENTRY_BYTES = 128;
+
 export class Backpressure {
   /** The calls that have data in their send queue. */
   readonly queued: Set<ServerCall> = new Set();
@@ -57,11 +60,11 @@ export class Backpressure {
   }
 
   /**
-   * Returns true if the call's send queue exceeds the high-water mark. In that case the call is also flagged, so that its handler is called
-   * back when the queue drains.
+   * Returns true if the call's send queue exceeds the high-water mark, or the client's share. The call then receives no requests, and its
+   * handler is called back when the queue drains.
    */
   isLong(call: ServerCall): boolean {
-    if (call.bytesQueued <= this.#limits.callQueueBytesHigh) return false;
+    if (call.bytesQueued <= this.#limits.callQueueBytesHigh && !isBeyondShare(call)) return false;
     call.isQueueLong = true;
     return true;
   }
@@ -118,7 +121,7 @@ export class Backpressure {
     if (call.bytesQueued === 0) this.queued.add(call);
     this.#bytesQueued += bytes;
     this.#bytesAdded += bytes;
-    call.claim?.setUnread(call.bytesQueued + bytes);
+    call.claim?.setUnread(call.bytesQueued + bytes + entryBytesOf(call));
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled += bytes;
   }
 
@@ -127,13 +130,13 @@ export class Backpressure {
     if (call.stalledTicks >= STALLED_TICKS) this.#bytesStalled -= call.bytesQueued;
     call.stalledTicks = 0;
     this.#bytesQueued -= bytes;
-    call.claim?.setUnread(call.bytesQueued - bytes);
+    call.claim?.setUnread(call.bytesQueued - bytes + entryBytesOf(call));
     if (call.bytesQueued === bytes) this.queued.delete(call);
   }
 
   /** Schedules the handler to resume once a backed-up send queue has drained to half the high-water mark. */
   shrunk(call: ServerCall): void {
-    if (!call.isQueueLong || call.bytesQueued * 2 > this.#limits.callQueueBytesHigh) return;
+    if (!call.isQueueLong || call.bytesQueued * 2 > this.#limits.callQueueBytesHigh || isBeyondShare(call)) return;
     call.isBlocked = true;
     this.#shortened.add(call);
   }
@@ -201,4 +204,12 @@ export class Backpressure {
   stalled(): readonly ServerCall[] {
     return [...this.queued].filter(({ stalledTicks }) => stalledTicks >= STALLED_TICKS);
   }
+}
+
+function isBeyondShare({ bytesQueued, claim }: ServerCall): boolean {
+  return bytesQueued > 0 && claim?.hasRoom === false;
+}
+
+function entryBytesOf({ queue, queueAt }: ServerCall): number {
+  return queue === undefined ? 0 : (queue.length - queueAt) * ENTRY_BYTES;
 }

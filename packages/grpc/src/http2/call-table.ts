@@ -42,7 +42,7 @@ export class CallTable<Call extends StreamState> {
 
   /** Adds a call. The table must not contain its id. */
   add(call: Call): void {
-    if ((this.#count + 1) * 2 > this.#slots.length) this.#grow();
+    if ((this.#count + 1) * 2 > this.#slots.length) this.#resize(this.#slots.length * 2);
     this.#slots[this.#find(call.id)] = call;
     this.#count += 1;
   }
@@ -62,6 +62,13 @@ export class CallTable<Call extends StreamState> {
       gap = slot;
     }
     slots[gap] = undefined;
+  }
+
+  /** Frees the slots that a past burst of calls has left. delete() does not, because bursts tend to repeat. */
+  trim(): void {
+    let length = this.#slots.length;
+    while (length > SLOTS_MIN && this.#count * 8 < length) length /= 2;
+    if (length < this.#slots.length) this.#resize(length);
   }
 
   /** Returns the calls sorted by stream id. The result is a copy, so calls may end during iteration. */
@@ -87,10 +94,10 @@ export class CallTable<Call extends StreamState> {
     return slot;
   }
 
-  #grow(): void {
+  #resize(length: number): void {
     const before = this.#slots;
-    this.#slots = emptySlots(before.length * 2);
-    this.#shift -= 1;
+    this.#slots = emptySlots(length);
+    this.#shift = HASH_BITS - Math.log2(length);
     for (const call of before) if (call !== undefined) this.#slots[this.#find(call.id)] = call;
   }
 

@@ -29,6 +29,7 @@ import { CallTable } from './call-table.js';
 import { ClosedStreams, Ending } from './closed-streams.js';
 import { ControlWriter } from './control-writer.js';
 import { FrameReader } from './frame-reader.js';
+import type { HeadSize } from './header-blocks.js';
 import { type HttpHandler, HttpStream } from './http-stream.js';
 import { Output, type OutputOwner, type OutputPool } from './output.js';
 import type { QueuedMemory } from './queued-memory.js';
@@ -253,7 +254,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   /** Begins a call. `head` is undefined if the request is malformed. */
-  begin(streamId: number, head: RequestHead | undefined, isLast: boolean, headBytes: number): void {
+  begin(streamId: number, head: RequestHead | undefined, isLast: boolean, size: HeadSize): void {
     if (head === undefined) return this.#refuseStream(streamId, ErrorCode.protocolError);
     if (isLast && head.contentLength > 0) return this.#refuseStream(streamId, ErrorCode.protocolError);
     // REFUSED_STREAM promises that the call had no effect, so the client may retry it elsewhere (RFC 9113 8.7).
@@ -263,11 +264,11 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     const call = new ServerCall(this, streamId, head, this.#nowMs);
     call.isRemoteClosed = isLast;
     this.calls.add(call);
-    if (head.isHttp && this.#onHttp !== undefined) return this.#beginHttp(call, headBytes, this.#onHttp);
-    if (!this.#claim(call, headBytes, call)) return;
+    if (head.isHttp && this.#onHttp !== undefined) return this.#beginHttp(call, size, this.#onHttp);
+    if (!this.#claim(call, size.heapBytes, call)) return;
     call.claim?.enter(head.method?.kind === 'stream' ? 'standing' : 'waiting');
     let refusal = head.refusal;
-    if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) refusal ??= TOO_MUCH_BUFFERED;
+    if (size.freshBytes > FREE_HEAD_BYTES && !call.reserve(size.freshBytes)) refusal ??= TOO_MUCH_BUFFERED;
     if (refusal !== undefined) {
       this.#owner.counters.callsRefused += 1;
       return this.sender.refuse(call, refusal);
@@ -277,10 +278,10 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     if (isLast && !call.isGone) call.receiveEnd();
   }
 
-  #beginHttp(call: ServerCall, headBytes: number, onHttp: HttpHandler): void {
+  #beginHttp(call: ServerCall, size: HeadSize, onHttp: HttpHandler): void {
     const stream = new HttpStream(call, this.sender);
-    if (!this.#claim(call, headBytes, stream)) return;
-    if (headBytes > FREE_HEAD_BYTES && !call.reserve(headBytes)) stream.refuse();
+    if (!this.#claim(call, size.heapBytes, stream)) return;
+    if (size.freshBytes > FREE_HEAD_BYTES && !call.reserve(size.freshBytes)) stream.refuse();
     else onHttp(stream);
   }
 
@@ -505,6 +506,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     }
     this.#keepAlive(nowMs);
     this.#endLingering();
+    this.calls.trim();
     for (const call of this.sender.backpressure.tick(this.#owner.tickMs)) this.endUnread(call);
     this.resumeBlocked();
     if (this.#state === 'draining' && nowMs - this.#drainingSinceMs >= this.limits.lingerMs) this.#announceDrain();

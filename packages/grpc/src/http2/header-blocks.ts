@@ -4,15 +4,29 @@ import type { Limits } from '../common/options.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import { parseRequestHead, type RequestHead, tooLargeHead } from '../grpc/request-head.js';
 import { BlockCache } from '../hpack/block-cache.js';
-import { HpackDecoder } from '../hpack/decoder.js';
+import { HpackDecoder, STRING_BYTES } from '../hpack/decoder.js';
+
+/** Bytes of a RequestHead with its Metadata and an empty list of fields. */
+const HEAD_BYTES = 256;
+/** Bytes of a name's or value's place in a list, which has spare capacity. */
+const SLOT_BYTES = 12;
+
+interface Known {
+  readonly head: RequestHead;
+  readonly heapBytes: number;
+}
+
+export type HeadSize = Readonly<Pick<HeaderBlocks, 'freshBytes' | 'heapBytes'>>;
 
 export class HeaderBlocks {
   /** Bytes of memory newly used for the last request's decoded headers. The value is 0 if the headers came from the cache. */
   freshBytes = 0;
+  /** Most bytes of heap that the last request's headers keep alive. Cached headers count too, because a call can outlast the cache. */
+  heapBytes = 0;
   readonly #decoder: HpackDecoder;
   readonly #methods: MethodTable;
   readonly #listBytesMax: number;
-  readonly #cache = new BlockCache<RequestHead>();
+  readonly #cache = new BlockCache<Known>();
 
   constructor(limits: Limits, methods: MethodTable) {
     this.#decoder = new HpackDecoder(limits.headerListBytesMax);
@@ -27,17 +41,26 @@ export class HeaderBlocks {
     const before = decoder.generation;
     const known = cache.find(block, start, end, before);
     this.freshBytes = 0;
-    if (known !== undefined) return known;
-    const fields = decoder.decode(block, start, end);
+    this.heapBytes = known?.heapBytes ?? 0;
+    if (known !== undefined) return known.head;
+    const fields = this.fields(block, start, end);
     if (decoder.isTooLarge) return tooLargeHead(decoder.listBytes, this.#listBytesMax);
     this.freshBytes = decoder.listBytes;
     const head = parseRequestHead(fields, this.#methods);
-    if (head !== undefined && decoder.generation === before) cache.add(block, start, end, before, head);
+    const heapBytes = decoder.listBytes + STRING_BYTES * fields.length;
+    this.heapBytes = heapBytes;
+    // A refusal is not cached, because its message may quote a long header.
+    if (head !== undefined && head.refusal === undefined && decoder.generation === before) {
+      const ownBytes = HEAD_BYTES + SLOT_BYTES * fields.length + decoder.literalBytes;
+      cache.add(block, start, end, before, { head, heapBytes }, ownBytes);
+    }
     return head;
   }
 
-  /** Decodes a header block that does not start a request, such as trailers. */
+  /** Decodes a header block without the cache, as for trailers. */
   fields(block: Buffer, start: number, end: number): readonly string[] {
-    return this.#decoder.decode(block, start, end);
+    const fields = this.#decoder.decode(block, start, end);
+    this.#cache.expire(this.#decoder.generation);
+    return fields;
   }
 }

@@ -13,7 +13,7 @@ import type { CallTable } from './call-table.js';
 import { type ClosedStreams, Ending } from './closed-streams.js';
 import { type ControlWriter, PING_BYTES } from './control-writer.js';
 import type { FrameSink } from './frame-reader.js';
-import { HeaderBlocks } from './header-blocks.js';
+import { HeaderBlocks, type HeadSize } from './header-blocks.js';
 import { OpenBlock } from './open-block.js';
 import type { Sender } from './sender.js';
 import { type PeerSettings, parsePeerSettings } from './settings.js';
@@ -27,7 +27,7 @@ export interface ReceiverOwner {
   readonly closed: ClosedStreams;
   readonly sender: Sender;
   readonly control: ControlWriter;
-  begin(streamId: number, head: RequestHead | undefined, isLast: boolean, headBytes: number): void;
+  begin(streamId: number, head: RequestHead | undefined, isLast: boolean, size: HeadSize): void;
   complete(call: ServerCall): void;
   credit(call: ServerCall): void;
   stopClient(call: ServerCall): void;
@@ -186,7 +186,7 @@ export class Receiver implements FrameSink {
     if (streamId > this.lastStreamId) {
       this.lastStreamId = streamId;
       const head = this.#blocks.request(bytes, start, end);
-      return this.#owner.begin(streamId, head, isLast, this.#blocks.freshBytes);
+      return this.#owner.begin(streamId, head, isLast, this.#blocks);
     }
     const fields = this.#blocks.fields(bytes, start, end);
     const call = this.#owner.calls.get(streamId);
