@@ -18,6 +18,7 @@ import {
   timingSafeEqual,
   verify,
 } from 'node:crypto';
+import { isPadded } from './signed-tokens.js';
 
 export interface JwtOptions {
   readonly method: string;
@@ -117,7 +118,8 @@ export class Jwt {
     const [header = '', body = '', signature = '', rest] = token.split('.');
     const { alg, crit } = objectIn(header) ?? {};
     if (rest !== undefined || alg !== this.#method || crit !== undefined) return undefined;
-    if (!this.#signer.isValid(`${header}.${body}`, Buffer.from(signature, 'base64url'))) return undefined;
+    const signed = Buffer.from(signature, 'base64url');
+    if (isPadded(signature, signed) || !this.#signer.isValid(`${header}.${body}`, signed)) return undefined;
     const given = objectIn(body) ?? {};
     if (!this.#isMeantForUs(given)) return undefined;
     const { username, revision, exp, nbf = 0 } = given;

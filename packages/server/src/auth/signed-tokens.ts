@@ -85,7 +85,8 @@ export class SignedTokens {
     if (rest !== undefined) return undefined;
     const expected = signature(tokenKey, text);
     const given = Buffer.from(signed, 'base64url');
-    if (given.length !== expected.length || !timingSafeEqual(given, expected)) return undefined;
+    if (isPadded(signed, given) || given.length !== expected.length || !timingSafeEqual(given, expected))
+      return undefined;
     const [user, passwordRevision, usedMs, , clusterId] = JSON.parse(
       Buffer.from(text, 'base64url').toString(),
     ) as Claims;
@@ -98,6 +99,11 @@ export class SignedTokens {
     this.#known.set(token, known);
     return known;
   }
+}
+
+/** Decoding base64 skips foreign characters. A valid token could otherwise have any length, and so could the keys of a cache of tokens. */
+export function isPadded(text: string, decoded: Uint8Array): boolean {
+  return text.length > 4 * Math.ceil(decoded.length / 3);
 }
 
 function signature(key: Uint8Array, text: string): Buffer {

@@ -115,6 +115,12 @@ describe('a JSON Web Token', () => {
     assert.equal(named.read(named.issue('anna', 5) ?? '')?.username, 'anna');
   });
 
+  it('is refused with a tail that base64 skips, which would fill the cache', () => {
+    const jwt = new Jwt(options);
+    const token = jwt.issue('anna', 5) ?? '';
+    assert.deepEqual([jwt.read(`${token}=`)?.username, jwt.read(`${token}!!`)], ['anna', undefined]);
+  });
+
   it('is refused with a critical header field', () => {
     assert.equal(isAccepted(new Jwt(options), {}, { crit: ['scope'], scope: 'read' }), false);
   });
