@@ -29,6 +29,8 @@ import {
   gluedSecretIn,
   holdsAssignment,
   isIgnored,
+  lettersOf,
+  misspeltAs,
   PROTECTING,
   VARIABLES,
   variablesOf,
@@ -247,8 +249,8 @@ function reportUnknown(names: readonly string[], { errors, warnings }: Problems)
   }
 }
 
-function lettersOf(name: string): string {
-  return name.toUpperCase().replace(/[^A-Z]/g, '');
+function isMisspelt(name: string): string {
+  return `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
 }
 
 /** Reports a protecting setting that is not set, although another program's variable or a misspelt name holds it. */
@@ -262,9 +264,18 @@ function reportLost(env: ConfigSources['env'], file: Files, { errors, warnings }
       errors.push(
         `environment: ${meant} is not set, but a variable whose name differs in case or punctuation is: correct that name`,
       );
+    const misspelt = value === '' || meant !== undefined ? undefined : misspeltAs(variable, unset);
+    if (misspelt !== undefined) errors.push(`environment: ${isMisspelt(misspelt)}`);
     // The variable may hold the text on purpose, as a package manager's list of scripts does.
     const held = VARIABLES.includes(variable) ? undefined : assignedIn(value, unset);
     if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);
+  }
+  for (const { path, values } of file.overriding === undefined ? [file] : [file, file.overriding]) {
+    for (const [variable, { line, readings }] of values) {
+      const misspelt =
+        readings[0] === '' || variable !== variable.toUpperCase() ? undefined : misspeltAs(variable, unset);
+      if (misspelt !== undefined) errors.push(`${path} line ${line}: ${isMisspelt(misspelt)}`);
+    }
   }
 }
 

@@ -287,6 +287,23 @@ test('unknown variables in an env file are warned of, with a suggestion', () => 
   ]);
 });
 
+test('a misspelt protecting variable refuses the start, unless the setting is given as well', () => {
+  for (const [typo, name] of [
+    ['QUORATE_ROOT_PASWORD', 'QUORATE_ROOT_PASSWORD'],
+    ['QOURATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_PASSWORD_FILE'],
+    ['quorate_join_tokn', 'QUORATE_JOIN_TOKEN'],
+  ] as const) {
+    const error = `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
+    const results = [parse({ env: { [typo]: 'a secret' } }), parse({ file: `${SEED_FILE}${typo}=secret\n` })];
+    assert.deepEqual(
+      results.map((result) => !result.ok && result.errors),
+      [[`environment: ${error}`], [`.env line 10: ${error}`]],
+    );
+  }
+  assert.ok(parse({ env: { QUORATE_JOIN_TOKN: 'old', QUORATE_JOIN_TOKEN: 'the-token-of-this-test' } }).ok);
+  assert.ok(parse({ env: { QUORATE_ROOT_PASWORD: '' } }).ok);
+});
+
 test('unknown variables in the environment are warned of where they can only be meant for us', () => {
   const result = parse({
     env: {
