@@ -29,7 +29,7 @@ export interface BudgetOptions {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'connection';
+type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'renewal' | 'connection';
 
 /** Bytes of memory that a thing takes besides its headers, keys and body. */
 export const COSTS: Readonly<Record<Thing, number>> = {
@@ -39,9 +39,14 @@ export const COSTS: Readonly<Record<Thing, number>> = {
   /** The in-memory connection of a request over HTTP/2 that is not gRPC. */
   http2Bridge: 16 * KIB,
   watch: KIB,
-  connection: 8 * KIB,
+  /** A lease renewal that is not answered yet. */
+  renewal: 2 * KIB,
+  /** The most that an idle connection keeps on the heap, including its tables of headers and its last credentials. */
+  connection: 32 * KIB,
 };
 
+/** Longest credentials that a connection may remember. */
+const CREDENTIALS_KEPT_MAX = KIB;
 const PROBE_BYTES_MAX = 4 * MIB;
 /** Room for the largest request, which the first call with a password may be. */
 const STRANGER_BYTES_MIN = 5 * MIB;
@@ -102,7 +107,9 @@ export class Budget implements Ledgers {
   termsOf(sender: Sender): ClaimTerms {
     const who = this.#whoIs(sender);
     const mayLogIn = who.isStranger && sender.authorization !== undefined;
-    return { ledgers: this, pool: this.memory, who, identify: mayLogIn ? () => this.#whoIs(sender) : undefined };
+    const identify = mayLogIn ? () => this.#whoIs(sender) : undefined;
+    const isBulky = (sender.authorization?.length ?? 0) > CREDENTIALS_KEPT_MAX;
+    return { ledgers: this, pool: this.memory, who, identify, isBulky };
   }
 
   /** The terms for a request that proves to come from another member, such as a join. */

@@ -23,6 +23,8 @@ export interface ClaimTerms {
   readonly who: Who;
   /** Identifies a stranger again. */
   readonly identify?: (() => Who) | undefined;
+  /** Whether `identify` holds credentials that are too long to be kept beyond their request. */
+  readonly isBulky?: boolean | undefined;
   /** Whether a request may be evicted even while the member works on it. */
   readonly isExpendable?: boolean | undefined;
   readonly isForWatch?: boolean | undefined;
@@ -102,7 +104,13 @@ export class Claim implements Holder, Reader {
     return !this.#isOver;
   }
 
-  /** Adds the bytes that a handler derives from its request, until the claim ends. Returns the reason if there is no room. */
+  /** Whether half of the pool is free. Only then should a stream take room that merely makes it faster. */
+  get hasSpareRoom(): boolean {
+    const { used, limit } = this.#terms.pool;
+    return 2 * used < limit;
+  }
+
+  /** Adds the bytes that a handler derives from its requests, or takes them back. Returns the reason if there is no room. */
   add(bytes: number): string | undefined {
     const refusal = this.#terms.pool.resize(this.#memory, this.#memory.amount + bytes);
     if (refusal === undefined) this.#baseBytes += bytes;

@@ -37,10 +37,11 @@ export class Seat implements Holder {
   }
 
   /** Books the connection to the sender of a request. Returns the reason if that caller gets no seat. */
-  use({ who, identify }: Pick<ClaimTerms, 'who' | 'identify'>): string | undefined {
-    if (this.#who.isStranger) this.#identify = identify ?? this.#identify;
+  use({ who, identify, isBulky }: Pick<ClaimTerms, 'who' | 'identify' | 'isBulky'>): string | undefined {
+    if (this.#who.isStranger && isBulky !== true) this.#identify = identify ?? this.#identify;
     if (!who.isStranger && who.name !== this.#who.name) {
       this.#who = who;
+      this.#identify = undefined;
       this.#pool.move(this.#hold, who);
     }
     if (this.#hold.amount === 0) {

@@ -8,8 +8,8 @@ import { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
 
 const PROBE = /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/;
-/** Bytes that a header takes besides its text. */
-const FIELD_BYTES = 48;
+/** Bytes that a header's name or value takes besides its text. */
+const FIELD_BYTES = 80;
 /** A smaller backlog is part of the cost of a connection. */
 const BACKLOG_BYTES_MIN = 16 * 1024;
 
@@ -42,7 +42,8 @@ export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
 }
 
 export function fieldBytesOf(fields: readonly string[]): number {
-  return fields.reduce((sum, text) => sum + text.length + FIELD_BYTES, 0);
+  // node:http keeps each name a second time, in lower case.
+  return fields.reduce((sum, text, at) => sum + (at % 2 === 0 ? 2 : 1) * text.length + FIELD_BYTES, 0);
 }
 
 export function headBytesOf({ rawHeaders, url = '' }: IncomingMessage): number {
@@ -107,8 +108,23 @@ export class Claims {
     outgoing.prependOnceListener('close', () => {
       claim.release();
       seatOf(socket)?.rest();
+      const isLeftOver = !incoming.complete || (incoming.isPaused() && !incoming.readableEnded);
+      if (isLeftOver && socket.writable) this.#claimLeftOver(socket, incoming);
     });
     return undefined;
+  }
+
+  /** node:http keeps a request that was answered early, with all its headers, until the rest of its body has been read. */
+  #claimLeftOver(socket: Socket, incoming: IncomingMessage): void {
+    const claim = Claim.empty(this.termsOf(socket, incoming), { evict: () => socket.destroy() });
+    const release = (): void => {
+      socket.off('close', release);
+      claim.release();
+    };
+    socket.on('close', release);
+    incoming.once('end', release);
+    claim.enter('waiting');
+    claim.keep(headBytesOf(incoming) + incoming.readableLength);
   }
 
   open(

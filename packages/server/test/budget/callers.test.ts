@@ -214,7 +214,7 @@ test('an unfinished HTTP head is charged, also after an earlier request, and tra
   connection.write(`e\r\n{"key":"YQ=="}\r\n0\r\n${fields(990)}\r\n`);
   await connection.until(/^HTTP\/1\.1 200 [^]*revision/);
   await until(() => memory.used === 0);
-  connection.write(`GET /key/a HTTP/1.1\r\n${fields(500)}`);
+  connection.write(`GET /key/a HTTP/1.1\r\n${fields(300)}`);
   await until(() => memory.used > 40 * KIB);
   connection.write(fields(490));
   await connection.until(/HTTP\/1\.1 503 [^]*heap allows 81920 bytes/);

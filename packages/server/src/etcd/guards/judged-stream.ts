@@ -24,6 +24,8 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   #isHalfClosed = false;
   #isRefused = false;
   #judge: StreamJudge | undefined;
+  /** Keeps the call charged until the handler's end(), because refuse() ends the stream while the handler may still wait. */
+  #unpin: (() => void) | undefined;
   #receive: (request: unknown) => void = nothing;
   #halfClosed: () => void = nothing;
   #cancelled: () => void = nothing;
@@ -55,6 +57,7 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
     this.#early = undefined;
     this.#judge = judge;
     if (this.isCancelled) return this.end();
+    this.#unpin = this.claim?.pin();
     handler(this, this);
     for (const request of early) this.#deliver(request);
     if (this.#isHalfClosed && !this.#isRefused) this.#halfClosed();
@@ -118,6 +121,7 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   }
 
   end(failure?: RpcFailure): void {
+    this.#unpin?.();
     if (!this.#isRefused) this.#stream.end(failure);
   }
 

@@ -15,6 +15,8 @@ import {
 import { randomLeaseId } from '@quorate/replica/embedded/put-updates';
 import type { LeaseId } from '@quorate/store';
 import { textOf } from '../../auth/callers.js';
+import { COSTS } from '../../budget/budget.js';
+import type { Claim } from '../../budget/claim.js';
 import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import {
@@ -132,6 +134,10 @@ export class LeaseService {
 
 /** Maximum renewals in flight per stream. */
 const RENEWALS_MAX = 1024;
+/** Renewals in flight that the stream's own charge covers. */
+const RENEWALS_FREE = 1;
+/** Renewals in flight for which a stream competes with other requests. It gets more only from spare room. */
+const RENEWALS_NEEDED = 32;
 
 /** The fields of a keep-alive response other than its header. */
 interface Renewed {
@@ -142,12 +148,17 @@ interface Renewed {
 
 /**
  * One client's stream of lease renewals, answered in order. To bound memory, the server pauses reading from the stream while too many
- * renewals are in flight, or while the client leaves responses unread.
+ * renewals are in flight, while the budget has no room for another, or while the client leaves responses unread.
  */
 class KeepAlive {
   readonly #owner: EtcdOwner;
   readonly #renewals: Renewals;
   readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
+  readonly #claim: Claim | undefined;
+  /** Keeps the stream charged after its end, until its last renewal is decided. */
+  readonly #unpin: (() => void) | undefined;
+  /** Number of renewals in flight that are paid for. */
+  #allowed = RENEWALS_FREE;
   #endStop: () => void = () => {};
   /** Responses that wait for earlier ones, by request number. */
   readonly #answers = new Map<number, Renewed>();
@@ -171,6 +182,8 @@ class KeepAlive {
     this.#owner = owner;
     this.#renewals = renewals;
     this.#stream = stream;
+    this.#claim = call.claim;
+    this.#unpin = call.claim?.pin();
     this.#endStop = owner.onStop(() => this.#end(etcdFailure('Stopped')));
     call.onCancel(() => {
       this.#close();
@@ -190,7 +203,6 @@ class KeepAlive {
   #renew(ID: LeaseId): void {
     if (this.#isOver) return;
     const number = this.#received++;
-    this.#regulate();
     this.#undecided += 1;
     this.#renewals.renew(ID, (result) => {
       this.#undecided -= 1;
@@ -212,6 +224,7 @@ class KeepAlive {
       else this.#answers.set(number, this.#last);
       this.#send();
     });
+    this.#regulate();
   }
 
   #answer({ encoded }: Renewed): void {
@@ -235,21 +248,41 @@ class KeepAlive {
 
   #regulate(): void {
     if (this.#isOver) return;
-    const mustPause = this.#isFull || this.#received - this.#answered >= RENEWALS_MAX;
-    if (mustPause === this.#isPaused) return;
+    const mustPause = !this.#payForNext() || this.#isFull;
+    // Making room may have evicted this very stream.
+    if (this.#isOver || mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#stream.pause();
     else this.#stream.resume();
+  }
+
+  /** Adjusts the charge to the renewals in flight. Returns whether it covers one more. */
+  #payForNext(): boolean {
+    const inFlight = this.#received - this.#answered;
+    if (inFlight === 0) this.#allow(RENEWALS_FREE);
+    else if (inFlight * 4 <= this.#allowed) this.#allow(this.#allowed / 2);
+    else if (inFlight >= this.#allowed && this.#allowed < RENEWALS_MAX) {
+      if (this.#allowed < RENEWALS_NEEDED || this.#claim?.hasSpareRoom !== false) this.#allow(this.#allowed * 2);
+    }
+    return inFlight < this.#allowed;
+  }
+
+  #allow(renewals: number): void {
+    const more = renewals - this.#allowed;
+    if (more !== 0 && this.#claim?.add(more * COSTS.renewal) === undefined) this.#allowed += more;
   }
 
   #end(failure: RpcFailure | undefined): void {
     if (this.#isOver) return;
     this.#close();
     this.#stream.end(failure);
+    this.#settle();
   }
 
   #settle(): void {
-    if (this.#undecided === 0) this.#stream.end();
+    if (this.#undecided > 0) return;
+    this.#unpin?.();
+    this.#stream.end();
   }
 
   #close(): void {

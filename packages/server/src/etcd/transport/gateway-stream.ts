@@ -60,6 +60,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #isHalfClosed = false;
   #isPaused = false;
   #awaitsTurn = false;
+  /** Whether requests wait until the client has read the responses to earlier ones. */
+  #awaitsDrain = false;
   #isEnded = false;
   #hasReceived = false;
   /** False for a client of HTTP/1.0, which has no chunks. */
@@ -92,7 +94,14 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     // Do not drop slow readers of duplex streams, such as watches. A stalled watch costs little memory, because the server keeps only the
     // watch's position in the history.
     this.#sender = new JsonSender(outgoing, this.#isDuplex ? undefined : options.unreadMs);
-    this.#sender.onDrain(() => this.#run(this.#drained));
+    this.#sender.onDrain(() => {
+      // Requests go first, because the handler may fill the queue again.
+      if (this.#awaitsDrain) {
+        this.#awaitsDrain = false;
+        this.#run(() => this.#proceed());
+      }
+      this.#run(this.#drained);
+    });
   }
 
   onMessage(listener: (request: unknown) => void): void {
@@ -209,6 +218,10 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     return this.#isEnded || this.#outgoing.destroyed;
   }
 
+  get #isReceiving(): boolean {
+    return !this.#isPaused && !this.#awaitsTurn && !this.#awaitsDrain && !this.#isDone;
+  }
+
   #read(chunk: Buffer): void {
     if (this.#isDone) return;
     this.call.claim?.progress(chunk.length);
@@ -225,8 +238,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     const { claim } = this.call;
     if (claim === undefined || !this.#isDuplex || this.#isDone) return;
     const { heldBytes } = this.#objects;
-    if (isNew) claim.enter(heldBytes > 0 && !this.#isPaused ? 'waiting' : 'standing');
-    claim.keep(this.#inbox.reduce((sum, { length }) => sum + length, heldBytes));
+    if (isNew) claim.enter(heldBytes > 0 && !this.#isPaused && !this.#awaitsDrain ? 'waiting' : 'standing');
+    claim.keep(this.#inbox.reduce((sum, { length }) => sum + TEXT_BYTES + 2 * length, heldBytes));
   }
 
   /**
@@ -254,10 +267,11 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   #deliverInbox(): void {
-    while (!this.#isPaused && !this.#awaitsTurn && !this.#isDone) {
+    while (this.#isReceiving) {
       const text = this.#inbox[this.#delivered];
       if (text === undefined) break;
-      if (text.length < COSTLY_BYTES) this.#deliverText(text);
+      if (this.#sender.isWaiting) this.#awaitDrain();
+      else if (text.length < COSTLY_BYTES) this.#deliverText(text);
       else if (turns.isSpent) this.#awaitTurn();
       else turns.run(() => this.#deliverText(text));
     }
@@ -269,7 +283,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 
   #deliverText(text: string): void {
-    this.#delivered += 1;
+    // The text is freed at once, because the inbox may stay for as long as the stream is paused.
+    this.#inbox[this.#delivered++] = '';
     let message: unknown;
     try {
       message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
@@ -284,6 +299,11 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#run(() => this.#receive(message));
   }
 
+  #awaitDrain(): void {
+    this.#awaitsDrain = true;
+    this.#incoming.pause();
+  }
+
   #awaitTurn(): void {
     this.#awaitsTurn = true;
     this.#incoming.pause();
@@ -296,7 +316,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #proceed(): void {
     this.#deliverInbox();
     this.#charge(true);
-    if (!this.#isPaused && !this.#awaitsTurn && !this.#isDone) this.#incoming.resume();
+    if (this.#isReceiving) this.#incoming.resume();
   }
 
   #clearInbox(): void {
@@ -330,6 +350,9 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     }
   }
 }
+
+/** Bytes that a waiting message takes besides its characters, each of which may take two. */
+const TEXT_BYTES = 40;
 
 const BEFORE = text('{"result":');
 const AFTER = text('}\n');

@@ -40,11 +40,19 @@ export class GrpcClaims implements Accountant {
       const terms = this.#budget.termsOf({ host: this.#host, authorization, certificateName: this.#certificateName });
       const refusal = this.#seat?.use(terms);
       if (refusal !== undefined) return refusal;
+      if (terms.isBulky === true) return this.#claimOnce(terms, cost + headBytes, claimant);
       this.#terms = terms;
       this.#authorization = authorization;
       this.#knownUntilMs = terms.who.isStranger ? 0 : nowMs + KNOWN_MS;
     }
     return Claim.open(this.#terms, cost + headBytes, claimant);
+  }
+
+  /** Remembers the caller for the connection's buffers, but not its credentials. */
+  #claimOnce(terms: ClaimTerms, bytes: number, claimant: Claimant): Claim | string {
+    this.#terms = { ...terms, identify: undefined };
+    this.#knownUntilMs = 0;
+    return Claim.open(terms, bytes, claimant);
   }
 
   claimBuffer(claimant: Claimant): Claim {

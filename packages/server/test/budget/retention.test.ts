@@ -1,0 +1,254 @@
+/** Tests that the charge of a connection or stream covers the heap that it keeps. The clients are bare sockets, which keep little. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { connect as connectSecurely } from 'node:tls';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
+import { COSTS } from '@quorate/server/budget/budget';
+import { JudgedStream } from '@quorate/server/etcd/guards/judged-stream';
+import { TestCa } from '@quorate/testkit';
+import { guard } from '@quorate/testkit/servers/guarded-server';
+import { doorWith, type EtcdOptions, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
+
+setFlagsFromString('--expose-gc');
+const collect = runInNewContext('gc') as () => void;
+
+const KIB = 1024;
+const CLIENTS = 40;
+const RANGE = '/etcdserverpb.KV/Range';
+const WATCH = '/etcdserverpb.Watch/Watch';
+const KEEP_ALIVE = '/etcdserverpb.Lease/LeaseKeepAlive';
+const [DATA, HEADERS, SETTINGS, PING, CONTINUATION] = [0, 1, 4, 6, 9];
+const [END_STREAM, END_HEADERS] = [1, 4];
+const MARK = Buffer.from('the end!');
+
+const join = (...parts: readonly Uint8Array[]): Buffer => Buffer.concat(parts);
+const times = (count: number, make: (at: number) => Uint8Array): Buffer =>
+  Buffer.concat(Array.from({ length: count }, (_, at) => make(at)));
+const message = (...bytes: number[]): Buffer => Buffer.of(0, 0, 0, 0, bytes.length, ...bytes);
+
+function frame(type: number, flags: number, id: number, payload: Uint8Array): Buffer {
+  const head = Buffer.of(0, 0, 0, type, flags, 0, 0, 0, 0);
+  head.writeUIntBE(payload.length, 0, 3);
+  head.writeUInt32BE(id, 5);
+  return join(head, payload);
+}
+
+function hpackString(text: string): Buffer {
+  const length = [Math.min(text.length, 127)];
+  for (let rest = text.length - 127; rest >= 0; rest = rest < 128 ? -1 : rest >> 7) {
+    length.push(rest < 128 ? rest : 128 | (rest & 127));
+  }
+  return join(Buffer.from(length), Buffer.from(text));
+}
+
+const field = (name: string, value: string, isIndexed = false): Buffer =>
+  join(Buffer.of(isIndexed ? 0x40 : 0), hpackString(name), hpackString(value));
+
+/** Begins the call with the given number. */
+function head(number: number, path: string, more: Uint8Array = Buffer.of()): Buffer {
+  const type = join(Buffer.of(15, 16), hpackString('application/grpc'));
+  const block = join(Buffer.of(0x83, 0x86, 4), hpackString(path), type, more);
+  const count = Math.ceil(block.length / (16 * KIB));
+  return times(count, (at) => {
+    const piece = block.subarray(at * 16 * KIB, (at + 1) * 16 * KIB);
+    return frame(at === 0 ? HEADERS : CONTINUATION, at === count - 1 ? END_HEADERS : 0, 2 * number + 1, piece);
+  });
+}
+
+const range = (number: number, more?: Uint8Array): Buffer =>
+  join(head(number, RANGE, more), frame(DATA, END_STREAM, 2 * number + 1, message(0x0a, 1, 0x78)));
+
+/** Wraps frames in a connection whose streams may send no response data if `isDeaf`. The answer to the ping shows that all were read. */
+function http2(frames: Uint8Array, isDeaf = false): Buffer {
+  const settings = frame(SETTINGS, 0, 0, isDeaf ? Buffer.of(0, 4, 0, 0, 0, 0) : Buffer.of());
+  return join(Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), settings, frames, frame(PING, 0, 0, MARK));
+}
+
+/** Leaves out compiled code, which grows at times of its own. */
+function heapBytes(): number {
+  collect();
+  collect();
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('code'));
+  return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+}
+
+interface Scene {
+  readonly server: RunningEtcd;
+  /** Opens a connection, sends the bytes, and waits for `mark` in the response. */
+  readonly send: (bytes: Uint8Array, mark?: Buffer | string) => Promise<Socket>;
+}
+
+async function scene(t: TestContext, options: EtcdOptions = {}, isSecure = false): Promise<Scene> {
+  const sockets: Socket[] = [];
+  t.after(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  const ca = isSecure ? new TestCa(t) : undefined;
+  const credentials = ca && (await TlsCredentials.load(ca.issue('n1', 'server')));
+  t.after(() => credentials?.close());
+  const server = await runEtcd(t, {
+    ...options,
+    budget: { connectionsMax: 1000, ...options.budget },
+    tls: credentials && {
+      namesUsers: false,
+      accept: (given) => new TlsAcceptor({ credentials, handshakesMax: 32, onRefused: () => {}, ...given }),
+    },
+  });
+  const target = { host: 'localhost', port: Number(server.address.split(':').at(-1)) };
+  const send: Scene['send'] = async (bytes, mark = MARK) => {
+    const socket = ca ? connectSecurely({ ...target, ca: ca.pair.cert }) : connect(target);
+    sockets.push(socket.on('error', () => {}));
+    socket.write(bytes);
+    for (let seen = join(); !seen.includes(mark); ) seen = join(seen, ...((await once(socket, 'data')) as Buffer[]));
+    return socket;
+  };
+  return { server, send };
+}
+
+/** Asserts that the heap grows by no more than the charges. The first clients are not measured, because they cause code to be compiled. */
+async function assertCovered({ budget }: RunningEtcd, client: (at: number) => Promise<unknown>): Promise<void> {
+  const charged = (): number => budget.connections.used * COSTS.connection + budget.memory.used + budget.unread.used;
+  for (let at = 0; at < CLIENTS / 2; at += 1) await client(CLIENTS + at);
+  const [heapBefore, chargedBefore] = [heapBytes(), charged()];
+  for (let at = 0; at < CLIENTS; at += 1) await client(at);
+  const [kept, charge] = [(heapBytes() - heapBefore) / CLIENTS, (charged() - chargedBefore) / CLIENTS];
+  assert.ok(kept <= charge, `each client keeps ${kept} bytes, and is charged ${charge}`);
+}
+
+const short = (at: number): string => (36 + at).toString(36);
+const fullTable = times(113, (at) => field(short(at), short(at), true));
+const LONG = 'a'.repeat(100 * KIB);
+
+const HTTP2_CASES: Readonly<Record<string, (at: number, token: string) => Buffer>> = {
+  'long tokens, valid and not, and a long header': (at, token) =>
+    join(
+      range(0, field('token', token + '!'.repeat(100 * KIB + at))),
+      range(1, field('token', LONG)),
+      range(2, field('x', LONG)),
+    ),
+  'many watches': (_, token) =>
+    join(
+      head(0, WATCH, field('token', token)),
+      frame(
+        DATA,
+        0,
+        1,
+        times(100, () => message(0x0a, 3, 0x0a, 1, 0x78)),
+      ),
+    ),
+  'short blocks of many fields': () => times(8, (at) => range(at, Buffer.alloc(450 + at, 0x90))),
+  'a full table, a full cache and two tokens': () =>
+    join(
+      range(0, fullTable),
+      times(8, (at) =>
+        range(
+          1 + at,
+          times(10 + at, (one) => field(short(one), 'value')),
+        ),
+      ),
+      range(9, field('token', 'a'.repeat(KIB))),
+      range(10, field('token', 'b'.repeat(KIB))),
+    ),
+  'watch streams with many short headers': (_, token) =>
+    times(4, (at) =>
+      head(
+        at,
+        WATCH,
+        join(
+          field('token', token),
+          times(1000, (one) => field(short(one), short(one))),
+        ),
+      ),
+    ),
+  'many streams': (_, token) => times(50, (at) => head(at, at % 2 === 0 ? WATCH : KEEP_ALIVE, field('token', token))),
+};
+
+for (const [name, make] of Object.entries(HTTP2_CASES)) {
+  for (const isSecure of name.startsWith('a full') ? [false, true] : [false]) {
+    test(`the charges cover an idle HTTP/2 connection after ${name}${isSecure ? ', over TLS' : ''}`, async (t) => {
+      const { server, send } = await scene(t, {}, isSecure);
+      const { root } = await guard(server);
+      await assertCovered(server, (at) => send(http2(make(at, root))));
+    });
+  }
+}
+
+const MANY_HEADERS = Array.from({ length: 1500 }, (_, at) => `${short(at).toUpperCase()}: ab\r\n`).join('');
+
+for (const [name, request] of Object.entries({
+  'a long plain request': `GET /key/${'k'.repeat(50)} HTTP/1.1\r\nHost: localhost\r\nReferer: ${'r'.repeat(3900)}\r\n\r\n`,
+  'a body that never comes': `GET /version HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n${MANY_HEADERS}\r\n`,
+  'a gateway call whose body never ends': `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n${MANY_HEADERS}\r\n[`,
+  'a watch': `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99\r\n${MANY_HEADERS}\r\n{"create_request":{}}`,
+})) {
+  test(`the charges cover an idle HTTP/1.1 connection after ${name}`, async (t) => {
+    const { server, send } = await scene(t);
+    await assertCovered(server, () => send(Buffer.from(request), 'HTTP/1.1 '));
+  });
+}
+
+test('the charges cover short responses that stay unread, and a caller without room gets no more', async (t) => {
+  const { server, send } = await scene(t, { budget: { unreadBytesMax: 4096 * KIB } });
+  const { unread } = server.budget;
+  t.mock.method(unread, 'sweep', () => {});
+  const requests = times(1000, () => message(0x08, 7));
+  await assertCovered(server, () => send(http2(join(head(0, KEEP_ALIVE), frame(DATA, 0, 1, requests)), true)));
+  assert.ok(unread.used < 1.25 * unread.limit, `${unread.used} bytes`);
+});
+
+/** Runs a member whose writes wait in `held`. */
+async function withHeldWrites(t: TestContext, bytesMax: number) {
+  const held: Parameters<RunningEtcd['member']['door']['execute']>[1][] = [];
+  const door: EtcdOptions['door'] = (real) => doorWith(real, { execute: (_, done) => void held.push(done) });
+  return { ...(await scene(t, { door, budget: { bytesMax } })), held };
+}
+
+test('each renewal in flight is charged, also after its stream has failed, and streams pause without room', async (t) => {
+  const { server, send, held } = await withHeldWrites(t, 1024 * KIB);
+  const { memory } = server.budget;
+  const requests = times(1100, () => message(0x08, 7));
+  await send(http2(times(4, (at) => join(head(at, KEEP_ALIVE), frame(DATA, 0, 2 * at + 1, requests)))));
+  assert.ok(held.length > 100 && held.length * COSTS.renewal <= memory.used, `${held.length} for ${memory.used} bytes`);
+  assert.deepEqual([memory.refusals, memory.evictions], [0, 0]);
+  const failure = { ok: true, value: { kind: 'error', code: 'permission-denied' } } as never;
+  held.shift()?.(failure);
+  await until(() => server.etcd.counts.all().some((count) => count.name === 'LeaseKeepAlive' && count.open === 3));
+  await send(http2(join()));
+  assert.ok(held.length * COSTS.renewal <= memory.used, `${held.length} for ${memory.used} bytes`);
+  for (const done of held.splice(0)) done(failure);
+  await until(() => memory.used === 0);
+});
+
+test('a stream that loses its permission stays charged until its handler has ended', () => {
+  let pins = 0;
+  const pin = (): (() => void) => {
+    pins += 1;
+    return () => void (pins -= 1);
+  };
+  const duplex = { onMessage: () => {}, onHalfClose: () => {}, end: () => {} };
+  const stream = new JudgedStream(duplex as never, { claim: { pin } } as never, undefined as never);
+  stream.begin(() => {}, undefined);
+  stream.refuse({ code: 7, message: 'denied' });
+  assert.equal(pins, 1);
+  stream.end();
+  assert.equal(pins, 0);
+});
+
+test('a gateway stream stops reading requests while their responses stay unread', async (t) => {
+  const { server, send } = await scene(t);
+  const request = '{"create_request":{"start_revision":-1}}';
+  const count = 100_000;
+  const start = `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${request.length * count + 1}\r\n\r\n`;
+  const socket = await send(Buffer.from(start + request), 'HTTP/1.1 200');
+  const calls = server.etcd.counts.all().find(({ name }) => name === 'Watch');
+  socket.pause().write(request.repeat(count - 1));
+  await until(() => server.budget.unread.used > 0);
+  assert.ok(server.budget.unread.used < 100 * KIB, `${server.budget.unread.used} bytes`);
+  const stoppedAt = calls?.streamedIn ?? 0;
+  socket.resume();
+  await until(() => (calls?.streamedIn ?? 0) > stoppedAt + 2000);
+});
