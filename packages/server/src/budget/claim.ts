@@ -104,10 +104,13 @@ export class Claim implements Holder, Reader {
     return !this.#isOver;
   }
 
-  /** Whether half of the pool is free. Only then should a stream take room that merely makes it faster. */
+  /**
+   * Whether a stream should take room that merely makes it faster: its caller has less than half of the pool, or a quarter is free. What
+   * others hold must not decide alone, because slow renewals cost leases.
+   */
   get hasSpareRoom(): boolean {
     const { used, limit } = this.#terms.pool;
-    return 2 * used < limit;
+    return 2 * (this.#memory.account?.used ?? 0) < limit || 4 * used < 3 * limit;
   }
 
   /** Adds the bytes that a handler derives from its requests, or takes them back. Returns the reason if there is no room. */

@@ -223,6 +223,30 @@ test('each renewal in flight is charged, also after its stream has failed, and s
   await until(() => memory.used === 0);
 });
 
+test("another caller's large share does not slow a stream of renewals", async (t) => {
+  const { server, send, held } = await withHeldWrites(t, 16 * 1024 * KIB);
+  const { memory } = server.budget;
+  const who = { name: 'other', isStranger: false };
+  const hold = memory.open(who, { isShared: false, identify: () => who, evict: () => assert.fail() });
+  assert.equal(memory.resize(hold, 0.8 * memory.limit), undefined);
+  await send(
+    http2(
+      join(
+        head(0, KEEP_ALIVE),
+        frame(
+          DATA,
+          0,
+          1,
+          times(500, () => message(0x08, 7)),
+        ),
+      ),
+    ),
+  );
+  assert.equal(held.length, 500);
+  memory.release(hold);
+  for (const done of held) done({ ok: true, value: { kind: 'error', code: 'permission-denied' } });
+});
+
 test('a stream that loses its permission stays charged until its handler has ended', () => {
   let pins = 0;
   const pin = (): (() => void) => {

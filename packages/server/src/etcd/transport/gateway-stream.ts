@@ -54,6 +54,8 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   readonly #unpin: (() => void) | undefined;
   /** Received messages, buffered while the stream is paused. */
   #inbox: string[] = [];
+  /** Characters of the messages in #inbox that have yet to be delivered. */
+  #inboxChars = 0;
   /** Number of messages at the start of #inbox that have already been passed to the handler. */
   #delivered = 0;
   #hasBodyEnded = false;
@@ -82,7 +84,10 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming = incoming;
     this.#outgoing = outgoing;
     this.#options = options;
-    this.#objects = new JsonObjects(options.messageBytesMax, (text) => this.#inbox.push(text));
+    this.#objects = new JsonObjects(options.messageBytesMax, (text) => {
+      this.#inbox.push(text);
+      this.#inboxChars += text.length;
+    });
     this.call = new HttpCall(incoming, outgoing, (failure) => this.#finish(failure));
     this.#unpin = this.call.claim?.pin();
     const begunMs = performance.now();
@@ -239,7 +244,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     if (claim === undefined || !this.#isDuplex || this.#isDone) return;
     const { heldBytes } = this.#objects;
     if (isNew) claim.enter(heldBytes > 0 && !this.#isPaused && !this.#awaitsDrain ? 'waiting' : 'standing');
-    claim.keep(this.#inbox.reduce((sum, { length }) => sum + TEXT_BYTES + 2 * length, heldBytes));
+    claim.keep(heldBytes + TEXT_BYTES * this.#inbox.length + 2 * this.#inboxChars);
   }
 
   /**
@@ -285,6 +290,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   #deliverText(text: string): void {
     // The text is freed at once, because the inbox may stay for as long as the stream is paused.
     this.#inbox[this.#delivered++] = '';
+    this.#inboxChars -= text.length;
     let message: unknown;
     try {
       message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
@@ -321,6 +327,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
 
   #clearInbox(): void {
     this.#inbox = [];
+    this.#inboxChars = 0;
     this.#delivered = 0;
   }
 
