@@ -105,12 +105,12 @@ export class Claim implements Holder, Reader {
   }
 
   /**
-   * Whether a stream should take room that merely makes it faster: its caller has less than half of the pool, or a quarter is free. What
+   * Whether a stream should take room that merely makes it faster: its caller stays within half of the pool, or a quarter stays free. What
    * others hold must not decide alone, because slow renewals cost leases.
    */
-  get hasSpareRoom(): boolean {
+  hasSpareRoom(bytes: number): boolean {
     const { used, limit } = this.#terms.pool;
-    return 2 * (this.#memory.account?.used ?? 0) < limit || 4 * used < 3 * limit;
+    return 2 * ((this.#memory.account?.used ?? 0) + bytes) <= limit || 4 * (used + bytes) <= 3 * limit;
   }
 
   /** Adds the bytes that a handler derives from its requests, or takes them back. Returns the reason if there is no room. */

@@ -262,7 +262,8 @@ class KeepAlive {
     if (inFlight === 0) this.#allow(RENEWALS_FREE);
     else if (inFlight * 4 <= this.#allowed) this.#allow(this.#allowed / 2);
     else if (inFlight >= this.#allowed && this.#allowed < RENEWALS_MAX) {
-      if (this.#allowed < RENEWALS_NEEDED || this.#claim?.hasSpareRoom !== false) this.#allow(this.#allowed * 2);
+      const isSpare = this.#claim?.hasSpareRoom(this.#allowed * COSTS.renewal) !== false;
+      if (this.#allowed < RENEWALS_NEEDED || isSpare) this.#allow(this.#allowed * 2);
     }
     return inFlight < this.#allowed;
   }
