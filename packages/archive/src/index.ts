@@ -35,11 +35,11 @@ export {
   noteUnchosen,
   noteUnproven,
   readNotes,
-  unprovenIndexOf,
 } from './format/notes.js';
 export {
   type Branch,
   type FullRecord,
+  type Leadership,
   PART_BYTES_MAX,
   type PartRecord,
   type Rehearsal,

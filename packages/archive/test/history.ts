@@ -70,14 +70,14 @@ export class Writer {
   }
 
   /** Writes a full of two parts, and returns its name. */
-  async full(index: number, isFinished = true): Promise<string> {
+  async full(index: number, isFinished = true, leadership?: { writer: string; foundIndex: number }): Promise<string> {
     const archive = this.#archive;
     const timeline = await archive.ensureTimeline(this.#timeline);
     const ref = { timeline: timeline.id, writer: this.id, index };
     const texts = ['secret state ', `at ${index}`];
     const parts = await Promise.all(texts.map((text, part) => archive.sealPart(ref, part, Buffer.from(text))));
     const fields = { timeline, writer: this.id, term: this.term, clusterVersion: 6, stateHash: 'hash', parts };
-    const done = await archive.sealDone({ ...this.momentAt(index), ...fields });
+    const done = await archive.sealDone({ ...this.momentAt(index), ...fields, ...(leadership && { leadership }) });
     for (const file of isFinished ? [...parts, done] : parts) await archive.put(file);
     return done.name.slice(0, -'/done'.length);
   }

@@ -11,7 +11,6 @@ import {
   noteEnd,
   noteSuspicion,
   noteUnchosen,
-  noteUnproven,
   planPrune,
   planRetention,
   proveRetention,
@@ -280,13 +279,14 @@ test('a moment before a gap comes with a warning if another writer has gone on a
   }
 });
 
+const OF_COPY = { writer: id('b'), foundIndex: 10 };
+
 test("a full that a copy left after a gap is in doubt once the cluster's own log goes on", async () => {
   const { archive } = inMemory();
   const live = new Writer(archive, 'a');
   await live.full(0);
   await live.log(1, 10);
-  await noteUnproven(archive, id('1'), 10, id('b'));
-  await new Writer(archive, 'b').full(30);
+  await new Writer(archive, 'b').full(30, true, OF_COPY);
   const latest = async () => {
     const { span, reading } = await restore(archive);
     return [span, /on a copy of/.test(reading.warnings.join())];
@@ -294,7 +294,11 @@ test("a full that a copy left after a gap is in doubt once the cluster's own log
   assert.deepEqual(await latest(), [[30, 30], false]);
   await live.log(11, 20);
   assert.deepEqual(await latest(), [[30, 30], true]);
+  await new Writer(archive, 'd').full(30, true, OF_COPY);
+  assert.deepEqual(await latest(), [[30, 30], true]);
   await new Writer(archive, 'c').full(31);
+  assert.deepEqual(await latest(), [[31, 31], true]);
+  await live.log(21, 30);
   assert.deepEqual(await latest(), [[31, 31], true]);
 });
 
@@ -303,8 +307,7 @@ async function withStray(): Promise<ReturnType<typeof inMemory> & { readonly fir
   const live = new Writer(made.archive, 'a');
   const first = await live.full(0);
   await live.log(1, 10);
-  await noteUnproven(made.archive, id('1'), 10, id('b'));
-  await new Writer(made.archive, 'b').full(30);
+  await new Writer(made.archive, 'b').full(30, true, OF_COPY);
   await live.log(11, 40);
   return { ...made, first };
 }

@@ -9,7 +9,7 @@ const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
 const LEFT = /\/left-([0-9a-f]{16})$/;
 const BRANCH = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
 const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})$/;
-const UNPROVEN = /\/unproven-(\d{1,16})-([0-9a-f]{16})$/;
+const UNPROVEN = /\/unproven-(\d{1,16})$/;
 const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
 const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
 /** Some services take an empty file for a folder. */
@@ -46,8 +46,8 @@ export interface Notes {
   readonly clocks: readonly ClockNote[];
   /** Names of the log files and fulls that a rehearsal has found damaged. */
   readonly bad: readonly string[];
-  /** For each writer that could not show the files to be its cluster's own, the index at which they ended then. */
-  readonly unproven: ReadonlyMap<string, number>;
+  /** The last index up to which a leader could not show that the files are its cluster's own, or 0. */
+  readonly unprovenIndex: number;
 }
 
 /** The folder sorts before the log, so that a tool which copies a live bucket in order has no note that is newer than its log. */
@@ -66,7 +66,7 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
   const restores = new Map<number, number>();
   const clocks: ClockNote[] = [];
   const bad: string[] = [];
-  const unproven = new Map<string, number>();
+  let unprovenIndex = 0;
   for await (const page of archive.bucket.list(notesFolder(timeline), '', signal)) {
     for (const { name } of page) {
       const [, index, keepMs, writer] = END.exec(name) ?? [];
@@ -80,17 +80,11 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
       if (untilMs !== undefined) clocks.push({ fromMs: Number(fromMs), untilMs: Number(untilMs) });
-      const [, end, doubter] = UNPROVEN.exec(name) ?? [];
-      if (doubter !== undefined) unproven.set(doubter, Math.max(Number(end), unproven.get(doubter) ?? 0));
+      unprovenIndex = Math.max(unprovenIndex, Number(UNPROVEN.exec(name)?.[1] ?? 0));
     }
   }
   ends.sort((one, other) => one.index - other.index);
-  return { ends, unchosen, branches, restores, clocks, bad, unproven };
-}
-
-/** The last index of the files that some leader could not compare with its log, or 0. */
-export function unprovenIndexOf({ unproven }: Notes): number {
-  return [...unproven.values()].reduce((last, index) => Math.max(last, index), 0);
+  return { ends, unchosen, branches, restores, clocks, bad, unprovenIndex };
 }
 
 export function longestKeepMs(ends: readonly EndNote[]): number {
@@ -109,14 +103,8 @@ export function noteUnchosen(archive: Archive, parent: string, child: string, si
   return archive.bucket.put(`${notesFolder(parent)}left-${child}`, CONTENT, signal);
 }
 
-export function noteUnproven(
-  archive: Archive,
-  timeline: string,
-  index: number,
-  writer: string,
-  signal?: AbortSignal,
-): Promise<void> {
-  return archive.bucket.put(`${notesFolder(timeline)}unproven-${index}-${writer}`, CONTENT, signal);
+export function noteUnproven(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<void> {
+  return archive.bucket.put(`${notesFolder(timeline)}unproven-${index}`, CONTENT, signal);
 }
 
 export function noteBranch(

@@ -40,6 +40,13 @@ export interface PartRecord {
   readonly contentBytes: number;
 }
 
+export interface Leadership {
+  /** The writer of the leader's log files. A second full at one index has another. */
+  readonly writer: string;
+  /** The timeline's last index in the bucket when the leader began. */
+  readonly foundIndex: number;
+}
+
 export interface FullRecord extends Moment {
   readonly timeline: TimelineRecord;
   readonly writer: string;
@@ -49,6 +56,8 @@ export interface FullRecord extends Moment {
   /** The writer's hash of the state, which a rehearsal compares with its own. This package does not interpret it. */
   readonly stateHash: string;
   readonly parts: readonly PartRecord[];
+  /** Release 0.6.0 writes none. */
+  readonly leadership?: Leadership;
 }
 
 /** A successful rehearsal of a restore. `timeMs` is the time of the rehearsal, and the other fields are the state that it reached. */
@@ -121,7 +130,9 @@ function timelineOf(fields: Fields): TimelineRecord {
 }
 
 function fullOf(fields: Fields): FullRecord {
+  const leader = fields.has('leadership') ? fields.object('leadership') : undefined;
   return {
+    ...(leader && { leadership: { writer: leader.id('writer'), foundIndex: leader.integer('foundIndex') } }),
     timeline: timelineOf(fields.object('timeline')),
     writer: fields.id('writer'),
     index: fields.integer('index'),

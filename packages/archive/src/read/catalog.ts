@@ -132,7 +132,7 @@ async function survey(
   return {
     id,
     record,
-    fulls: fulls.map((full) => ({ ...full, isStray: isStray(full, runs, notes) })),
+    fulls: fulls.map((full) => ({ ...full, isStray: isStray(full, runs) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
     forks,

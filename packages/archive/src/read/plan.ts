@@ -3,7 +3,6 @@ import { ArchiveError } from '../common/errors.js';
 import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
-import { unprovenIndexOf } from '../format/notes.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
 import { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
@@ -188,7 +187,7 @@ function doubtOf({ name, isStray }: Full): string {
 
 function* suspicionsOf(
   catalog: Catalog,
-  { fulls, gaps, record: own }: Timeline,
+  { fulls, runs, record: own }: Timeline,
   target: Target,
   start: Full,
 ): Generator<string> {
@@ -200,7 +199,7 @@ function* suspicionsOf(
   // The fulls that follow a stray may continue its state, unless a log leads past the stray and can be compared with theirs.
   const stray = fulls.find(
     ({ isStray, index }) =>
-      isStray === true && index < start.index && gaps.some(({ first, last }) => first <= index && index <= last),
+      isStray === true && index <= start.index && !runs.some(({ first, last }) => first <= index && index < last),
   );
   const doubted = isDoubted(start) ? start : stray;
   if (doubted !== undefined) yield `${doubtOf(doubted)}, so the restored data may be wrong`;
@@ -215,7 +214,7 @@ function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Gen
     const after = runs.find((run) => run.first > last) ?? fulls.find((full) => full.index >= last);
     return first > start.index && after !== undefined && after.writer !== before?.writer;
   });
-  const unprovenIndex = unprovenIndexOf(notes);
+  const { unprovenIndex } = notes;
   const index = start.index <= unprovenIndex ? unprovenIndex : gap && gap.first - 1;
   if (index === undefined) return;
   yield `the leader that went on after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy`;

@@ -6,7 +6,7 @@
  * and compares hashes, so a full must be the exact state.
  */
 import { createHash } from 'node:crypto';
-import type { FullRecord, FullRef, Moment, PartRecord, TimelineRecord } from '@quorate/archive';
+import type { FullRecord, FullRef, Leadership, Moment, PartRecord, TimelineRecord } from '@quorate/archive';
 import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
 import type { Replica } from '../../core/replica.js';
 import type { FrozenState } from '../../core/state/state-machine.js';
@@ -28,7 +28,7 @@ export function isInDoubt({ quarantine }: Replica): boolean {
 export async function uploadFull(
   context: LeaderContext,
   timeline: TimelineRecord,
-  writer: string,
+  { writer, leadership }: { readonly writer: string; readonly leadership: Leadership },
   moment: Moment,
 ): Promise<FullRecord | undefined> {
   const { replica, archive } = context;
@@ -39,7 +39,7 @@ export async function uploadFull(
     const stateHash = await serialise(context, state, parts);
     if (stateHash === undefined || isInDoubt(replica)) return undefined;
     const { term } = state.metadata;
-    const record = { ...moment, timeline, writer, term, clusterVersion, stateHash, parts: parts.stored };
+    const record = { ...moment, timeline, writer, leadership, term, clusterVersion, stateHash, parts: parts.stored };
     await context.put(await archive.sealDone(record));
     return record;
   } finally {

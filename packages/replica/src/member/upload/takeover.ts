@@ -1,6 +1,7 @@
 /** The first steps of a leadership: settling the timeline, and finding the place where its log goes on. */
 import {
   ArchiveError,
+  type Full,
   isFinished,
   type LogFile,
   type LogRef,
@@ -118,7 +119,8 @@ export async function proposeTimeline(
   context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
 }
 
-export type Continuation =
+/** How the log goes on in a timeline that the cluster keeps. */
+type Resumption =
   /** `writer` has written the file at `end`. `gap` is set if the log continues a full that the earlier log does not reach. */
   | {
       readonly kind: 'continue';
@@ -129,16 +131,20 @@ export type Continuation =
   /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
   | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
   /** The bucket's entries up to `index` are under another key. Only a reader with both keys can compare them with this member's. */
-  | { readonly kind: 'unread'; readonly index: number }
+  | { readonly kind: 'unread'; readonly index: number };
+
+export type Continuation =
+  /** `foundIndex` is the timeline's last index in the bucket. */
+  | (Resumption & { readonly foundIndex: number })
   /** The bucket has entries that this cluster has not written. */
   | { readonly kind: 'fork' }
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Finds the end of the timeline in the bucket, and compares it with this member's log. `known` is the previous leader's writer. */
+/** Finds the end of the timeline in the bucket, and compares it with this member's log. `knownWriter` is that of the previous leader. */
 export async function findContinuation(
   context: LeaderContext,
   timeline: string,
-  writers: { readonly own: string; readonly known: string | undefined },
+  knownWriter: string | undefined,
 ): Promise<Continuation> {
   const { replica, archive, attempts } = context;
   const near = replica.state.appliedIndex;
@@ -160,8 +166,19 @@ export async function findContinuation(
   if (full !== undefined && (!isProven || full.index > index) && isOfAnotherCopy(context, full))
     return { kind: 'fork' };
   // The note precedes every upload, because a later leader would take these uploads as a proof.
-  if (last > 0 && !isProven && lastWriter !== writers.known)
-    await attempts.repeated((signal) => noteUnproven(archive, timeline, last, writers.own, signal));
+  if (last > 0 && !isProven && lastWriter !== knownWriter)
+    await attempts.repeated((signal) => noteUnproven(archive, timeline, last, signal));
+  return { ...resumptionOf(context, listed, found, fulls), foundIndex: last };
+}
+
+function resumptionOf(
+  { replica }: LeaderContext,
+  listed: LogRef | undefined,
+  found: LogFile | ArchiveError | undefined,
+  fulls: readonly Full[],
+): Resumption {
+  const [file, unread] = found instanceof ArchiveError ? [undefined, found] : [found, undefined];
+  const [index, full] = [listed?.last ?? 0, newestFull(fulls)?.record];
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
   if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
     return {
@@ -180,6 +197,7 @@ export async function findContinuation(
     if (isAtHand(replica, full.index + 1))
       return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, gap };
   }
+  const last = Math.max(index, full?.index ?? 0);
   return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
 }
 

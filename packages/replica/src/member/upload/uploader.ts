@@ -30,7 +30,6 @@ import {
   proveRetention,
   type Timeline,
   type TimelineRecord,
-  unprovenIndexOf,
 } from '@quorate/archive';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
@@ -87,6 +86,8 @@ export class Uploader {
   #uploadedIndex = 0;
   /** The writer of the file that reaches `#uploadedIndex`, if that is known. */
   #lastWriter: string | undefined;
+  /** See Leadership.foundIndex. */
+  #foundIndex = 0;
   /** No full may have an earlier date. */
   #timeMsMin = 0;
   #newestFull: Pick<FullRecord, 'index' | 'timeMs' | 'clusterVersion' | 'writer'> | undefined;
@@ -306,10 +307,11 @@ export class Uploader {
       return await attempts.sleep(limits.retryMsMax);
     }
     const { record } = claim;
-    const next = await findContinuation(context, record.id, { own: this.#writers[0], known: this.#lastWriter });
+    const next = await findContinuation(context, record.id, this.#lastWriter);
     if (next.kind === 'refused') return await this.#refuse(next.problem);
     this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
+    this.#foundIndex = next.foundIndex;
     if (next.kind === 'unread') this.#log = await repeatedLog(context, record.id, this.#writers[0], next.index);
     this.#record = record;
     if (next.kind === 'unread') return this.#loseBase(undefined);
@@ -442,7 +444,8 @@ export class Uploader {
     this.#log ??= new LogUpload(context, timeline.id, this.#writers[0], moment);
     const log = this.#log;
     const { bytes } = log;
-    const full = await uploadFull(context, timeline, writer, moment);
+    const leadership = { writer: this.#writers[0], foundIndex: this.#foundIndex };
+    const full = await uploadFull(context, timeline, { writer, leadership }, moment);
     if (full === undefined)
       throw new Error('a full backup was given up, because it took too long or its state came into doubt');
     await this.#confirm(firstPart(timeline.id, full));
@@ -530,7 +533,7 @@ export class Uploader {
       return timeline;
     }
     // The files may be those of a copy of this cluster's disks. A new full makes the latest moment right.
-    if (full.index <= unprovenIndexOf(notes)) {
+    if (full.index <= notes.unprovenIndex) {
       this.#loseBase(undefined);
       return timeline;
     }

@@ -658,7 +658,7 @@ for (const isReadable of [true, false])
     await backed.run(3_000);
     await backed.uploaded();
     if (isReadable) assert.notEqual(backed.status().timeline, timeline);
-    else assert.equal(backed.names(`/unproven-${index}-`).length, 1);
+    else assert.equal(backed.names(`/unproven-${index}`).length, 1);
   });
 
 test('a leader that cannot compare the bucket leaves its debt of a full to the next, and earlier moments warn', async () => {
