@@ -132,7 +132,7 @@ async function survey(
   return {
     id,
     record,
-    fulls: fulls.map((full) => ({ ...full, isStray: isStray(full, runs) })),
+    fulls: fulls.map((full) => ({ ...full, isStray: isUsable(full) && isStray(full, runs, fulls) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
     forks,
