@@ -12,6 +12,7 @@ const PROBE = /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/;
 const FIELD_BYTES = 80;
 /** A smaller backlog is part of the cost of a connection. */
 const BACKLOG_BYTES_MIN = 16 * 1024;
+const SOCKET_READ_BYTES = 64 * 1024;
 
 const seats = new WeakMap<Socket, Seat>();
 const claims = new WeakMap<IncomingMessage, HttpClaim>();
@@ -48,6 +49,13 @@ export function fieldBytesOf(fields: readonly string[]): number {
 
 export function headBytesOf({ rawHeaders, url = '' }: IncomingMessage): number {
   return COSTS.httpRequest + url.length + fieldBytesOf(rawHeaders);
+}
+
+/** Most bytes of a body that node:http takes while nobody reads it: a full buffer, and the rest of one read from the socket. */
+export function unreadBodyBytesMax({ headers, readableHighWaterMark }: IncomingMessage): number {
+  const bytesMax = readableHighWaterMark + SOCKET_READ_BYTES;
+  if (headers['transfer-encoding'] !== undefined) return bytesMax;
+  return Math.min(Number(headers['content-length'] ?? 0), bytesMax);
 }
 
 class HttpClaim implements Claimant {

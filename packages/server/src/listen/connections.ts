@@ -7,9 +7,11 @@ import type { Socket } from 'node:net';
 import type { HttpHandler } from '@quorate/grpc';
 import type { TlsAcceptor } from '@quorate/replica/tls';
 import onDemand from '../common/on-demand.cjs';
+import { unreadBodyBytesMax } from './claims.js';
 import { detectProtocol } from './first-bytes.js';
 import { chargeHeads, releaseHead } from './heads.js';
 import { Http2Requests } from './http2-requests.js';
+import { mergePieces } from './merged-pieces.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
 
@@ -94,6 +96,7 @@ export class Connections {
   }
 
   #read(socket: Socket, isOrdinary: boolean, tls: TlsAcceptor | undefined): void {
+    mergePieces(socket);
     if (isOrdinary && tls === undefined) {
       this.#serveByNode(socket);
       return;
@@ -133,6 +136,7 @@ export class Connections {
     releaseHead(incoming.socket);
     // The parser finishes its chunk after an eviction, which has dropped some of the headers.
     if (incoming.socket.destroyed) return;
+    if (unreadBodyBytesMax(incoming) > 0) mergePieces(incoming);
     const begin = (): void => {
       this.#fresh.delete(incoming.socket);
       this.#owner.onRequest(incoming, outgoing);

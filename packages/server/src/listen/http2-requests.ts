@@ -6,6 +6,8 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { HttpStream } from '@quorate/grpc';
 import onDemand from '../common/on-demand.cjs';
+import { GatheredBytes } from './gathered-bytes.js';
+import { mergePieces } from './merged-pieces.js';
 import { shareCertificate } from './peer.js';
 import { StreamSocket } from './stream-socket.js';
 
@@ -16,6 +18,8 @@ export interface Http2RequestsOptions {
 
 /** Number of requests that start in one event-loop turn. One read from a socket can bring thousands. */
 const STARTS_PER_TURN = 32;
+/** Bytes of a body that may wait for a write before the stream pauses. */
+const WAITING_BYTES_MAX = 16 * 1024;
 /** Headers that HTTP/2 forbids (RFC 9113 8.2.2). */
 const CONNECTION_HEADERS: ReadonlySet<string> = new Set(['connection', 'keep-alive', 'transfer-encoding']);
 /** node:http's client would turn `delete` into DELETE and an empty method into GET, past a proxy's rules for those methods. */
@@ -64,6 +68,7 @@ export class Http2Requests {
       // node:http refuses a method, path or header that HTTP/1.1 cannot carry.
       return respondEmpty(stream, 400);
     }
+    mergePieces(far);
     shareCertificate(socket, far as unknown as Socket);
     this.#options.serve(far as unknown as Socket);
     stream.onCancel(() => {
@@ -73,12 +78,8 @@ export class Http2Requests {
     request.on('error', () => relayFailure(stream, far));
     request.on('continue', () => stream.respond(100));
     request.on('response', (response) => relayResponse(response, stream, far));
-    request.on('drain', () => stream.resume());
     request.flushHeaders();
-    stream.read(
-      (bytes) => void (request.write(bytes) || stream.pause()),
-      () => request.end(),
-    );
+    relayBody(stream, request);
   }
 }
 
@@ -107,6 +108,29 @@ function headOf({ fields, hasBody }: HttpStream, bytesMax: number): Head | undef
   // Every body is delimited, so that none of its bytes can pass for another request.
   if (!hasLength) headers.push(...(hasBody ? ['transfer-encoding', 'chunked'] : ['content-length', '0']));
   return { method: pseudo.get(':method') ?? '', path: pseudo.get(':path') ?? '', headers };
+}
+
+/** Keeps one write under way, and merges the frames that arrive meanwhile, because each write costs several objects whatever its size. */
+function relayBody(stream: HttpStream, request: ClientRequest): void {
+  const waiting = new GatheredBytes();
+  let isWriting = false;
+  const write = (): void => {
+    isWriting = waiting.length > 0;
+    if (!isWriting) return;
+    request.write(waiting.take(), (error) => {
+      if (error) return;
+      write();
+      stream.resume();
+    });
+  };
+  stream.read(
+    (bytes) => {
+      waiting.push(bytes);
+      if (!isWriting) write();
+      else if (waiting.length >= WAITING_BYTES_MAX) stream.pause();
+    },
+    () => request.end(waiting.take()),
+  );
 }
 
 function relayResponse(response: IncomingMessage, stream: HttpStream, far: StreamSocket): void {

@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Claim } from '../budget/claim.js';
-import { type Claims, headBytesOf } from './claims.js';
+import { type Claims, headBytesOf, unreadBodyBytesMax } from './claims.js';
 
 /** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
 export const PIPELINED_MAX = 128;
@@ -19,7 +19,7 @@ interface Waiting {
 interface Pipeline {
   isBusy: boolean;
   readonly waiting: Waiting[];
-  /** The claim for the headers of the requests that wait or were dropped, which node:http keeps too. */
+  /** The claim for the headers and bodies of the requests that wait or were dropped, which node:http keeps too. */
   claim: Claim | undefined;
   bytes: number;
 }
@@ -40,7 +40,7 @@ export class Pipelines {
       this.#run(socket, pipeline, { outgoing, begin, bytes: 0 });
       return;
     }
-    const bytes = headBytesOf(incoming);
+    const bytes = headBytesOf(incoming) + unreadBodyBytesMax(incoming);
     if (!this.#charge(incoming, pipeline, bytes)) return;
     if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin, bytes });
     else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse, bytes });

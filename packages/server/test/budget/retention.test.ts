@@ -276,3 +276,22 @@ test('a gateway stream stops reading requests while their responses stay unread'
   socket.resume();
   await until(() => (calls?.streamedIn ?? 0) > stoppedAt + 2000);
 });
+
+test('the charges cover a body in chunks of one byte that waits behind a stream', async (t) => {
+  const { server, send } = await scene(t);
+  const watch = 'POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: 21\r\n\r\n{"create_request":{}}';
+  const put = `PUT /key/x HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\nx\r\n'.repeat(2000)}`;
+  await assertCovered(server, () => send(Buffer.from(watch + put), 'HTTP/1.1 '));
+});
+
+test('the charges cover an HTTP/2 body in frames of one byte that nobody reads', async (t) => {
+  const door: EtcdOptions['door'] = (real) => doorWith(real, { execute: () => {}, read: () => {} });
+  const { server, send } = await scene(t, { door }, true);
+  const get = join(Buffer.of(0x82, 0x87), field(':path', '/key/x'), field(':authority', 'localhost'));
+  const body = times(2000, () => frame(DATA, 0, 1, Buffer.of(32)));
+  await assertCovered(server, async () => {
+    const socket = await send(http2(frame(HEADERS, END_HEADERS, 1, get)));
+    socket.write(join(body, frame(PING, 0, 0, MARK)));
+    for (let seen = join(); !seen.includes(MARK); ) seen = join(seen, ...((await once(socket, 'data')) as Buffer[]));
+  });
+});
