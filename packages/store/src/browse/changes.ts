@@ -5,7 +5,7 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
 import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
 
-/** Number of keys that a ChangedRevision names. */
+/** Most keys that a ChangedRevision names. */
 const NAMED_KEYS_MAX = 5;
 /** Work of finding a revision in the index of changes. */
 const LOOKUP_WORK = 2;
@@ -80,10 +80,13 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
     for (const cursor = changes.cursor(revision, range, revision); cursor.version !== NO_VERSION; cursor.next()) {
       const { version } = cursor;
       const isShown = versions.compareKey(version, prefix) >= 0 && shown.has(versions.key(version));
-      if (isShown && ++count <= NAMED_KEYS_MAX) keys.push(changedKey(view, version));
+      if (isShown && ++count <= NAMED_KEYS_MAX && keyBytes < RESULT_KEY_BYTES_MAX) {
+        const changed = changedKey(view, version);
+        keys.push(changed);
+        keyBytes += changed.key.length;
+      }
       if (view.spend(1)) yield;
     }
-    for (const { key } of keys) keyBytes += key.length;
     if (count > 0) revisions.push(changedRevision(view, revision, count, keys));
   }
   return { revisions, next: undefined };

@@ -43,7 +43,8 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
       const keyValue = view.keyValue(version);
       view.work += SEEK_WORK + keyValue.key.length / BYTES_PER_WORK;
       const folder = folderOf(keyValue.key, query);
-      keyBytes += (folder ?? keyValue.key).length;
+      // A folder counts with its whole key, because a slice of a string keeps that string in memory.
+      keyBytes += keyValue.key.length;
       if (folder === undefined) {
         children.push(keyValue);
         walk.next();

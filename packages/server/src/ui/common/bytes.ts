@@ -3,13 +3,39 @@ import { isUtf8 } from 'node:buffer';
 import type { Key } from '@quorate/store';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
 
+/** Longer bytes are converted only while the result is encoded, so that its limit applies before they fill the heap. */
+const AT_ONCE_BYTES_MAX = 1024;
+
 export function jsonBytes(given: Uint8Array): JsonBytes {
-  const bytes = Buffer.from(given.buffer, given.byteOffset, given.byteLength);
-  const base64 = bytes.toString('base64');
-  return isUtf8(bytes) ? { base64, text: bytes.toString() } : { base64 };
+  return given.length > AT_ONCE_BYTES_MAX ? new LongBytes(Buffer.from(given)) : converted(given);
 }
 
 /** Like jsonBytes(), for a key as the store keeps it: one character per byte. */
 export function jsonKey(key: Key): JsonBytes {
-  return jsonBytes(Buffer.from(key, 'latin1'));
+  return key.length > AT_ONCE_BYTES_MAX ? new LongBytes(key) : converted(key);
+}
+
+function converted(given: Uint8Array | Key): JsonBytes {
+  const bytes =
+    typeof given === 'string'
+      ? Buffer.from(given, 'latin1')
+      : Buffer.from(given.buffer, given.byteOffset, given.byteLength);
+  const base64 = bytes.toString('base64');
+  return isUtf8(bytes) ? { base64, text: bytes.toString() } : { base64 };
+}
+
+class LongBytes implements JsonBytes {
+  readonly #bytes: Uint8Array | Key;
+
+  constructor(bytes: Uint8Array | Key) {
+    this.#bytes = bytes;
+  }
+
+  get base64(): string {
+    return this.toJSON().base64;
+  }
+
+  toJSON(): JsonBytes {
+    return converted(this.#bytes);
+  }
 }

@@ -7,6 +7,7 @@ import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { onInputEnd } from '../../listen/input-end.js';
 import { CallError, callErrorOf } from '../common/errors.js';
 import { parsedJson } from '../common/json.js';
+import { encodeResult } from './result.js';
 
 /** Interval at which a stream's visitor is judged again and gets a comment, which keeps proxies from closing the stream. */
 const HEARTBEAT_MS = 5_000;
@@ -124,7 +125,7 @@ export class Exchange {
   }
 
   respond(value: unknown): void {
-    this.#finish(200, JSON.stringify(value ?? {}));
+    this.#finish(200, encodeResult(value ?? {}));
   }
 
   /** Ends the exchange with an error, unless it has ended already. */
@@ -194,16 +195,16 @@ export class Exchange {
     return this.#drained;
   }
 
-  #finish(status: number, body: string, headers: OutgoingHttpHeaders = {}): void {
+  #finish(status: number, body: string | Buffer, headers: OutgoingHttpHeaders = {}): void {
     if (this.signal.aborted) return;
     const content = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
     this.#outgoing.writeHead(status, { ...HEADERS, ...content, ...headers });
     this.#end(body);
   }
 
-  #end(text: string): void {
+  #end(body: string | Buffer): void {
     // A text would stay on the heap until the visitor has read it.
-    this.#outgoing.end(Buffer.from(text));
+    this.#outgoing.end(typeof body === 'string' ? Buffer.from(body) : body);
     chargeUnread(this.#outgoing);
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();

@@ -1,6 +1,7 @@
 /** Describes permissions for people, and adds up those of several roles. */
 import type { Permission as Granted, PermissionType } from '@quorate/store';
 import { clusterPermissionOf } from '@quorate/store/auth/cluster-permissions';
+import { RESULT_KEY_BYTES_MAX } from '@quorate/store/browse/view';
 import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { Permission, Permissions } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
@@ -29,7 +30,13 @@ function isOfKeys(permission: Granted): boolean {
 function listOf(permissions: readonly Granted[], ranges: readonly Access[], shownMax: number): Permissions {
   const names = [...new Set(permissions.flatMap((one) => clusterPermissionOf(one) ?? []))];
   const ofCluster = names.map((name): Permission => ({ type: 'read', shape: 'cluster', key: jsonKey(name) }));
-  const first = [...ofCluster, ...ranges.slice(0, shownMax).map(permissionOf)].slice(0, shownMax);
+  let bytes = 0;
+  const fitting = ranges.slice(0, shownMax).filter(({ from, end }) => {
+    const fits = bytes < RESULT_KEY_BYTES_MAX;
+    bytes += from.length + end.length;
+    return fits;
+  });
+  const first = [...ofCluster, ...fitting.map(permissionOf)].slice(0, shownMax);
   return { first, count: names.length + ranges.length };
 }
 

@@ -32,17 +32,17 @@ function endingOf(lease: LeaseId): string {
 /** The first places of a lock, and their number. */
 class Line {
   length = 0;
-  readonly first: { readonly key: Key; readonly revision: number }[] = [];
+  readonly first: { readonly id: LeaseId; readonly revision: number }[] = [];
   readonly #placesMax: number;
 
   constructor(placesMax: number) {
     this.#placesMax = placesMax;
   }
 
-  add({ key, createRevision: revision }: KeyValue): void {
+  add({ lease: id, createRevision: revision }: KeyValue): void {
     this.length += 1;
     const at = this.first.findLastIndex((place) => place.revision <= revision) + 1;
-    this.first.splice(at, 0, { key, revision });
+    this.first.splice(at, 0, { id, revision });
     if (this.first.length > this.#placesMax) this.first.pop();
   }
 }
@@ -78,8 +78,8 @@ function lockOf(name: Key, line: Line, context: CallContext): Lock | undefined {
   const places: Place[] = [];
   let { length } = line;
   let nature: Pick<Lock, 'kind' | 'count'> | undefined;
-  for (const { key, revision } of line.first) {
-    const found = context.door.store().get(key);
+  for (const { id, revision } of line.first) {
+    const found = context.door.store().get(name + endingOf(id));
     const lease = found?.createRevision === revision ? timesOf(found.lease, context) : undefined;
     if (found === undefined || lease === undefined) {
       length -= 1;
@@ -95,6 +95,11 @@ function lockOf(name: Key, line: Line, context: CallContext): Lock | undefined {
   return length === 0 ? undefined : { name: jsonKey(name), kind: 'lock', count: 1, ...nature, length, places };
 }
 
+function countFitting(names: readonly Key[]): number {
+  let bytes = 0;
+  return names.slice(0, PAGE_ROWS).filter(({ length }) => (bytes += length) - length < RESULT_KEY_BYTES_MAX).length;
+}
+
 /** The cursor is a name with one character per byte. */
 export function listLocks({ filter = '', after }: NamesRequest, context: CallContext): Promise<Paged<Lock>> {
   const matches = matcherOf(keyOf(filter));
@@ -102,19 +107,21 @@ export function listLocks({ filter = '', after }: NamesRequest, context: CallCon
     const lines = new Map<Key, Line>();
     /** The smallest names so far, in order: those of the page, and one more. */
     const names: Key[] = [];
+    /** Number of names that fit the page. */
+    let fitting = 0;
     const isWanted = (name: Key): boolean =>
-      (after === undefined || name > after) && name <= (names[PAGE_ROWS] ?? name) && matches(name);
+      (after === undefined || name > after) && name <= (names[fitting] ?? name) && matches(name);
     yield* walk(view, context, isWanted, (name, place) => {
       if (!lines.has(name)) {
         // The second and third place stand in if the holder leaves during the walk.
         lines.set(name, new Line(3));
         names.splice(names.findLastIndex((other) => other < name) + 1, 0, name);
-        for (const dropped of names.splice(PAGE_ROWS + 1)) lines.delete(dropped);
+        fitting = countFitting(names);
+        for (const dropped of names.splice(fitting + 1)) lines.delete(dropped);
       }
       lines.get(name)?.add(place);
     });
-    let bytes = 0;
-    const listed = names.slice(0, PAGE_ROWS).filter(({ length }) => (bytes += length) - length < RESULT_KEY_BYTES_MAX);
+    const listed = names.slice(0, fitting);
     const rows = listed.flatMap((name) => lockOf(name, lines.get(name) as Line, context) ?? []);
     const next = names.length > listed.length ? listed.at(-1) : undefined;
     return { rows, next, total: (next ?? after) === undefined ? rows.length : undefined };
