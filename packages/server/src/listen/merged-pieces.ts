@@ -8,17 +8,18 @@ import { GatheredBytes } from './gathered-bytes.js';
  * Pieces wait here only while the stream's own buffer is not empty, so a later read is sure to fetch them.
  */
 export function mergePieces(stream: Readable): void {
-  const { push, read } = stream;
+  const push = stream.push.bind(stream);
+  const read = stream.read.bind(stream);
   let waiting: GatheredBytes | undefined;
   const flush = (): void => {
     const bytes = waiting?.take();
     waiting = undefined;
-    if (bytes !== undefined) push.call(stream, bytes);
+    if (bytes !== undefined) push(bytes);
   };
   stream.push = (piece: Uint8Array | null): boolean => {
     if (piece === null || stream.readableLength === 0) {
       flush();
-      return push.call(stream, piece);
+      return push(piece);
     }
     waiting ??= new GatheredBytes();
     waiting.push(piece);
@@ -29,6 +30,6 @@ export function mergePieces(stream: Readable): void {
   stream.read = (size?: number): unknown => {
     // A stream calls read(0) by itself to fill its buffer, which takes nothing out.
     if (size !== 0) flush();
-    return read.call(stream, size);
+    return read(size);
   };
 }

@@ -285,8 +285,7 @@ test('the charges cover a body in chunks of one byte that waits behind a stream'
 });
 
 test('the charges cover an HTTP/2 body in frames of one byte that nobody reads', async (t) => {
-  const door: EtcdOptions['door'] = (real) => doorWith(real, { execute: () => {}, read: () => {} });
-  const { server, send } = await scene(t, { door }, true);
+  const { server, send } = await scene(t, { door: (real) => doorWith(real, { read: () => {} }) }, true);
   const get = join(Buffer.of(0x82, 0x87), field(':path', '/key/x'), field(':authority', 'localhost'));
   const body = times(2000, () => frame(DATA, 0, 1, Buffer.of(32)));
   await assertCovered(server, async () => {
