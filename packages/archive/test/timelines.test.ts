@@ -348,5 +348,5 @@ test("a full is in doubt beside another copy's full, and also if release 0.6.0 w
     await new Writer(archive, 'b').log(11, 20);
   };
   const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
-  assert.deepEqual([await strays(rivals), await strays(overtaken), await strays(image)], [[30], [30], [30]]);
+  assert.deepEqual([await strays(rivals), await strays(overtaken), await strays(image)], [[20, 30], [30], [30]]);
 });

@@ -5,7 +5,16 @@ import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
+import {
+  disputeWarning,
+  type Full,
+  isContradicted,
+  isDisputed,
+  isDoubted,
+  isFinished,
+  isUsable,
+  type UsableFull,
+} from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
@@ -179,10 +188,11 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   return proofs;
 }
 
-function doubtOf({ name, isStray }: Full): string {
-  return isStray === true
-    ? `${name} is in doubt, because another leader wrote the log before it: its own leader was killed just then, or ran on a copy of the cluster's disks`
-    : `${name} is in doubt after a check of the members`;
+function doubtOf(full: Full): string {
+  const { name } = full;
+  return isContradicted(full)
+    ? `${name} is in doubt after a check of the members`
+    : `${name} is in doubt, because another leader wrote the log before it: its own leader was killed just then, was rolled back to release 0.6.0, or ran on a copy of the cluster's disks`;
 }
 
 function* suspicionsOf(

@@ -7,19 +7,23 @@ import type { Run } from './runs.js';
 
 /** Whether another leader went on from where the full's leader had found the timeline, or had left its log. */
 export function isStray(full: Full, runs: readonly Run[], fulls: readonly Full[]): boolean {
-  const { index, record } = full;
-  const writer = leaderOf(full);
-  const before = runs.filter(({ first }) => first <= index);
-  const own = before.filter((run) => run.writer === writer).map(({ last }) => last);
-  const earlier = fulls.filter((other) => isUsable(other) && other.index <= index && leaderOf(other) !== writer);
-  if (record?.leadership === undefined) {
-    // Release 0.6.0 does not say what it found. After a later release's full, it is a rollback or an old image of the disks.
-    const isOutdated = earlier.some((other) => other.record?.leadership !== undefined);
-    const known = Math.max(0, ...own);
-    return known < index && (known === 0 ? isOutdated : before.some(({ last }) => last > known));
-  }
-  const known = Math.max(record.leadership.foundIndex, ...own);
-  return known < index && (before.some(({ last }) => last > known) || earlier.some((other) => other.index > known));
+  const { index } = full;
+  const known = knownTo(full, runs);
+  const others = fulls.filter((other) => isUsable(other) && leaderOf(other) !== leaderOf(full));
+  // After a later release's full, one of release 0.6.0 comes from a rollback or from an old image of the disks.
+  if (known === undefined)
+    return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
+  if (known >= index) return false;
+  const isRival = (other: Full): boolean =>
+    other.index > known && (other.index <= index || (knownTo(other, runs) ?? index) < index);
+  return runs.some(({ first, last }) => first <= index && last > known) || others.some(isRival);
+}
+
+/** The last index that the full's leader had found or uploaded. Release 0.6.0 does not say what it found. */
+function knownTo(full: Full, runs: readonly Run[]): number | undefined {
+  const own = runs.filter(({ writer, first }) => writer === leaderOf(full) && first <= full.index);
+  const indexes = [...own.map(({ last }) => last), full.record?.leadership?.foundIndex ?? []].flat();
+  return indexes.length === 0 ? undefined : Math.max(...indexes);
 }
 
 function leaderOf({ writer, record }: Full): string {
