@@ -33,7 +33,7 @@ export function httpTraffic(traffic: Traffic): ExchangeListener {
       begunMs: startedAtMs,
       milliseconds,
       requestBytes: path.length + (body?.length ?? 0),
-      responseBytes: Buffer.byteLength(response?.body ?? ''),
+      responseBytes: Buffer.byteLength(response?.bytes ?? response?.body ?? ''),
     });
   };
 }

@@ -19,6 +19,7 @@ import {
   type WriteOptions,
 } from '@quorate/replica';
 import { textOf } from '../auth/callers.js';
+import { escapedPieces, PIECE_CHARS } from '../common/json-pieces.js';
 import { momentAt } from '../common/moments.js';
 import * as answers from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
@@ -209,11 +210,12 @@ export class KeyCalls {
 function valueResponse(key: string | Uint8Array, value: Uint8Array | undefined): HttpResponse {
   if (value === undefined) return answers.KEY_NOT_FOUND;
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString();
-  return {
-    status: 200,
-    contentType: JSON_TYPE,
-    body: `{ ${JSON.stringify(key.toString())} : ${JSON.stringify(text)} }`,
-  };
+  const head = `{ ${JSON.stringify(key.toString())} : `;
+  if (text.length <= PIECE_CHARS)
+    return { status: 200, contentType: JSON_TYPE, body: `${head}${JSON.stringify(text)} }` };
+  const pieces = Array.from(escapedPieces(text), (piece) => Buffer.from(piece));
+  const bytes = Buffer.concat([Buffer.from(`${head}"`), ...pieces, Buffer.from('" }')]);
+  return { status: 200, contentType: JSON_TYPE, body: '', bytes };
 }
 
 function badBody(body: Uint8Array | undefined): HttpResponse {

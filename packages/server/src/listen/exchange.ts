@@ -147,17 +147,18 @@ export class NodeExchange implements Exchange {
     // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its body, and the server
     // could not tell the body from a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
+    const body = response.bytes ?? response.body;
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,
-      'content-length': Buffer.byteLength(response.body),
+      'content-length': Buffer.byteLength(body),
       'x-content-type-options': 'nosniff',
       ...response.headers,
     };
     if (cutOff || this.#owner.closing) headers['connection'] = 'close';
     outgoing.writeHead(response.status, headers);
-    if (cutOff) this.#linger(response.body);
+    if (cutOff) this.#linger(body);
     else {
-      outgoing.end(response.body);
+      outgoing.end(body);
       chargeUnread(outgoing);
       if (!this.#incoming.complete && this.#hasBody()) this.#limitRest();
     }
@@ -165,7 +166,7 @@ export class NodeExchange implements Exchange {
   }
 
   /** Sends the response, drains the request up to LINGER_MS or LINGER_BYTES_MAX, then closes the connection. */
-  #linger(body: string): void {
+  #linger(body: string | Buffer): void {
     const incoming = this.#incoming;
     const outgoing = this.#outgoing;
     let discarded = 0;

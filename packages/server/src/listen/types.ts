@@ -17,6 +17,8 @@ export interface HttpResponse {
   readonly status: number;
   readonly contentType: string;
   readonly body: string;
+  /** A long body, which takes the place of `body` and stays off the heap while its client reads. @internal */
+  readonly bytes?: Buffer;
   readonly headers?: Readonly<Record<string, string>>;
   /** Builds the real response, which is large, once its caller has room for it. It does not throw. */
   readonly later?: () => HttpResponse;

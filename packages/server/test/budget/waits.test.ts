@@ -291,3 +291,13 @@ test('a call of the web page stays charged after its visitor has left, until it 
   settle?.();
   await until(() => budget.memory.used === 0);
 });
+
+test('a long value at /key is escaped in pieces, and reads as if it had been escaped whole', async (t) => {
+  const server = await runEtcd(t);
+  const value = `€${'\u0001'.repeat(32 * KIB - 2)}😀${'"'.repeat(70 * KIB)}`;
+  const expected = `{ "long" : ${JSON.stringify(value)} }`;
+  await server.member.kv.put('long', value);
+  const { mock } = t.mock.method(JSON, 'stringify');
+  assert.equal(await (await fetch(`http://${server.address}/key/long`)).text(), expected);
+  assert.ok(mock.calls.every(({ result = '' }) => result.length < expected.length - 100 * KIB));
+});

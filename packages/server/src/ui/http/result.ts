@@ -1,10 +1,9 @@
 /** Encodes a call's result. JSON.stringify() would build it on the heap, where a control byte of a key can take twelve bytes. */
+import { escapedPieces, PIECE_CHARS } from '../../common/json-pieces.js';
 import { CallError } from '../common/errors.js';
 
 /** Twice the largest page of a list with the default limit on requests: 1 MiB of keys, one more key and a cursor, all of control bytes. */
 export const RESULT_BYTES_MAX: number = 64 * 1024 * 1024;
-/** Number of characters that are escaped, and moved off the heap, at a time. */
-const PIECE_CHARS = 32 * 1024;
 
 /** Returns the JSON of a value in UTF-8. Throws as soon as it exceeds `bytesMax`. */
 export function encodeResult(result: unknown, bytesMax: number = RESULT_BYTES_MAX): Buffer {
@@ -22,9 +21,8 @@ export function encodeResult(result: unknown, bytesMax: number = RESULT_BYTES_MA
     const value = (given as { toJSON?: () => unknown } | null | undefined)?.toJSON?.() ?? given;
     if (typeof value === 'string' && value.length > PIECE_CHARS) {
       text += '"';
-      // A surrogate pair that is cut becomes two escapes, which a parser joins again.
-      for (let at = 0; at < value.length; at += PIECE_CHARS) {
-        text += JSON.stringify(value.slice(at, at + PIECE_CHARS)).slice(1, -1);
+      for (const piece of escapedPieces(value)) {
+        text += piece;
         flush();
       }
       text += '"';
