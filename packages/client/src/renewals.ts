@@ -1,6 +1,6 @@
 /**
  * Renews leases over gRPC. The lease keeper's renewals share one stream, as in etcd's clients. If that stream fails or goes silent, the
- * renewals on it fail, and the keeper sends them again on a new stream. Renewing a lease twice is harmless.
+ * renewals on it fail, and the keeper sends them again at the next endpoint. Renewing a lease twice is harmless.
  */
 import { systemClock } from '@quorate/api';
 import { GRPC_CODES, type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
@@ -10,6 +10,7 @@ import type { ClientStream } from './calls/stream.js';
 import { ClientError, isPassing } from './common/errors.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
+import { leave } from './transport/grpc-call.js';
 
 const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
 /** A member cannot renew leases without a leader. This metadata asks the member to close the stream whenever there is no leader. */
@@ -42,8 +43,10 @@ export class Renewals {
     let stopTimer: (() => void) | undefined;
     const watch = (responses: number | undefined): void => {
       stopTimer = systemClock.after(patienceMs, () => {
-        if (line.stream !== undefined && line.responses === responses) line.ended.abort('no response to a renewal');
-        else watch(line.stream && line.responses);
+        if (line.stream === undefined || line.responses !== responses) return watch(line.stream && line.responses);
+        // The member, or a proxy before it, may answer pings and still renew nothing.
+        this.#calls.avoid(line.stream.endpoint);
+        line.ended.abort('no response to a renewal');
       });
     };
     watch(line.responses);
@@ -83,7 +86,10 @@ export class Renewals {
   }
 
   async #attempt(id: bigint, options: CallOptions): Promise<number> {
-    const stream = await this.#calls.stream(KEEP_ALIVE, options);
+    const stream = await this.#calls.stream(KEEP_ALIVE, {
+      ...options,
+      onSilence: options.endpoint === undefined ? leave : undefined,
+    });
     try {
       await stream.send({ ID: id });
       const { value } = await stream.next();
@@ -105,7 +111,11 @@ export class Renewals {
   }
 
   async #read(line: Line): Promise<never> {
-    const stream = await this.#calls.stream(KEEP_ALIVE, { metadata: WITH_LEADER, signal: line.ended.signal });
+    const stream = await this.#calls.stream(KEEP_ALIVE, {
+      metadata: WITH_LEADER,
+      signal: line.ended.signal,
+      onSilence: leave,
+    });
     line.stream = stream;
     for (const id of line.waiters.keys()) void stream.send({ ID: id });
     for await (const { ID: id, TTL: seconds } of stream) {

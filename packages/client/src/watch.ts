@@ -26,6 +26,10 @@ import { ClientError, isPassing } from './common/errors.js';
 import { ClusterGuard, cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
+import { type GrpcCall, leave } from './transport/grpc-call.js';
+
+/** Time for which a watch that could not resume elsewhere waits for its silent member. */
+const COMPACTED_WAIT_MS = 3_000;
 
 /** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends CommonWatchOptions {
@@ -95,7 +99,8 @@ export class WatchStreams {
     const { signal, requireLeader = true } = this.#settings;
     const cancellation = new Cancellation(this.#calls.closing, signal);
     const backoff = this.#calls.backoff();
-    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {} };
+    const onSilence = (silent: GrpcCall, silentMs: number): void => void this.#leave(silent, silentMs);
+    const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onSilence };
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;
       try {
@@ -118,6 +123,19 @@ export class WatchStreams {
     }
   }
 
+  /** A quiet watch can be far behind the store's revision. Moving it would then end it, although its member may only pause. */
+  async #leave(silent: GrpcCall, silentMs: number): Promise<void> {
+    if (this.#nextRevision > 0 && silentMs < COMPACTED_WAIT_MS) {
+      const request = { key: this.#range.key, revision: this.#nextRevision, countOnly: true, serializable: true };
+      try {
+        await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request, { signal: this.#settings.signal });
+      } catch (error) {
+        if (error instanceof ClientError && error.code === 'compacted') return;
+      }
+    }
+    leave(silent);
+  }
+
   #goesOnAfter(error: ClientError): boolean {
     // The client itself refuses new calls once `callsMax` calls are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
@@ -132,6 +150,7 @@ export class WatchStreams {
       this.#check(response, stream.endpoint);
       const { created, fragment, events, header } = response;
       const revision = header?.revision ?? 0;
+      this.#calls.highWater.see(header);
       if (created) {
         if (this.#nextRevision === 0) this.#nextRevision = revision + 1;
         yield { revision: this.#nextRevision - 1, events: [] };

@@ -1,20 +1,30 @@
 /**
  * Sends calls to an endpoint, and retries them when that is safe.
  *
- * As in etcd's clients, a read is retried on another endpoint after UNAVAILABLE; a write is retried only if it was never sent. For all
- * other failures, the error's `outcome` says whether the request may have been applied.
+ * retries.ts decides that. For all other failures, the error's `outcome` says whether the request may have been applied.
  */
-import { etcdErrorNameOf, GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
+import {
+  etcdErrorNameOf,
+  GRPC_CODES,
+  type MessageInit,
+  type Method,
+  type RangeRequest,
+  type RangeResponse,
+  type ResponseHeader,
+  SERVICES,
+} from '@quorate/proto';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
+import { type CallFacts, isMemberUnfit, mayLeave, mayRepeat } from '../common/retries.js';
 import { Backoff } from '../transport/backoff.js';
 import type { Connection } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
 import { frameOf } from '../transport/framing.js';
-import type { Request as CallRequest } from '../transport/grpc-call.js';
+import { type Request as CallRequest, leave, type OnSilence } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
 import type { LeaseClock } from '../transport/session.js';
+import { HighWater, isBehind } from './high-water.js';
 import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead } from './reads.js';
 import { ClientStream } from './stream.js';
@@ -29,10 +39,22 @@ import { AttemptFailure, exchange, messageOf } from './unary.js';
 const TOKEN_RENEWALS_MAX = 3;
 
 const NO_OPTIONS: CallOptions = {};
+const { Range: RANGE } = SERVICES['etcdserverpb.KV'];
+
+interface UnaryOptions extends CallOptions {
+  readonly isRepeatedByCaller?: boolean;
+}
+
+interface StreamOptions extends CallOptions {
+  /** Only a caller that opens its stream again may let it leave a silent member. */
+  readonly onSilence?: OnSilence | undefined;
+}
 
 export class Calls {
   readonly settings: Settings;
+  readonly highWater: HighWater = new HighWater();
   readonly #endpoints: Endpoints;
+  readonly #hasSeveralEndpoints: boolean;
   readonly #tokens: Tokens;
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
@@ -43,6 +65,7 @@ export class Calls {
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
+    this.#hasSeveralEndpoints = origins.length > 1;
     this.#tokens = new Tokens(
       auth === undefined
         ? undefined
@@ -67,11 +90,14 @@ export class Calls {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
-    options: CallOptions = NO_OPTIONS,
+    options: UnaryOptions = NO_OPTIONS,
     onSend?: () => void,
   ): Promise<Response> {
     const frame = encode(method, request);
-    const isRepeatable = isRead(method, request);
+    const facts = this.#factsOf(options, isRead(method, request));
+    const onSilence: OnSilence = (attempt) => mayLeave(attempt.stage, facts) && leave(attempt);
+    const isAnywhere = options.endpoint === undefined;
+    const range = isAnywhere && method.path === RANGE.path ? (request as MessageInit<RangeRequest>) : undefined;
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
     try {
@@ -80,10 +106,15 @@ export class Calls {
           const connection = this.#ready(options) ?? (await this.#connect(call, options));
           checkBeforeSending(call, connection);
           onSend?.();
-          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
-          return await exchange(connection, head, frame, method.response);
+          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence };
+          const sent = exchange(connection, head, frame, method.response);
+          const response = await (range?.serializable === true
+            ? (this.#notBehind(sent as Promise<RangeResponse>, connection, head, range) as Promise<Response>)
+            : sent);
+          if (isAnywhere) this.highWater.see((response as { readonly header?: ResponseHeader }).header);
+          return response;
         } catch (error) {
-          await this.#prepareRetry(call, options, error, isRepeatable);
+          await this.#prepareRetry(call, options, error, facts);
         }
       }
     } finally {
@@ -97,7 +128,7 @@ export class Calls {
    */
   async stream<Request, Response>(
     method: Method<Request, Response>,
-    options: CallOptions = NO_OPTIONS,
+    options: StreamOptions = NO_OPTIONS,
     openingMs: number = options.deadlineMs ?? this.settings.callTimeoutMs,
   ): Promise<ClientStream<Request, Response>> {
     const metadata = metadataOf(options.metadata);
@@ -109,9 +140,9 @@ export class Calls {
           checkBeforeSending(call, connection);
           if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
-          return this.#openStream(connection, method, head, call);
+          return this.#openStream(connection, method, { ...head, onSilence: options.onSilence }, call);
         } catch (error) {
-          await this.#prepareRetry(call, options, error, true);
+          await this.#prepareRetry(call, options, error, this.#factsOf(options, true));
         }
       }
     } catch (error) {
@@ -123,6 +154,11 @@ export class Calls {
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renewsToken({ etcdName }: ClientError): boolean {
     return this.#tokens.renew(etcdName);
+  }
+
+  /** Makes later calls go to the next endpoint, if they would go to this one. */
+  avoid(endpoint: string): void {
+    this.#endpoints.avoid(endpoint);
   }
 
   /** Ends all calls. Resolves when every socket is closed and nothing keeps the process alive. Idempotent. */
@@ -148,31 +184,49 @@ export class Calls {
     this.#pending.delete(call);
   }
 
+  #factsOf({ endpoint, isRepeatedByCaller = false }: UnaryOptions, isRepeatable: boolean): CallFacts {
+    return { isRepeatable, isRepeatedByCaller, hasOtherEndpoints: this.#hasSeveralEndpoints && endpoint === undefined };
+  }
+
+  /** Returns the response to a serializable read. If its member lacks what the client has seen elsewhere, reads again, linearizably. */
+  async #notBehind(
+    sent: Promise<RangeResponse>,
+    connection: Connection,
+    head: CallRequest,
+    request: MessageInit<RangeRequest>,
+  ): Promise<RangeResponse> {
+    const { mark } = this.highWater;
+    if (mark === undefined) return await sent;
+    try {
+      const response = await sent;
+      if (!isBehind(response.header, mark)) return response;
+    } catch (error) {
+      const isFuture = error instanceof AttemptFailure && etcdErrorNameOf(error.message) === 'FutureRevision';
+      if (!isFuture || (request.revision ?? 0) > mark.revision) throw error;
+    }
+    if (!connection.isOpen) throw notOpen(connection);
+    const fresh = await exchange(connection, head, encode(RANGE, { ...request, serializable: false }), RANGE.response);
+    this.highWater.correct(mark, fresh.header);
+    return fresh;
+  }
+
   /** Resolves when the call may make its next attempt. Throws the call's error if there must be none. */
-  #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, isRepeatable: boolean): Promise<void> {
+  #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: CallFacts): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
     const { failure, connection } = error;
-    const clientFailure = tracedError(failure, isRepeatable, connection?.origin);
+    const clientFailure = tracedError(failure, facts.isRepeatable, connection?.origin);
     const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(clientFailure);
     if (isRenewed) call.tokenRenewals += 1;
-    const mayWorkElsewhere = this.#mayWorkElsewhere(clientFailure, options);
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-    if ((mayWorkElsewhere || timedOut) && connection !== undefined) this.#endpoints.avoid(connection);
+    if ((timedOut || isMemberUnfit(clientFailure, facts)) && connection !== undefined) this.avoid(connection.origin);
     // A deadline that passes before the next attempt is sent says less than the attempt before, as it does during a pause.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
-    const mayRepeat = isRenewed || (mayWorkElsewhere && (isRepeatable || isUnbegun(failure, clientFailure)));
-    if (!mayRepeat) throw clientFailure;
+    if (!isRenewed && !mayRepeat(failure.stage, clientFailure, facts)) throw clientFailure;
     call.backoff ??= this.backoff();
     const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
     return call.pause(pauseMs, clientFailure);
-  }
-
-  /** Returns whether the failed call may succeed at a different endpoint. */
-  #mayWorkElsewhere({ grpcCode, etcdName }: ClientError, { endpoint }: CallOptions): boolean {
-    if (grpcCode === GRPC_CODES.UNAVAILABLE) return true;
-    return etcdName === 'NotSupportedForLearner' && endpoint === undefined && this.origins.length > 1;
   }
 
   /** Returns the connection for a call that need not wait, either for a connection or for a token. */
@@ -208,7 +262,7 @@ export class Calls {
     const method = SERVICES['etcdserverpb.Auth'].Authenticate;
     const call = this.#pending.add(this.settings.callTimeoutMs, undefined);
     try {
-      const head = { path: method.path, metadata: undefined, token: undefined, limits: call };
+      const head = { path: method.path, metadata: undefined, token: undefined, limits: call, onSilence: leave };
       return (await exchange(connection, head, encode(method, request), method.response)).token;
     } catch (error) {
       if (error instanceof AttemptFailure && etcdErrorNameOf(error.message) === 'AuthNotEnabled') return undefined;
@@ -232,7 +286,7 @@ export class Calls {
         this.#end(call);
         if (failure === undefined) return;
         this.#tokens.renew(etcdErrorNameOf(failure.message));
-        if (failure.grpcCode === GRPC_CODES.UNAVAILABLE) this.#endpoints.avoid(connection);
+        if (failure.grpcCode === GRPC_CODES.UNAVAILABLE) this.avoid(connection.origin);
       },
     });
   }
@@ -241,8 +295,11 @@ export class Calls {
 /** Throws a failure that marks the request as unsent if the call was interrupted, or if the connection has closed in the meantime. */
 function checkBeforeSending(call: PendingCall, connection: Connection): void {
   if (call.interruption !== undefined) throw interrupted(call);
-  if (connection.isOpen) return;
-  throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
+  if (!connection.isOpen) throw notOpen(connection);
+}
+
+function notOpen(connection: Connection): AttemptFailure {
+  return new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, 'the connection is not open'), connection);
 }
 
 /** Returns the failure of a call that was interrupted before it was sent. */
@@ -250,11 +307,6 @@ function interrupted(call: PendingCall): AttemptFailure {
   const failure = call.interruption as CallFailure;
   const isLate = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
   return new AttemptFailure(isLate ? { ...failure, message: 'no connection before the deadline' } : failure, undefined);
-}
-
-/** Returns true if the request was certainly not executed: it was never sent, or a learner rejected it. */
-function isUnbegun({ stage }: CallFailure, { etcdName }: ClientError): boolean {
-  return stage === 'unsent' || etcdName === 'NotSupportedForLearner';
 }
 
 function unsent(grpcCode: number, message: string, cause?: unknown): CallFailure {

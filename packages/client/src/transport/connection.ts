@@ -5,6 +5,7 @@ import { Session, type SessionOwner } from './session.js';
 export class Connection {
   readonly origin: string;
   readonly #owner: SessionOwner;
+  readonly #onSilence: ((silentMs: number) => void) | undefined;
   /** Session for new requests. */
   #session: Session | undefined;
   /** All sessions, including retired sessions that still have requests in flight. */
@@ -12,13 +13,24 @@ export class Connection {
   #opening: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(origin: string, owner: SessionOwner) {
+  /** Without `onSilence`, the connection does not look for silence. */
+  constructor(origin: string, owner: SessionOwner, onSilence?: (silentMs: number) => void) {
     this.origin = origin;
     this.#owner = owner;
+    this.#onSilence = onSilence;
   }
 
   get isOpen(): boolean {
     return this.#session?.isOpen === true;
+  }
+
+  get isSilent(): boolean {
+    for (const session of this.#sessions) if (session.isSilent) return true;
+    return false;
+  }
+
+  offerToLeave(silentMs: number): void {
+    for (const session of this.#sessions) session.offerToLeave(silentMs);
   }
 
   /** Resolves when requests can be sent. Rejects after the connect timeout. */
@@ -50,7 +62,7 @@ export class Connection {
 
   async #open(): Promise<void> {
     if (this.#isClosed) throw new Error('the client is closed');
-    const session = new Session(this.origin, this.#owner);
+    const session = new Session(this.origin, this.#owner, this.#onSilence);
     this.#sessions.add(session);
     void session.closed.then(() => this.#sessions.delete(session));
     await session.ready;

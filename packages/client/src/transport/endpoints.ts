@@ -1,6 +1,10 @@
-/** Endpoint failover. All calls use the same endpoint until it fails. Concurrent calls share one search for a reachable endpoint. */
+/** Endpoint failover. All calls use the same endpoint until it fails or is silent. Concurrent calls share one search for a reachable endpoint. */
 import { Connection } from './connection.js';
+import { afterListening } from './patience.js';
 import type { SessionOwner } from './session.js';
+
+/** Time after which a search tries the next endpoint too. A frozen machine accepts a connection, and never responds. */
+const HEAD_START_MS = 500;
 
 export class Endpoints {
   readonly #owner: SessionOwner;
@@ -12,7 +16,11 @@ export class Endpoints {
 
   constructor(origins: readonly string[], owner: SessionOwner) {
     this.#owner = owner;
-    this.#connections = origins.map((origin) => new Connection(origin, owner));
+    this.#connections = origins.map((origin) => {
+      const onSilence = (silentMs: number): void => void this.#leave(connection, silentMs);
+      const connection: Connection = new Connection(origin, owner, origins.length > 1 ? onSilence : undefined);
+      return connection;
+    });
   }
 
   get origins(): readonly string[] {
@@ -46,10 +54,11 @@ export class Endpoints {
     return connection;
   }
 
-  /** Switches to the next endpoint if `connection` is the current one. */
-  avoid(connection: Connection): void {
-    if (this.#connections[this.#current] !== connection) return;
-    this.#current = (this.#current + 1) % this.#connections.length;
+  /** Switches to the next endpoint that is not silent, if `origin` is the current one. */
+  avoid(origin: string): void {
+    const [current, ...others] = this.#fromCurrent();
+    const next = current?.origin === origin ? others.find(({ isSilent }) => !isSilent) : undefined;
+    if (next !== undefined) this.#current = this.#connections.indexOf(next);
   }
 
   async close(): Promise<void> {
@@ -60,19 +69,57 @@ export class Endpoints {
     return this.#connections.find((connection) => connection.origin === origin) ?? this.#others.get(origin);
   }
 
-  async #searchAll(): Promise<Connection> {
-    const reasons: string[] = [];
-    for (let step = 0; step < this.#connections.length; step += 1) {
-      const index = (this.#current + step) % this.#connections.length;
-      const connection = this.#connections[index] as Connection;
-      try {
-        await connection.open();
-        this.#current = index;
-        return connection;
-      } catch (error) {
-        reasons.push(`${connection.origin}: ${error instanceof Error ? error.message : String(error)}`);
-      }
-    }
-    throw new Error(`no endpoint can be reached: ${reasons.join('; ')}`);
+  #fromCurrent(): readonly Connection[] {
+    return [...this.#connections.slice(this.#current), ...this.#connections.slice(0, this.#current)];
   }
+
+  /** Moves the calls of a silent member, once another member can take them. */
+  async #leave(silent: Connection, silentMs: number): Promise<void> {
+    const candidates = this.#fromCurrent().filter(({ isSilent }) => !isSilent);
+    // A failed search is repeated with the next report of the silence.
+    const found = await firstOpen(candidates).catch(() => undefined);
+    if (found === undefined || !silent.isSilent) return;
+    const current = this.#connections[this.#current] as Connection;
+    if (current.isSilent || !current.isOpen) this.#current = this.#connections.indexOf(found);
+    silent.offerToLeave(silentMs);
+  }
+
+  async #searchAll(): Promise<Connection> {
+    // A silent member is the last resort, because it may only pause.
+    const candidates = this.#fromCurrent().toSorted((one, other) => Number(one.isSilent) - Number(other.isSilent));
+    const found = await firstOpen(candidates);
+    this.#current = this.#connections.indexOf(found);
+    return found;
+  }
+}
+
+/** Opens the connections in their order, each when the one before has failed or has had its head start. Resolves with the first that opens. */
+function firstOpen(candidates: readonly Connection[]): Promise<Connection> {
+  return new Promise((resolve, reject) => {
+    const reasons: string[] = [];
+    let [begun, failed, isFound] = [0, 0, false];
+    let stopTimer: (() => void) | undefined;
+    const next = (): void => {
+      stopTimer?.();
+      if (failed === candidates.length) return reject(new Error(`no endpoint can be reached: ${reasons.join('; ')}`));
+      const index = begun;
+      const connection = candidates[index];
+      if (connection === undefined || isFound) return;
+      begun += 1;
+      if (begun < candidates.length) stopTimer = afterListening(HEAD_START_MS, next);
+      connection.open().then(
+        () => {
+          isFound = true;
+          stopTimer?.();
+          resolve(connection);
+        },
+        (error: unknown) => {
+          reasons[index] = `${connection.origin}: ${error instanceof Error ? error.message : String(error)}`;
+          failed += 1;
+          next();
+        },
+      );
+    };
+    next();
+  });
 }

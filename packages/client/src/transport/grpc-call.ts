@@ -38,6 +38,15 @@ export interface CallLimits {
 
 export interface Request extends RequestHead {
   readonly limits: CallLimits;
+  /** Called about once a second while the member is silent and another one responds. Default: the call stays. */
+  readonly onSilence?: OnSilence | undefined;
+}
+
+export type OnSilence = (call: GrpcCall, silentMs: number) => void;
+
+/** Ends a call at a silent member with an error after which calls move to the next endpoint. */
+export function leave(call: GrpcCall): void {
+  call.lose('the member does not respond to a ping');
 }
 
 export interface CallOwner extends MessageSink {
@@ -51,6 +60,8 @@ export interface CallOwner extends MessageSink {
 export interface Carrier {
   /** Schedules the sending of the call's queued frames, or of its half-close. */
   wake(call: GrpcCall): void;
+  /** Counts a call that begins or ceases to wait for a response. */
+  countWaiting(change: 1 | -1): void;
   /** Lets the server send `bytes` more on the call's stream. */
   credit(call: GrpcCall, bytes: number): void;
   /** Forgets a call that has ended, and resets its stream if that is still open. */
@@ -70,6 +81,8 @@ export class GrpcCall implements Interruptible, MessageSink {
   /** Frames that wait to be written, and their total size. */
   readonly outbox: Uint8Array[] = [];
   queuedBytes = 0;
+  /** Bytes that were queued since the last response. The call waits for a response if there are any. */
+  unansweredBytes = 0;
   /** Whether the request ends after the frames in `outbox`. */
   isEnding = false;
   isLocalClosed = false;
@@ -92,6 +105,10 @@ export class GrpcCall implements Interruptible, MessageSink {
     this.#messages = new MessageReader(messageBytesMax, this);
   }
 
+  get stage(): 'unsent' | 'sent' {
+    return this.id === 0 ? 'unsent' : 'sent';
+  }
+
   // Methods for the owner.
 
   /** Queues a frame. Returns false if the caller should wait for `drained`. */
@@ -99,6 +116,8 @@ export class GrpcCall implements Interruptible, MessageSink {
     if (this.isOver || this.isEnding) return true;
     this.outbox.push(frame);
     this.queuedBytes += frame.length;
+    if (this.unansweredBytes === 0) this.#carrier.countWaiting(1);
+    this.unansweredBytes += frame.length;
     this.#carrier.wake(this);
     return this.queuedBytes < QUEUED_BYTES_HIGH;
   }
@@ -112,7 +131,7 @@ export class GrpcCall implements Interruptible, MessageSink {
 
   /** Cancels the call locally and on the server. Drops unsent frames, and received messages that have not been delivered yet. */
   cancel(grpcCode: number, message: string, cause?: unknown): void {
-    this.#finish({ grpcCode, message, stage: this.id === 0 ? 'unsent' : 'sent', cause });
+    this.#finish({ grpcCode, message, stage: this.stage, cause });
   }
 
   /** Stops delivering messages after the current DATA frame. The server must stop too, once it has used up the window. */
@@ -169,7 +188,14 @@ export class GrpcCall implements Interruptible, MessageSink {
   }
 
   message(bytes: Uint8Array): void {
-    if (!this.isOver) this.#owner.message(bytes);
+    if (this.isOver) return;
+    this.#stopWaiting();
+    this.#owner.message(bytes);
+  }
+
+  #stopWaiting(): void {
+    if (this.unansweredBytes > 0) this.#carrier.countWaiting(-1);
+    this.unansweredBytes = 0;
   }
 
   #read(bytes: Buffer, start: number, end: number): void {
@@ -207,6 +233,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     if (this.isOver) return;
     this.isOver = true;
     this.#held = undefined;
+    this.#stopWaiting();
     if (this.queuedBytes > 0) this.outbox.length = 0;
     this.#carrier.release(this);
     this.#owner.end(failure);

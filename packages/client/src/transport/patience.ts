@@ -7,6 +7,12 @@ import timers from 'node:timers';
 /** The real setImmediate(). A program's tests may install fake timers, which must not stop the client from sending. */
 export const afterPolling: (callback: () => void) => unknown = timers.setImmediate;
 
+/** The real setInterval() and clearInterval(). Fake timers that jump ahead must not make a member look silent. */
+export const realTimers: Pick<typeof timers, 'setInterval' | 'clearInterval'> = {
+  setInterval: timers.setInterval,
+  clearInterval: timers.clearInterval,
+};
+
 const STEPS = 5;
 
 /**

@@ -25,6 +25,9 @@ const DEBUG_BYTES_MAX = 256;
 export interface ReceiverOwner {
   /** Called when the server's first SETTINGS frame has been applied. */
   ready(): void;
+  /** Called for the headers and the data of responses. */
+  responded(): void;
+  pingAnswered(): void;
   /** Called for a GOAWAY. The server will not process streams above `lastStreamId`. */
   goneAway(lastStreamId: number, reason: string): void;
 }
@@ -81,6 +84,7 @@ export class Receiver implements FrameSink {
   }
 
   #data(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
+    this.#owner.responded();
     this.#uncreditedBytes += end - start;
     if (this.#uncreditedBytes >= SESSION_WINDOW_BYTES / 2) {
       this.#control.windowUpdate(0, this.#uncreditedBytes);
@@ -108,6 +112,7 @@ export class Receiver implements FrameSink {
   }
 
   #block(flags: number, streamId: number, block: Buffer, start: number, end: number): void {
+    this.#owner.responded();
     // A block for an ended call is decoded too, because it may change HPACK's dynamic table.
     const head = this.#decoder.decode(block, start, end);
     this.#callOf(streamId)?.receiveHeaders(head, (flags & Flag.endStream) !== 0);
@@ -128,7 +133,8 @@ export class Receiver implements FrameSink {
     const isAck = (flags & Flag.ack) !== 0;
     if (type === FrameType.ping) {
       expectSize(payload.length === PING_BYTES, 'PING');
-      if (!isAck) this.#control.ping(payload, true);
+      if (isAck) this.#owner.pingAnswered();
+      else this.#control.ping(payload, true);
     } else if (type === FrameType.goAway) {
       expectSize(payload.length >= 8, 'GOAWAY');
       const debug = payload.toString('utf8', 8, 8 + DEBUG_BYTES_MAX);

@@ -88,8 +88,8 @@ export class Sender {
     checkWindow(call === undefined ? this.#window : this.#initialWindow + call.sendCredit);
   }
 
-  /** Frames as much as the server allows and one write holds. */
-  fill(): void {
+  /** Frames as much as the server allows and one write holds. Calls without a stream stay queued unless `mayOpen`. */
+  fill(mayOpen: boolean): void {
     this.#roomBytes = WRITE_BYTES_MAX;
     const nowMs = performance.now();
     // Older calls go first, so that the server holds few incomplete requests.
@@ -98,7 +98,7 @@ export class Sender {
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
     }
     for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
-      if (this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
+      if (!mayOpen || this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
       call.request.limits.check(nowMs);
       if (call.isOver) continue;
       this.#open(call, nowMs);

@@ -24,12 +24,13 @@ import type { Settings } from '../arguments/client-options.js';
 import type { Security } from '../arguments/tls-options.js';
 import { certificateRefusal, dial, explained, HTTPS_ADVICE } from './dial.js';
 import { type CallOwner, type Carrier, GrpcCall, type Request, STREAM_WINDOW_BYTES } from './grpc-call.js';
-import { Heartbeat } from './heartbeat.js';
-import { afterListening, afterPolling } from './patience.js';
-import { Receiver, SESSION_WINDOW_BYTES } from './receiver.js';
+import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
+import { afterListening, afterPolling, realTimers } from './patience.js';
+import { Receiver, type ReceiverOwner, SESSION_WINDOW_BYTES } from './receiver.js';
 import { RequestEncoder } from './request-headers.js';
 import { HEADER_BYTES_MAX } from './response-headers.js';
 import { Sender } from './sender.js';
+import { Silence, TICK_MS } from './silence.js';
 
 /** Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read can reach it. */
 const UNWRITTEN_BYTES_MAX = 1024 * 1024;
@@ -74,6 +75,12 @@ export class Session implements Carrier {
   readonly #receiver: Receiver;
   readonly #reader: FrameReader;
   readonly #heartbeat: Heartbeat;
+  readonly #silence: Silence;
+  /** Undefined if the client has no other endpoint to go to. */
+  readonly #onSilence: ((silentMs: number) => void) | undefined;
+  #ticker: NodeJS.Timeout | undefined;
+  /** Number of calls that wait for a response. */
+  #waitingCount = 0;
   /** `retired`: the session takes no new calls, and closes when its last call ends. */
   #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
   #callCount = 0;
@@ -92,10 +99,11 @@ export class Session implements Carrier {
   #problem: Error;
   #onReady: () => void = () => undefined;
 
-  constructor(origin: string, owner: SessionOwner) {
+  constructor(origin: string, owner: SessionOwner, onSilence?: (silentMs: number) => void) {
     const { settings, security } = owner;
     const { socket, isSecure, authority } = dial(origin, security);
     this.#owner = owner;
+    this.#onSilence = onSilence;
     this.#socket = socket;
     this.#callsLeft = owner.sessionCallsMax ?? SESSION_CALLS_MAX;
     this.#problem = new Error(`no HTTP/2 at ${origin}; ${HTTPS_ADVICE}`);
@@ -106,22 +114,10 @@ export class Session implements Carrier {
     );
     this.#control = new ControlWriter(this.#output);
     this.#sender = new Sender(this.#output, new RequestEncoder(isSecure, authority));
-    this.#receiver = new Receiver(
-      { ready: () => this.#open(), goneAway: (lastStreamId, reason) => this.#goneAway(lastStreamId, reason) },
-      this.#sender,
-      this.#control,
-    );
+    this.#receiver = this.#newReceiver();
     this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
-    this.#heartbeat = new Heartbeat(
-      {
-        bytesRead: () => this.#bytesRead,
-        // A write that is stuck keeps the process alive, even after its call has ended.
-        isBusy: () => this.#callCount > 0 || socket.writableLength > 0,
-        ping: () => this.#control.ping(new Uint8Array(PING_BYTES), false),
-        giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
-      },
-      settings,
-    );
+    this.#heartbeat = this.#newHeartbeat(origin);
+    this.#silence = this.#newSilence();
     let isAfterTls = false;
     socket.once(isSecure ? 'secureConnect' : 'connect', () => {
       isAfterTls = isSecure;
@@ -133,6 +129,7 @@ export class Session implements Carrier {
       this.#fail(this.#receiver.hasSettings ? error : explained(error, security, isAfterTls)),
     );
     socket.once('end', () => this.destroy());
+    this.#startTicks();
     this.closed = new Promise((resolve) => {
       socket.once('close', () => resolve());
     });
@@ -155,6 +152,16 @@ export class Session implements Carrier {
   /** True if the session accepts new calls. */
   get isOpen(): boolean {
     return this.#state === 'open';
+  }
+
+  /** True from an unanswered ping until the next byte. New calls are not written then, so that they can still go elsewhere. */
+  get isSilent(): boolean {
+    return this.#silence.isSilent && this.#state !== 'closed';
+  }
+
+  /** Lets each call decide whether it goes to another member. */
+  offerToLeave(silentMs: number): void {
+    for (const call of this.#sender.all()) if (!call.isOver) call.request.onSilence?.(call, silentMs);
   }
 
   /** Starts a call. The session must be open. */
@@ -192,6 +199,13 @@ export class Session implements Carrier {
     this.#output.schedule();
   }
 
+  countWaiting(change: 1 | -1): void {
+    this.#waitingCount += change;
+    if (change < 0) return;
+    this.#silence.asked();
+    this.#startTicks();
+  }
+
   credit(call: GrpcCall, bytes: number): void {
     this.#control.windowUpdate(call.id, bytes);
   }
@@ -208,6 +222,54 @@ export class Session implements Carrier {
     else this.#socket.unref();
   }
 
+  #newReceiver(): Receiver {
+    const owner: ReceiverOwner = {
+      ready: () => this.#open(),
+      responded: () => this.#silence.responded(),
+      pingAnswered: () => this.#silence.pingAnswered(),
+      goneAway: (lastStreamId, reason) => this.#goneAway(lastStreamId, reason),
+    };
+    return new Receiver(owner, this.#sender, this.#control);
+  }
+
+  #newHeartbeat(origin: string): Heartbeat {
+    const owner: HeartbeatOwner = {
+      bytesRead: () => this.#bytesRead,
+      // A write that is stuck keeps the process alive, even after its call has ended. A silent session is closed in the end.
+      isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#silence.isPinged,
+      ping: () => this.#silence.ping(),
+      giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
+    };
+    return new Heartbeat(owner, this.#owner.settings);
+  }
+
+  #newSilence(): Silence {
+    return new Silence({
+      isWaiting: () => this.#waitingCount > 0 || this.#state === 'connecting',
+      uploadBytes: () => {
+        let bytes = 0;
+        for (const call of this.#sender.streams.all()) bytes = Math.max(bytes, call.unansweredBytes - call.queuedBytes);
+        return bytes;
+      },
+      ping: () => {
+        this.#control.ping(new Uint8Array(PING_BYTES), false);
+        this.#startTicks();
+      },
+      silent: (silentMs) => this.#onSilence?.(silentMs),
+      nowMs: () => performance.now(),
+    });
+  }
+
+  #startTicks(): void {
+    if (this.#ticker !== undefined || this.#onSilence === undefined) return;
+    this.#ticker = realTimers.setInterval(() => this.#silence.tick() || this.#stopTicks(), TICK_MS).unref();
+  }
+
+  #stopTicks(): void {
+    realTimers.clearInterval(this.#ticker);
+    this.#ticker = undefined;
+  }
+
   #greet(): void {
     if (this.#state === 'closed') return;
     const block = this.#output.reserve(CLIENT_PREFACE.length);
@@ -219,6 +281,7 @@ export class Session implements Carrier {
 
   #open(): void {
     this.#state = 'open';
+    this.#silence.opened();
     this.#problem = new Error('the server closed the connection');
     this.#socket.unref();
     this.#onReady();
@@ -232,6 +295,7 @@ export class Session implements Carrier {
       if (!(error instanceof ConnectionError)) throw error;
       return this.#refuse(error);
     }
+    this.#silence.heard();
     this.#resume();
   }
 
@@ -269,7 +333,7 @@ export class Session implements Carrier {
     if (this.#socket.writableLength === 0) {
       // After the process was busy or paused, a lease may have expired although its timer has not fired.
       this.#owner.leaseClock.endExpired();
-      this.#sender.fill();
+      this.#sender.fill(!this.#silence.isSilent);
     }
     this.#isFlushing = false;
     this.#output.flush();
@@ -290,6 +354,7 @@ export class Session implements Carrier {
     this.#problem = problem;
     this.#reader.stop();
     this.#heartbeat.stop();
+    this.#stopTicks();
     // The process must live until the `close` event, for which Client.close() waits.
     this.#socket.ref();
     this.#socket.destroy();

@@ -1,0 +1,25 @@
+/** Remembers the highest revision that the client has seen, so that a serializable read at another member does not go back in time. */
+import type { ResponseHeader } from '@quorate/proto';
+
+export class HighWater {
+  /** The header with the highest revision. */
+  mark: ResponseHeader | undefined;
+
+  see(header: ResponseHeader | undefined): void {
+    const { mark } = this;
+    if (header === undefined || header.revision === 0) return;
+    if (mark === undefined || header.revision > mark.revision || header.clusterId !== mark.clusterId)
+      this.mark = header;
+  }
+
+  /** Takes the header of a linearizable read that began at the mark `from`. Its revision is lower only after a restore. */
+  correct(from: ResponseHeader, header: ResponseHeader | undefined): void {
+    if (this.mark === from) this.mark = header;
+  }
+}
+
+/** Returns whether a response comes from another member of the same cluster, which has not reached the mark. */
+export function isBehind(header: ResponseHeader | undefined, mark: ResponseHeader): boolean {
+  if (header === undefined || header.revision >= mark.revision) return false;
+  return header.clusterId === mark.clusterId && header.memberId !== mark.memberId;
+}

@@ -1,0 +1,104 @@
+/** Tests the rules by which a member counts as silent, tick by tick. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Silence, TICK_MS } from '../src/transport/silence.js';
+
+class Scene {
+  nowMs = 0;
+  pings = 0;
+  uploadBytes = 0;
+  readonly reports: number[] = [];
+  readonly silence: Silence = new Silence({
+    isWaiting: () => true,
+    uploadBytes: () => this.uploadBytes,
+    ping: () => (this.pings += 1),
+    silent: (silentMs) => this.reports.push(silentMs),
+    nowMs: () => this.nowMs,
+  });
+
+  pass(durationMs: number, afterTick = (): void => {}): void {
+    for (let leftMs = durationMs; leftMs > 0; leftMs -= TICK_MS) {
+      this.nowMs += TICK_MS;
+      this.silence.tick();
+      afterTick();
+    }
+  }
+
+  readonly answerPing = (): void => {
+    if (!this.silence.isPinged) return;
+    this.silence.pingAnswered();
+    this.silence.heard();
+  };
+
+  respond(): void {
+    this.silence.responded();
+    this.silence.heard();
+  }
+
+  /** Sends a request, and returns the time after which a member that sends nothing is silent. */
+  untilSilent(): number {
+    const beginMs = this.nowMs;
+    this.silence.asked();
+    while (!this.silence.isSilent && this.nowMs - beginMs < 60_000) this.pass(TICK_MS);
+    return this.nowMs - beginMs;
+  }
+}
+
+test('a silence is reported after 350 ms and then every second, until a byte arrives', () => {
+  const scene = new Scene();
+  assert.equal(scene.untilSilent(), 350);
+  scene.pass(2_000);
+  assert.deepEqual([scene.reports, scene.pings], [[250, 1_250, 2_250], 1]);
+  scene.respond();
+  assert.equal(scene.silence.isSilent, false);
+});
+
+test('a slow request causes one ping, and any number of requests without a response cause two', () => {
+  const scene = new Scene();
+  scene.silence.asked();
+  scene.pass(10_000, scene.answerPing);
+  assert.equal(scene.pings, 1);
+  scene.pass(10_000, () => {
+    scene.answerPing();
+    scene.silence.asked();
+  });
+  assert.deepEqual([scene.pings, scene.reports], [2, []]);
+  scene.respond();
+  assert.equal(scene.untilSilent(), 400);
+});
+
+test('a pause of the own process counts as one tick', () => {
+  const scene = new Scene();
+  scene.silence.asked();
+  scene.pass(100);
+  scene.nowMs += 60_000;
+  scene.pass(TICK_MS);
+  assert.deepEqual([scene.pings, scene.reports], [1, []]);
+});
+
+test('a ping may wait behind a download or an upload', () => {
+  const scene = new Scene();
+  scene.silence.ping();
+  scene.pass(10_000, () => scene.respond());
+  assert.deepEqual(scene.reports, []);
+  scene.uploadBytes = 64_000;
+  assert.equal(scene.untilSilent(), 1_400);
+});
+
+test('a distant member gets more time, and a slow one does for a minute', () => {
+  const distant = new Scene();
+  distant.pass(600);
+  distant.silence.opened();
+  assert.equal(distant.untilSilent(), 950);
+
+  const slow = new Scene();
+  slow.untilSilent();
+  slow.pass(750);
+  slow.answerPing();
+  slow.respond();
+  assert.equal(slow.untilSilent(), 2_400);
+  slow.answerPing();
+  slow.respond();
+  slow.nowMs += 60_000;
+  assert.equal(slow.untilSilent(), 400);
+});

@@ -1,0 +1,137 @@
+/** Tests what moves to another endpoint when a member falls silent, and what stays. */
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import type { RangeRequest, WatchRequest } from '@quorate/proto';
+import { waitUntil } from '@quorate/testkit';
+import { Client, type ClientOptions } from '../src/index.js';
+import { failure } from './failure.js';
+import { type Answer, answeringServer, fakeServer } from './fake-server.js';
+import { Link } from './link.js';
+
+/** Two members, of which the first is behind a link. The client has used the first. Only a ping can end a wait. */
+async function pair(t: TestContext, first: Answer, second: Answer = first, options: Partial<ClientOptions> = {}) {
+  const seen: readonly [string[], string[]] = [[], []];
+  const start = (answer: Answer, methods: string[]) =>
+    answeringServer((method, request) => {
+      methods.push(method);
+      return method === 'Status' ? {} : answer(method, request);
+    });
+  const [one, other] = [await start(first, seen[0]), await start(second, seen[1])];
+  const link = await Link.to(one.endpoint);
+  const patient = { callTimeoutMs: 30_000, keepAliveMs: 600_000, connectTimeoutMs: 600_000 };
+  const client = new Client({ endpoints: [link.endpoint, other.endpoint], ...patient, ...options });
+  t.after(() => Promise.all([client.close(), link.close(), one.stop(), other.stop()]));
+  await client.maintenance.status({ endpoint: link.endpoint });
+  seen[0].length = 0;
+  return { client, link, seen, other };
+}
+
+function put(revision: number): object {
+  return { header: { revision }, events: [{ kv: { key: Buffer.from('a'), modRevision: revision } }] };
+}
+
+describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
+  test('loses reads and new writes, and still responds to the write that it has', async (t) => {
+    const { client, link, seen } = await pair(t, () => ({}));
+    link.isSilent = true;
+    const sent = client.kv.put('a', '1');
+    const named = client.kv.get('a', { endpoint: link.endpoint });
+    await client.kv.get('a');
+    await client.kv.delete('a');
+    link.isSilent = false;
+    await Promise.all([sent, named]);
+    assert.deepEqual(seen[1], ['Range', 'DeleteRange']);
+  });
+
+  test('keeps its calls while no other endpoint responds', async (t) => {
+    const { client, link, seen, other } = await pair(t, () => ({}));
+    await other.stop();
+    const gone = await Link.to(other.endpoint);
+    gone.isSilent = true;
+    const second = new Client({ endpoints: [link.endpoint, gone.endpoint], connectTimeoutMs: 600_000 });
+    t.after(() => Promise.all([second.close(), gone.close()]));
+    await second.kv.delete('a');
+    gone.kept = [];
+    link.isSilent = true;
+    const calls = [second.kv.get('a'), client.kv.get('a')];
+    await waitUntil(() => gone.kept?.length !== 0, 'the client looks for another member');
+    const held = await failure(second.kv.put('a', 'late', { deadlineMs: 20 }));
+    assert.equal(held.outcome, 'rejected');
+    link.isSilent = false;
+    await Promise.all(calls);
+    assert.deepEqual(seen[0], ['DeleteRange', 'Range', 'Range']);
+  });
+
+  test('is passed over by a client that connects', async (t) => {
+    const { link, other } = await pair(t, () => ({}));
+    link.isSilent = true;
+    const client = new Client({ endpoints: [link.endpoint, other.endpoint], connectTimeoutMs: 600_000 });
+    t.after(() => client.close());
+    assert.equal(await client.kv.get('a'), undefined);
+  });
+
+  test('loses its watches, which go on after their last revision', async (t) => {
+    const resumed: Answer = (method, request) =>
+      method === 'Watch' ? put((request as WatchRequest).createRequest?.startRevision ?? 0) : {};
+    const { client, link } = await pair(t, () => put(7), resumed);
+    const events = client.watch({ key: 'a', startRevision: 5 })[Symbol.asyncIterator]();
+    assert.equal((await events.next()).value?.keyValue.modRevision, 7);
+    link.isSilent = true;
+    await client.kv.get('a');
+    assert.equal((await events.next()).value?.keyValue.modRevision, 8);
+  });
+
+  test('keeps a watch for a while that a compaction would end elsewhere', async (t) => {
+    const paths: string[] = [];
+    const compacted = await fakeServer((stream, path) => {
+      paths.push(path.split('/').at(-1) ?? '');
+      const status = { 'grpc-status': 11, 'grpc-message': 'etcdserver: mvcc: required revision has been compacted' };
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
+    });
+    const { link } = await pair(t, () => put(7));
+    const client = new Client({ endpoints: [link.endpoint, compacted.endpoint] });
+    t.after(() => Promise.all([client.close(), compacted.stop()]));
+    const watch = client.watch({ key: 'a', startRevision: 5 });
+    const events = watch[Symbol.asyncIterator]();
+    await events.next();
+    const next = events.next();
+    link.isSilent = true;
+    await failure(client.kv.get('a'));
+    await waitUntil(() => paths.length >= 3, 'the watch has looked twice');
+    assert.deepEqual([paths.slice(0, 3), watch.resumptions], [['Range', 'Range', 'Range'], 0]);
+    await client.close();
+    await next;
+  });
+
+  const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 3 : 60 });
+
+  test('loses the renewals in time', async (t) => {
+    const { client, link, seen } = await pair(t, leases);
+    const { signal } = await client.leases.grant(3);
+    link.isSilent = true;
+    await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
+    assert.deepEqual(seen[1], ['LeaseKeepAlive']);
+  });
+
+  test('loses the renewals too if it answers only pings', async (t) => {
+    const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
+    const { client, seen } = await pair(t, grantsOnly, leases);
+    const { signal } = await client.leases.grant(3);
+    await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
+    assert.deepEqual(seen[1], ['LeaseKeepAlive']);
+  });
+
+  test('is not followed by older serializable reads', async (t) => {
+    const asked: boolean[] = [];
+    const behind: Answer = (_, request) => {
+      const { serializable } = request as RangeRequest;
+      asked.push(serializable);
+      return { header: { memberId: 2n, revision: asked.length === 1 ? 8 : 9 } };
+    };
+    const { client, link } = await pair(t, () => ({ header: { memberId: 1n, revision: 9 } }), behind);
+    await client.kv.put('a', '1');
+    link.isSilent = true;
+    const read = async (): Promise<number> => (await client.kv.range({ consistency: 'serializable' })).revision;
+    assert.deepEqual([await read(), await read(), asked], [9, 9, [true, false, true]]);
+  });
+});
