@@ -21,11 +21,17 @@ const LOSSES = {
   missing: 'etcdserver: requested lease not found',
 } as const;
 
+/** The abort reason of a lost lease. Its code is the one of every other store, and its gRPC status is etcd's. */
+class LeaseLoss extends ClientError {
+  override readonly code = 'lock-lost';
+}
+
 export class GrpcWire implements Wire {
   readonly name: string = `${hostname()}/${process.pid}`;
   readonly calls: Calls;
   readonly leases: LeaseKeeper;
   readonly takesAnyValue: boolean;
+  readonly callTimeoutMs: number;
   readonly #renewals: Renewals;
 
   constructor(config: ClientConfig) {
@@ -34,10 +40,11 @@ export class GrpcWire implements Wire {
       keepAliveOnce: (id, call) => this.#renewals.once(id, call),
       renew: (id, patienceMs) => this.#renewals.shared(id, patienceMs),
       idle: () => this.#renewals.end(),
-      lossOf: (loss, options) => new ClientError(GRPC_CODES.NOT_FOUND, 'rejected', LOSSES[loss], options),
+      lossOf: (loss, options) => new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LOSSES[loss], options),
     });
     this.calls = new Calls(config, this.leases);
     this.#renewals = new Renewals(this.calls);
+    this.callTimeoutMs = config.settings.callTimeoutMs;
     this.takesAnyValue = config.settings.messageBytesMax > VALUE_BYTES_MAX;
   }
 

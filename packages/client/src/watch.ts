@@ -137,7 +137,7 @@ export class WatchStreams {
   }
 
   #goesOnAfter(error: ClientError): boolean {
-    // The client itself refuses new calls once `callsMax` calls are open. If this happens while an established watch reconnects, the watch
+    // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     return isPassing(error) || (isCrowdedOut && this.#cluster.isKnown) || this.#calls.renewsToken(error);

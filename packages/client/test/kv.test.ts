@@ -189,15 +189,9 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       assert.equal(useless.outcome, 'invalid');
     });
 
-    test('many calls at a time are answered, more than allowed are refused unsent', async () => {
+    test('many calls at a time are answered', async () => {
       await Promise.all(Array.from({ length: 500 }, (_, index) => client.kv.put(`many/${index}`, 'x'.repeat(1000))));
       assert.equal((await client.kv.range({ prefix: 'many/' })).keyValues.length, 500);
-      const small = new Client({ endpoints: ['127.0.0.1:1'], callsMax: 1 });
-      const first = failure(small.kv.put('a', '1'));
-      const second = await failure(small.kv.put('a', '2'));
-      assert.deepEqual([second.grpcName, second.outcome], ['RESOURCE_EXHAUSTED', 'rejected']);
-      await small.close();
-      assert.equal((await first).outcome, 'rejected');
     });
   });
 }

@@ -3,13 +3,13 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { RangeRequest, WatchRequest } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
-import { Client, type ClientOptions } from '../src/index.js';
+import { Client, ClientStore } from '../src/index.js';
 import { failure } from './failure.js';
 import { type Answer, answeringServer, fakeServer } from './fake-server.js';
 import { Link } from './link.js';
 
 /** Two members, of which the first is behind a link. The client has used the first. Only a ping can end a wait. */
-async function pair(t: TestContext, first: Answer, second: Answer = first, options: Partial<ClientOptions> = {}) {
+async function pair(t: TestContext, first: Answer, second: Answer = first) {
   const seen: readonly [string[], string[]] = [[], []];
   const start = (answer: Answer, methods: string[]) =>
     answeringServer((method, request) => {
@@ -19,7 +19,7 @@ async function pair(t: TestContext, first: Answer, second: Answer = first, optio
   const [one, other] = [await start(first, seen[0]), await start(second, seen[1])];
   const link = await Link.to(one.endpoint);
   const patient = { callTimeoutMs: 30_000, keepAliveMs: 600_000, connectTimeoutMs: 600_000 };
-  const client = new Client({ endpoints: [link.endpoint, other.endpoint], ...patient, ...options });
+  const client = new Client({ endpoints: [link.endpoint, other.endpoint], ...patient });
   t.after(() => Promise.all([client.close(), link.close(), one.stop(), other.stop()]));
   await client.maintenance.status({ endpoint: link.endpoint });
   seen[0].length = 0;
@@ -41,6 +41,12 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     link.isSilent = false;
     await Promise.all([sent, named]);
     assert.deepEqual(seen[1], ['Range', 'DeleteRange']);
+  });
+
+  test('loses an add(), which its id makes safe to repeat', async (t) => {
+    const { client, link } = await pair(t, () => ({ succeeded: true }));
+    link.isSilent = true;
+    assert.equal((await new ClientStore(client).queue('q').add(1, { deadlineMs: 600_000 })).added, true);
   });
 
   test('keeps its calls while no other endpoint responds', async (t) => {

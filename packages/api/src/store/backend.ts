@@ -178,6 +178,8 @@ export interface Backend extends FastPaths {
   /** A signal that is aborted once the backend accepts no more calls. */
   readonly closed: AbortSignal;
   readonly leases: LeaseBackend;
+  /** The deadline in milliseconds of a call that has none of its own. Default: none. */
+  readonly callTimeoutMs?: number | undefined;
   /** Returns a random number in [0, 1). */
   random(): number;
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult>;

@@ -29,7 +29,7 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number;
   /**
    * The client pings a connection that has active calls but has received nothing for this long. Default: 10,000 ms. etcd servers require
-   * at least 5,000 ms.
+   * at least 5,000 ms. With several endpoints, a call that waits causes a ping much sooner.
    */
   readonly keepAliveMs?: number;
   /** How long to wait for data after a ping before closing the connection. Default: 5,000 ms. */
@@ -38,7 +38,10 @@ export interface ClientOptions {
   readonly backoffMs?: number;
   /** Longest pause after all endpoints have failed. Default: 2,000 ms. */
   readonly backoffMaxMs?: number;
-  /** Maximum number of concurrent calls and streams. Further calls are rejected. Default: 8,192. */
+  /**
+   * Maximum number of concurrent calls and streams. Further calls wait, up to their deadline. They are rejected at once if streams, such as
+   * watches, take up the whole number. Default: 8,192.
+   */
   readonly callsMax?: number;
   /** Maximum response size in bytes. Default: 256 MiB, because a range read returns all its keys in one response. */
   readonly messageBytesMax?: number;

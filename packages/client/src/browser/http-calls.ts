@@ -11,7 +11,7 @@ import {
   SERVICES,
 } from '@quorate/proto';
 import { isRead } from '../calls/reads.js';
-import { ClientError, clientError, isPassing } from '../common/errors.js';
+import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
 
 export interface HttpOptions {
   /**
@@ -58,6 +58,10 @@ export class HttpCalls {
     this.#options = options;
   }
 
+  get callTimeoutMs(): number {
+    return this.#options.callTimeoutMs ?? CALL_TIMEOUT_MS;
+  }
+
   close(): void {
     this.#closing.abort();
   }
@@ -65,7 +69,7 @@ export class HttpCalls {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
-    { deadlineMs = this.#options.callTimeoutMs ?? CALL_TIMEOUT_MS, signal }: CallOptions = {},
+    { deadlineMs = this.callTimeoutMs, signal }: CallOptions = {},
   ): Promise<Response> {
     const isQuestion = isRead(method, request);
     const limits = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
@@ -97,7 +101,7 @@ export class HttpCalls {
   ): AsyncGenerator<Response, void, undefined> {
     const body = requests.map((request) => JSON.stringify(method.request.toJson(request))).join('\n');
     const exchange = { method, body, isQuestion: true, signal };
-    const limits = { deadlineMs: this.#options.callTimeoutMs ?? CALL_TIMEOUT_MS, signal };
+    const limits = { deadlineMs: this.callTimeoutMs, signal };
     try {
       const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
       const decoder = new TextDecoder();
@@ -169,7 +173,8 @@ export class HttpCalls {
     const response = await overNetwork(sent, isQuestion, endpoint);
     if (response.ok) return response;
     const answer = answerOf(await overNetwork(response.text(), isQuestion, endpoint));
-    const failure = failureOf(answer) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
+    const failure = failureOf(answer) ??
+      oversizeOf(response.status) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
     throw clientError({ ...failure, stage: 'answered' }, isQuestion, endpoint);
   }
 

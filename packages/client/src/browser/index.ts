@@ -32,6 +32,7 @@ export class BrowserStore extends Store {
     const backend = new WireBackend({
       name: `browser/${crypto.randomUUID()}`,
       leases,
+      callTimeoutMs: calls.callTimeoutMs,
       call: (method, request, options) => calls.call(method, request, options),
       watch: (range, settings) => watchOf(watches, range, settings),
     });

@@ -24,6 +24,7 @@ import { frameOf } from '../transport/framing.js';
 import { type Request as CallRequest, leave, type OnSilence } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
 import type { LeaseClock } from '../transport/session.js';
+import { Admission } from './admission.js';
 import { HighWater, isBehind } from './high-water.js';
 import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead } from './reads.js';
@@ -59,12 +60,13 @@ export class Calls {
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
   #isClosed = false;
-  /** Number of calls and streams that count towards `callsMax`. The request for a token does not. */
-  #callCount = 0;
+  /** The request for a token needs no place. */
+  readonly #admission: Admission;
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
+    this.#admission = new Admission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
     this.#tokens = new Tokens(
       auth === undefined
@@ -100,11 +102,16 @@ export class Calls {
     const range = isAnywhere && method.path === RANGE.path ? (request as MessageInit<RangeRequest>) : undefined;
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
+    if (!this.#admission.tryCall() && !(await this.#admission.wait(call))) {
+      this.#pending.delete(call);
+      const failure = call.interruption as CallFailure;
+      throw tracedError(failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED ? this.#admission.refusal : failure, false);
+    }
     try {
       for (;;) {
         try {
           const connection = this.#ready(options) ?? (await this.#connect(call, options));
-          checkBeforeSending(call, connection);
+          if (!maySend(call, connection)) continue;
           onSend?.();
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence };
           const sent = exchange(connection, head, frame, method.response);
@@ -118,7 +125,8 @@ export class Calls {
         }
       }
     } finally {
-      this.#end(call);
+      this.#pending.delete(call);
+      this.#admission.endCall();
     }
   }
 
@@ -133,20 +141,21 @@ export class Calls {
   ): Promise<ClientStream<Request, Response>> {
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(openingMs, options.signal);
+    this.#admission.beginStream();
     try {
       for (;;) {
         try {
           const connection = this.#ready(options) ?? (await this.#connect(call, options));
-          checkBeforeSending(call, connection);
+          if (!maySend(call, connection)) continue;
           if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
-          return this.#openStream(connection, method, { ...head, onSilence: options.onSilence }, call);
+          return this.#openStream(connection, method, { ...head, onSilence: options.onSilence, isLasting: true }, call);
         } catch (error) {
           await this.#prepareRetry(call, options, error, this.#factsOf(options, true));
         }
       }
     } catch (error) {
-      this.#end(call);
+      this.#endStream(call);
       throw error;
     }
   }
@@ -169,19 +178,15 @@ export class Calls {
   }
 
   #begin(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
-    const { callsMax } = this.settings;
     if (this.#isClosed) throw tracedError(unsent(GRPC_CODES.CANCELED, 'the client is closed'), false);
-    if (this.#callCount >= callsMax) {
-      throw tracedError(unsent(GRPC_CODES.RESOURCE_EXHAUSTED, `the client already has ${callsMax} calls`), false);
-    }
+    if (this.#admission.isFullOfStreams) throw tracedError(this.#admission.refusal, false);
     if (timeoutMs <= 0) throw tracedError(unsent(GRPC_CODES.DEADLINE_EXCEEDED, 'the deadline has passed'), false);
-    this.#callCount += 1;
     return this.#pending.add(timeoutMs, signal);
   }
 
-  #end(call: PendingCall): void {
-    this.#callCount -= 1;
+  #endStream(call: PendingCall): void {
     this.#pending.delete(call);
+    this.#admission.endStream();
   }
 
   #factsOf({ endpoint, isRepeatedByCaller = false }: UnaryOptions, isRepeatable: boolean): CallFacts {
@@ -235,14 +240,15 @@ export class Calls {
   }
 
   /** Waits for a connection and a token. */
-  async #connect(call: PendingCall, { endpoint }: CallOptions): Promise<Connection> {
+  async #connect(call: PendingCall, options: CallOptions): Promise<Connection> {
+    const { endpoint } = options;
     const opening = endpoint === undefined ? this.#endpoints.any() : this.#endpoints.one(endpoint);
     const connection = await call.within(opening).catch((error: unknown) => {
       throw new AttemptFailure(unsent(GRPC_CODES.UNAVAILABLE, messageOf(error), error), undefined);
     });
     if (connection === undefined) throw interrupted(call);
     if (this.#tokens.isKnown) return connection;
-    checkBeforeSending(call, connection);
+    if (!maySend(call, connection)) return await this.#connect(call, options);
     try {
       await call.within(this.#tokens.fetch(connection));
     } catch (error) {
@@ -283,7 +289,7 @@ export class Calls {
       response: method.response,
       isRead: isRead(method, {}),
       onClose: (failure) => {
-        this.#end(call);
+        this.#endStream(call);
         if (failure === undefined) return;
         this.#tokens.renew(etcdErrorNameOf(failure.message));
         if (failure.grpcCode === GRPC_CODES.UNAVAILABLE) this.avoid(connection.origin);
@@ -292,10 +298,15 @@ export class Calls {
   }
 }
 
-/** Throws a failure that marks the request as unsent if the call was interrupted, or if the connection has closed in the meantime. */
-function checkBeforeSending(call: PendingCall, connection: Connection): void {
+/**
+ * Throws a failure that marks the request as unsent if the call was interrupted, or if the connection has closed in the meantime.
+ * Returns false if other calls have filled the connection with streams, so that the call must connect again.
+ */
+function maySend(call: PendingCall, connection: Connection): boolean {
   if (call.interruption !== undefined) throw interrupted(call);
-  if (!connection.isOpen) throw notOpen(connection);
+  if (connection.isOpen) return true;
+  if (connection.isCrowded) return false;
+  throw notOpen(connection);
 }
 
 function notOpen(connection: Connection): AttemptFailure {

@@ -74,8 +74,8 @@ const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
   UNAUTHENTICATED: 'denied',
 };
 
-/** Matches a server's "request too large" error. */
-const TOO_LARGE = /^grpc: received message .*larger than max/;
+/** Matches a server's or a proxy's "request too large" error. */
+const TOO_LARGE = /^grpc: received message .*larger than max|^HTTP status \d+: the request is larger/;
 /** Matches Quorate's error for a write that was applied, but whose response is too large. */
 const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
 
@@ -152,6 +152,13 @@ function outcomeOf({ grpcCode, message, stage }: CallFailure, isRead: boolean): 
 /** Returns whether the error is transient, so that a retry may succeed. Same rule as in etcd's client. */
 export function isPassing({ grpcCode }: ClientError): boolean {
   return grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL;
+}
+
+/** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
+export function oversizeOf(httpStatus: number): Pick<CallFailure, 'grpcCode' | 'message'> | undefined {
+  if (httpStatus !== 413 && httpStatus !== 431) return undefined;
+  const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy before it, allows`;
+  return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message };
 }
 
 /** Makes the error for a request that is invalid and was not sent. */

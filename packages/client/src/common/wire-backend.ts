@@ -22,7 +22,7 @@ import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
 
-export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch'> {
+export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
   /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
   readonly takesAnyValue?: boolean;
   /** Makes a unary call. May call `onSend` before each attempt. */
@@ -38,12 +38,14 @@ export class WireBackend implements Backend {
   readonly clock: Clock = systemClock;
   readonly name: string;
   readonly leases: LeaseBackend;
+  readonly callTimeoutMs: number | undefined;
   readonly #wire: Wire;
   readonly #closed = new AbortController();
 
   constructor(wire: Wire) {
     this.name = wire.name;
     this.leases = wire.leases;
+    this.callTimeoutMs = wire.callTimeoutMs;
     this.#wire = wire;
   }
 

@@ -1,4 +1,4 @@
-/** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost. */
+/** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost or crowded. */
 import type { CallOwner, GrpcCall, Request } from './grpc-call.js';
 import { Session, type SessionOwner } from './session.js';
 
@@ -21,7 +21,15 @@ export class Connection {
   }
 
   get isOpen(): boolean {
-    return this.#session?.isOpen === true;
+    if (this.#session?.isOpen === true) return true;
+    // A session that was crowded may have room again.
+    const roomy = [...this.#sessions].find(({ isOpen }) => isOpen);
+    this.#session = roomy ?? this.#session;
+    return roomy !== undefined;
+  }
+
+  get isCrowded(): boolean {
+    return this.#session?.isCrowded === true;
   }
 
   get isSilent(): boolean {

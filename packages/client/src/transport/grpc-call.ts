@@ -38,6 +38,8 @@ export interface CallLimits {
 
 export interface Request extends RequestHead {
   readonly limits: CallLimits;
+  /** Whether the call may keep its stream for ever, as a watch does. */
+  readonly isLasting?: boolean;
   /** Called about once a second while the member is silent and another one responds. Default: the call stays. */
   readonly onSilence?: OnSilence | undefined;
 }

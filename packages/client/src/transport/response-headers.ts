@@ -1,6 +1,7 @@
 /** Decodes the headers and trailers of one session's responses. A cache avoids decoding identical blocks twice. */
 import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
+import { oversizeOf } from '../common/errors.js';
 
 /** Limit on a response's header block, both encoded and decoded. */
 export const HEADER_BYTES_MAX: number = 1024 * 1024;
@@ -40,7 +41,7 @@ const TOO_LARGE: ResponseHead = {
 /** Returns the status of a response that is not gRPC, such as a proxy's error page. */
 export function statusOfHttp(httpStatus: number): Status {
   const grpcCode = CODES_BY_HTTP_STATUS.get(httpStatus) ?? GRPC_CODES.UNKNOWN;
-  return { grpcCode, message: `HTTP status ${httpStatus} instead of a gRPC response` };
+  return oversizeOf(httpStatus) ?? { grpcCode, message: `HTTP status ${httpStatus} instead of a gRPC response` };
 }
 
 export class ResponseDecoder {

@@ -48,6 +48,11 @@ export class Sender {
     this.#encoder = encoder;
   }
 
+  /** The server's limit on concurrent streams. */
+  get streamsMax(): number {
+    return this.#streamsMax;
+  }
+
   /** Whether any call has something to send. */
   get hasWork(): boolean {
     return this.queued.first !== undefined || this.#sending.size > 0;

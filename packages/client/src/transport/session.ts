@@ -41,6 +41,9 @@ const STALE_MS = 100;
 /** Number of new calls that are written without waiting for the end of the turn. */
 const BATCH_CALLS = 32;
 
+/** Share of the server's streams that lasting calls may take. The rest stays free, because a watch may wait for another call. */
+const LASTING_SHARE = 0.75;
+
 const POOL = new OutputPool();
 const SETTINGS = settingsPayload([
   [Setting.enablePush, 0],
@@ -84,6 +87,7 @@ export class Session implements Carrier {
   /** `retired`: the session takes no new calls, and closes when its last call ends. */
   #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
   #callCount = 0;
+  #lastingCount = 0;
   #callsLeft: number;
   /** Number of calls started since the last write. */
   #newCalls = 0;
@@ -151,7 +155,13 @@ export class Session implements Carrier {
 
   /** True if the session accepts new calls. */
   get isOpen(): boolean {
-    return this.#state === 'open';
+    return this.#state === 'open' && !this.isCrowded;
+  }
+
+  /** True if the session would accept new calls, but for its many lasting ones. */
+  get isCrowded(): boolean {
+    const count = this.#lastingCount;
+    return count > 0 && count + 1 > this.#sender.streamsMax * LASTING_SHARE && this.#state === 'open';
   }
 
   /** True from an unanswered ping until the next byte. New calls are not written then, so that they can still go elsewhere. */
@@ -173,6 +183,7 @@ export class Session implements Carrier {
     this.#hasNewSignal ||= request.limits.signal !== undefined;
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#state = 'retired';
+    if (request.isLasting === true) this.#lastingCount += 1;
     this.#callCount += 1;
     if (this.#callCount === 1) {
       this.#socket.ref();
@@ -212,6 +223,7 @@ export class Session implements Carrier {
 
   release(call: GrpcCall): void {
     this.#sender.remove(call);
+    if (call.request.isLasting === true) this.#lastingCount -= 1;
     this.#callCount -= 1;
     if (this.#state === 'closed') return;
     if (call.id !== 0 && !(call.isLocalClosed && call.isRemoteClosed)) {

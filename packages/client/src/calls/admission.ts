@@ -1,0 +1,81 @@
+/**
+ * Keeps to `callsMax`. A call beyond it waits for its turn, in order.
+ *
+ * A stream takes up a place but never waits, because a renewal must not queue behind a burst of calls. If streams take up every place, a
+ * wait might never end, so the client refuses the next call or stream.
+ */
+import { GRPC_CODES } from '@quorate/proto';
+import type { CallFailure } from '../common/errors.js';
+import type { PendingCall } from './pending.js';
+
+interface Waiter {
+  /** Undefined once the call has been interrupted. */
+  admit: (() => void) | undefined;
+  next: Waiter | undefined;
+}
+
+export class Admission {
+  readonly #placesMax: number;
+  #calls = 0;
+  #streams = 0;
+  #first: Waiter | undefined;
+  #last: Waiter | undefined;
+
+  constructor(placesMax: number) {
+    this.#placesMax = placesMax;
+  }
+
+  get isFullOfStreams(): boolean {
+    return this.#streams >= this.#placesMax;
+  }
+
+  get refusal(): CallFailure {
+    const message = `the client already has ${this.#placesMax} calls (callsMax)`;
+    return { grpcCode: GRPC_CODES.RESOURCE_EXHAUSTED, message, stage: 'unsent' };
+  }
+
+  /** Takes a place for a call, if one is free. */
+  tryCall(): boolean {
+    if (this.#calls + this.#streams >= this.#placesMax) return false;
+    this.#calls += 1;
+    return true;
+  }
+
+  /** Resolves with true once the call has a place, or with false if it is interrupted first. */
+  wait(call: PendingCall): Promise<boolean> {
+    return new Promise((resolve) => {
+      const waiter: Waiter = { admit: () => resolve(true), next: undefined };
+      if (this.#last === undefined) this.#first = waiter;
+      else this.#last.next = waiter;
+      this.#last = waiter;
+      const cancel = (): void => {
+        waiter.admit = undefined;
+        resolve(false);
+      };
+      call.interruptWith({ cancel });
+    });
+  }
+
+  endCall(): void {
+    this.#calls -= 1;
+    this.#admit();
+  }
+
+  beginStream(): void {
+    this.#streams += 1;
+  }
+
+  endStream(): void {
+    this.#streams -= 1;
+    this.#admit();
+  }
+
+  #admit(): void {
+    for (let waiter = this.#first; waiter !== undefined; waiter = this.#first) {
+      if (waiter.admit !== undefined && !this.tryCall()) return;
+      this.#first = waiter.next;
+      if (this.#first === undefined) this.#last = undefined;
+      waiter.admit?.();
+    }
+  }
+}

@@ -1,0 +1,97 @@
+/** Tests the client at limits and refusals: its own, a proxy's, and a member's. */
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { waitUntil } from '@quorate/testkit';
+import { Client, type ClientOptions, ClientStore } from '../src/index.js';
+import { failure } from './failure.js';
+import { answeringServer, type FakeServer, fakeServer, refuse, succeed } from './fake-server.js';
+
+function clientOf(t: TestContext, server: FakeServer, options: Partial<ClientOptions> = {}): Client {
+  const client = new Client({ endpoints: [server.endpoint], ...options });
+  t.after(() => Promise.all([client.close(), server.stop()]));
+  return client;
+}
+
+describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
+  test('a write is repeated after "no leader", and not after an error that leaves its outcome open', async (t) => {
+    const refusals = ['no leader', 'no leader', undefined, 'request timed out'];
+    const server = await fakeServer((stream) => {
+      const text = refusals.shift();
+      if (text === undefined) succeed(stream);
+      else refuse(stream, 14, `etcdserver: ${text}`);
+    });
+    const client = clientOf(t, server, { backoffMs: 1 });
+    await client.kv.put('a', '1');
+    assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
+  });
+
+  test('a request that is too large for a proxy is invalid, and is sent once', async (t) => {
+    let requests = 0;
+    const proxy = await fakeServer((stream) => {
+      requests += 1;
+      stream.respond({ ':status': 413 }, { endStream: true });
+    });
+    const adding = new ClientStore(clientOf(t, proxy)).queue('q').add(1);
+    await assert.rejects(adding, { kind: 'invalid', code: 'request-too-large' });
+    assert.equal(requests, 1);
+  });
+
+  test('add() has one default deadline for all its attempts', async (t) => {
+    let requests = 0;
+    const stalled = await fakeServer((stream, path) => (path.endsWith('Txn') ? (requests += 1) : succeed(stream)));
+    const client = clientOf(t, stalled, { callTimeoutMs: 500 });
+    await client.maintenance.status({ deadlineMs: 30_000 });
+    await assert.rejects(new ClientStore(client).queue('q').add(1), { kind: 'outcome-unknown' });
+    // A timer that fires early can leave a millisecond for a second attempt.
+    assert.ok(requests <= 2, `${requests} requests`);
+  });
+
+  test('calls beyond callsMax wait in order, until their deadline or signal', async (t) => {
+    const keys: string[] = [];
+    let open: (response: object) => void = () => {};
+    const opened = new Promise((resolve) => (open = resolve));
+    const server = await answeringServer((_, request) => {
+      keys.push(String(Buffer.from((request as { readonly key: Uint8Array }).key)));
+      return opened;
+    });
+    const { kv } = clientOf(t, server, { callsMax: 1 });
+    const stop = new AbortController();
+    const puts = [kv.put('a', ''), kv.put('b', '')];
+    const ended = [kv.put('late', '', { deadlineMs: 20 }), kv.put('stopped', '', { signal: stop.signal })].map(failure);
+    puts.push(kv.put('c', ''));
+    stop.abort();
+    const codes = (await Promise.all(ended)).map(({ code, outcome }) => `${code} ${outcome}`);
+    assert.deepEqual(codes, ['busy rejected', 'cancelled rejected']);
+    open({});
+    await Promise.all(puts);
+    assert.deepEqual(keys, ['a', 'b', 'c']);
+  });
+
+  test('a call is refused at once if watches take up callsMax', async (t) => {
+    const client = clientOf(t, await answeringServer(() => ({ created: true })), { callsMax: 1 });
+    await client.watch().batches().next();
+    await assert.rejects(client.kv.get('a', { deadlineMs: 600_000 }), { code: 'busy' });
+  });
+
+  test('more watches than a proxy has streams all begin, and block no call', async (t) => {
+    const options = { settings: { maxConcurrentStreams: 4 } };
+    const client = clientOf(t, await answeringServer(() => ({ created: true }), options));
+    const watches = Array.from({ length: 14 }, () => client.watch());
+    await Promise.all(watches.map((watch) => watch.batches().next()));
+    await Promise.all(Array.from({ length: 20 }, () => client.kv.put('a', 'b')));
+    assert.ok(watches.every(({ resumptions }) => resumptions === 0));
+  });
+
+  test('a lock whose lease runs out while it joins takes a new lease, and a lost lock says `lock-lost`', async (t) => {
+    let grants = 0n;
+    const server = await answeringServer((method) => {
+      if (method === 'LeaseGrant') return { ID: (grants += 1n), TTL: 1 };
+      if (method === 'LeaseRevoke') return {};
+      const joined = { succeeded: true, header: { revision: 2 }, responses: [{ responseRange: { count: 0 } }] };
+      return method === 'Txn' && grants > 1n ? joined : undefined;
+    });
+    const { signal } = await new ClientStore(clientOf(t, server)).lock('a', { ttlMs: 1_000 });
+    await waitUntil(() => signal.aborted, 'the second lease runs out too');
+    assert.throws(() => signal.throwIfAborted(), { kind: 'lock-lost', name: 'ClientError' });
+  });
+});
