@@ -56,6 +56,8 @@ export interface MemberBackendOptions {
   readonly name?: string;
   /** Source of random numbers, for example for retry jitter. Default: Math.random. */
   readonly random?: () => number;
+  /** The member's `requestTimeoutMs`, within which a recipe repeats a write. @internal */
+  readonly callTimeoutMs?: number;
   /** Generates lease ids. Default: random ids. */
   readonly newLeaseId?: () => bigint;
   /** Whether the order of responses must not depend on real time, as in a test store. Default: false. */
@@ -76,6 +78,7 @@ export class MemberBackend implements Backend {
   readonly name: string;
   readonly leases: LeaseKeeper;
   readonly random: () => number;
+  readonly callTimeoutMs: number | undefined;
   /** Number of gets and ranges, for the metrics. */
   readonly reads: { total: number };
   readonly #door: ServedDoor;
@@ -89,6 +92,7 @@ export class MemberBackend implements Backend {
     this.clock = clock;
     this.name = name;
     this.random = random;
+    this.callTimeoutMs = options.callTimeoutMs;
     this.reads = reads;
     this.#door = door;
     this.#checkRead = options.checkRead;

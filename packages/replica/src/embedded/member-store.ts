@@ -99,5 +99,5 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     await member.close();
     throw openError(error, signal);
   }
-  return new MemberStore(member, { clock: systemClock });
+  return new MemberStore(member, { clock: systemClock, callTimeoutMs: requestTimeoutMs });
 }

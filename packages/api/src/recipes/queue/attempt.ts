@@ -28,6 +28,7 @@ export class Attempt<Type> {
   /** The handler's signal. It is made when the handler asks for it, because that takes longer than many jobs do. */
   #ends: Linked | undefined;
   #isLost = false;
+  #hasStarted = false;
 
   constructor(place: Workplace<Type>, claim: Claim) {
     this.#place = place;
@@ -41,26 +42,26 @@ export class Attempt<Type> {
     this.#ends?.abort();
   }
 
-  /** Returns true if the job is done, which the caller must record. Every other result is recorded here. */
-  async run(job: StoredJob): Promise<boolean> {
+  /** Runs the job and records its result, a success through `finish`. close() waits for both. */
+  async run(job: StoredJob, finish: () => Promise<void>): Promise<void> {
     const { store, queue, claims } = this.#place;
     const { alone, shared, wasAlone } = this.claim.crashes;
     const attempts = job.attempts ?? queue.attempts;
     const earlier = job.failures + (job.excused ?? 0) + alone + shared;
     // Applications choose one attempt for work that must not be repeated, so no crash is excused then.
     if (attempts === 1 ? earlier > 0 : job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
-      await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
-      return false;
+      return await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
     }
-    try {
-      await store.running(this.#call(job, earlier + 1));
+    const failed = async (error: unknown): Promise<boolean> => {
+      // An error after an abort is no failure of the job: handlers often throw when their signal fires. The only attempt is excused by a
+      // stop alone, since a lost claim is a crash to every other worker.
+      const isCrash = attempts === 1 && this.#hasStarted && (this.#isLost || this.#leased.aborted);
+      if (this.#isAborted && !isCrash) return false;
+      await this.#fail(error, earlier + 1, 1);
       return true;
-    } catch (error) {
-      // An error after an abort is no failure of the job: handlers often throw when their signal fires.
-      if (this.#isAborted) await claims.giveBack(this.claim);
-      else await this.#fail(error, earlier + 1, 1);
-      return false;
-    }
+    };
+    const isRecorded = await store.running(this.#call(job, earlier + 1).then(() => finish().then(() => true), failed));
+    if (!isRecorded) await claims.giveBack(this.claim);
   }
 
   get #isAborted(): boolean {
@@ -74,6 +75,7 @@ export class Attempt<Type> {
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
     if (this.#isAborted) throw new Error('the worker has lost the job, or stops');
+    this.#hasStarted = true;
     let hasEnded = false;
     const signalOf = (): AbortSignal => {
       this.#ends ??= linked(this.#leased, interrupted);

@@ -1,4 +1,5 @@
 /** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
+import { shown } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
@@ -103,7 +104,7 @@ export class Claims {
       const finishing = this.#finishing(done, job, lease);
       return commit(this.#store, [this.#isMine(done)], finishing, [op.txn(isUntouched, finishing)]);
     };
-    await this.persist(this.#store.closed, () => this.#memory.use(() => ({}), write));
+    await this.#recording(done, () => this.#memory.use(() => ({}), write));
   }
 
   /** Ends a claim without counting its attempt. */
@@ -136,7 +137,14 @@ export class Claims {
     } catch (error) {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // The job is close to the size limit. Without its error and times, and with few other keys, it needs less room than add() did.
-      const bare = { ...job, error: undefined, addedAt: undefined, failedAt: undefined, excused: undefined };
+      const bare = {
+        ...job,
+        error: undefined,
+        addedAt: undefined,
+        failedAt: undefined,
+        excused: undefined,
+        token: undefined,
+      };
       return (await this.#ifMine(claim, moving(JSON.stringify(bare)))) && (await this.#ifMine(claim, ending));
     }
   }
@@ -193,12 +201,12 @@ export class Claims {
     );
   }
 
-  #finishing(claim: Claim, { priority }: StoredJob, lease: bigint): readonly Operation[] {
+  #finishing(claim: Claim, { priority, token = '' }: StoredJob, lease: bigint): readonly Operation[] {
     const keys = this.#keys;
     const { id } = claim.entry;
     return [
       op.delete(keys.of('jobs', id)),
-      op.put(keys.of('done', id), '', { lease }),
+      op.put(keys.of('done', id), token, { lease }),
       ...this.#releasing(claim),
       ...unranking(keys, id, priority),
     ];
@@ -215,7 +223,7 @@ export class Claims {
   /** Writes if the worker still holds the claim. The write goes on after the worker has stopped, so that its last results are recorded. */
   async #ifMine(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
     let isUnknown = false;
-    const written = await this.persist(this.#store.closed, () =>
+    const written = await this.#recording(claim, () =>
       commit(this.#store, [this.#isMine(claim)], operations).catch((error: unknown) => {
         isUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
         throw error;
@@ -223,6 +231,15 @@ export class Claims {
     );
     // After a lost response, the claim has most likely ended by this very write.
     return written !== undefined && (written.succeeded || isUnknown);
+  }
+
+  /** Repeats the write of an attempt's result until the store is closed, and warns if that was too soon. */
+  async #recording({ entry }: Claim, write: () => Promise<TxnResult>): Promise<TxnResult | undefined> {
+    const written = await this.persist(this.#store.closed, write);
+    if (written !== undefined) return written;
+    const job = `the job ${shown(entry.id)} of ${this.#keys.name}`;
+    warn(`${job} may count as crashed and run again`, 'the store was closed before the result was recorded');
+    return undefined;
   }
 
   #isMine({ entry, revision }: Claim): Condition {

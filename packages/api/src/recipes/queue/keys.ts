@@ -5,7 +5,7 @@
  *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
  *     <queue>/delays/<id>    the time at which the job is due; expires then
  *     <queue>/failed/<id>    the job, after its last attempt has failed
- *     <queue>/done/<id>      empty; kept for `rememberMs` to detect duplicate ids
+ *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids
  *
  * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that they do not know.
  *
@@ -37,6 +37,8 @@ export interface StoredJob {
   readonly addedAt?: number | undefined;
   /** Milliseconds since 1970, by the worker's clock. */
   readonly failedAt?: number | undefined;
+  /** Random text by which a repeated add() recognises its own job. Only a job with the caller's id has it. */
+  readonly token?: string | undefined;
 }
 
 export const CRASHED = 'the process ended before the job did';
@@ -47,6 +49,7 @@ export const NO_ROOM_FOR_ERROR = 'the job is too large to be stored with its err
 const DEPTH_MAX = 10_000;
 /** Most arrays, objects and commas in a job beside its value. Later releases may add fields. */
 const OTHER_PARTS_MAX = 1_000;
+const TOKEN_LENGTH_MAX = 32;
 
 /** Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a queue's name. */
 export function jobIn(bytes: Uint8Array): StoredJob | undefined {
@@ -75,6 +78,7 @@ function parsed(text: string): StoredJob | undefined {
     for (const name of ['excused', 'priority', 'attempts', 'addedAt', 'failedAt'] as const) {
       if (name in job && !isNumber(job[name])) job[name] = undefined;
     }
+    if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;
     if ('error' in job) job.error = typeof job.error === 'string' ? clipped(job.error) : 'the stored error is no text';
     return job as StoredJob;
   } catch {

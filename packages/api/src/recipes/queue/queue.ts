@@ -12,13 +12,14 @@ import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import type { Operation } from '../../store/backend.js';
-import { BasicStore } from '../../store/basic-store.js';
+import type { BasicStore } from '../../store/basic-store.js';
 import { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
 import { commit, leasesOf } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
+import { addJob, newToken } from './adding.js';
 import { delaying, unranking } from './claims.js';
 import {
   countsOf,
@@ -88,18 +89,13 @@ export class Queue<Type> {
     const [store, keys, { codec }] = [this.#store, this.#keys, this.#queue];
     const id = given ?? crypto.randomUUID();
     const json = codec === undefined ? jsonOf('the value', value) : String(await codec.encode(value));
-    const rest = { failures: 0, addedAt: store.clock.dateMs(), priority: priority || undefined, attempts };
-    const left = budget(store.clock, call);
-    const compare = [keys.of('jobs', id), keys.of('done', id), keys.of('failed', id)].map((key) => when.absent(key));
+    const token = given === undefined ? undefined : newToken(store);
+    const rest = { failures: 0, addedAt: store.clock.dateMs(), priority: priority || undefined, attempts, token };
     const success = [
       ...this.#queueing(id, `{"value":${json},${JSON.stringify(rest).slice(1)}`, priority),
       ...delaying(store, keys, id, delayMs),
     ];
-    // The id makes the transaction safe to repeat after a lost response. Unlike commit(), this write leaves the store's reserve to workers.
-    const writes = BasicStore.writesOf(store);
-    const { result, isRepeated } = await certain(() => writes.run({ compare, success, failure: [] }, left()));
-    await register(store, keys.name, left());
-    return { id, added: result.succeeded || (isRepeated && given === undefined) };
+    return { id, added: await addJob(store, keys, { id, token, success }, call) };
   }
 
   /**
@@ -181,15 +177,16 @@ export class Queue<Type> {
 
   /** Keeps all workers from starting jobs until resume(). Running jobs go on, and jobs can still be added. */
   async pause(options?: CallOptions): Promise<void> {
-    const left = budget(this.#store.clock, checks.optionsOf('pause', options, CALL));
-    await certain(() => commit(this.#store, [], [op.put(this.#keys.paused, '')], [], left()));
+    const put = op.put(this.#keys.paused, '');
+    const call = checks.optionsOf('pause', options, CALL);
+    const { left } = await certain(this.#store, call, (bounds) => commit(this.#store, [], [put], [], bounds));
     await register(this.#store, this.#keys.name, left());
   }
 
   /** Lets the workers of a paused queue start jobs again. */
   async resume(options?: CallOptions): Promise<void> {
-    const left = budget(this.#store.clock, checks.optionsOf('resume', options, CALL));
-    await certain(() => this.#store.kv.delete(this.#keys.paused, left()));
+    const call = checks.optionsOf('resume', options, CALL);
+    await certain(this.#store, call, (bounds) => this.#store.kv.delete(this.#keys.paused, bounds));
   }
 
   /** Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers keep running. */

@@ -19,7 +19,7 @@ import { Isolation, type Neighbour } from './isolation.js';
 import { jobIn, type StoredJob } from './keys.js';
 import { type JobWork, WORK, type WorkedQueue, type WorkOptions } from './options.js';
 import { Presence } from './presence.js';
-import { Steps } from './steps.js';
+import { Steps, type Taken } from './steps.js';
 
 export async function work<Type>(
   store: BasicStore,
@@ -233,18 +233,20 @@ class Worker<Type> implements Neighbour {
   /** Runs jobs in one slot, as long as each is done and another is ready. */
   async #occupy(first: Choice): Promise<void> {
     let claim = await this.#take(first);
-    while (claim !== undefined) {
-      const job = await this.#attempt(claim);
-      if (job === undefined) return this.#release(claim, claim.revision);
-      claim = await this.#advance(claim, job, this.#choose());
-    }
+    while (claim !== undefined) claim = await this.#advance(claim);
   }
 
-  /** Records a job as done, and claims the next one. */
-  async #advance(claim: Claim, job: StoredJob, next: Choice | undefined): Promise<Claim | undefined> {
-    const { claims } = this.#place;
-    const taken = next === undefined ? 'apart' : await this.#steps.take({ claim, job, next });
-    if (taken === 'apart') await claims.finish(claim, job).catch((error: unknown) => this.#drop(claim, error));
+  /** Runs a job. If it is done, records that and claims the next one. */
+  async #advance(claim: Claim): Promise<Claim | undefined> {
+    let next: Choice | undefined;
+    let taken = 'apart' as Taken;
+    await this.#attempt(claim, async (job) => {
+      // The step ends the claim, which is no loss to the attempt.
+      this.#attempts.delete(claim.entry);
+      next = this.#choose();
+      if (next !== undefined) taken = await this.#steps.take({ claim, job, next });
+      if (taken === 'apart') await this.#place.claims.finish(claim, job);
+    });
     this.#release(claim, claim.revision);
     if (next === undefined) return undefined;
     return taken === 'apart' ? await this.#take(next) : this.#raced(next, taken);
@@ -272,24 +274,20 @@ class Worker<Type> implements Neighbour {
     return claim;
   }
 
-  /** Runs a claimed job. Returns the job if it is done. */
-  async #attempt(claim: Claim): Promise<StoredJob | undefined> {
+  /** Runs a claimed job, and calls `finish` if it is done. */
+  async #attempt(claim: Claim, finish: (job: StoredJob) => Promise<void>): Promise<void> {
     const { claims } = this.#place;
     const { entry } = claim;
     const job = jobIn(claim.stored);
     try {
       if (job === undefined) this.#skip(claim, 'its value is not a job');
-      if (job === undefined || this.#ends.signal.aborted) {
-        await claims.giveBack(claim);
-        return undefined;
-      }
+      if (job === undefined || this.#ends.signal.aborted) return await claims.giveBack(claim);
       const attempt = new Attempt(this.#place, claim);
       this.#attempts.set(entry, attempt);
       this.#review(entry);
-      return (await attempt.run(job)) ? job : undefined;
+      await attempt.run(job, () => finish(job));
     } catch (error) {
       await this.#drop(claim, error);
-      return undefined;
     } finally {
       this.#attempts.delete(entry);
     }

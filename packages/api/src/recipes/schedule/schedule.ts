@@ -113,14 +113,14 @@ export class Schedule {
    * schedule of this name.
    */
   async pause(options?: CallOptions): Promise<boolean> {
-    const left = budget(this.#store.clock, checks.optionsOf('pause', options, CALL));
-    return (await certain(() => this.#put(this.#keys.paused, '', left()))).result;
+    const call = checks.optionsOf('pause', options, CALL);
+    return (await certain(this.#store, call, (bounds) => this.#put(this.#keys.paused, '', bounds))).result;
   }
 
   /** Lets a paused schedule go on with its next planned time. */
   async resume(options?: CallOptions): Promise<void> {
-    const left = budget(this.#store.clock, checks.optionsOf('resume', options, CALL));
-    await certain(() => this.#store.kv.delete(this.#keys.paused, left()));
+    const call = checks.optionsOf('resume', options, CALL);
+    await certain(this.#store, call, (bounds) => this.#store.kv.delete(this.#keys.paused, bounds));
   }
 
   /** Deletes all that is stored about the schedule, including an interrupted run. Rejects with `conflict` while a process takes part. */

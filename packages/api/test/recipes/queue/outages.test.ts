@@ -1,0 +1,125 @@
+/** Tests what producers and workers report and record when responses are lost or the store is away. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { STORE_CLOSED, Store, StoreError } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+
+const LOST = new StoreError('unavailable', 'unknown', 'the connection was lost');
+const AWAY = new StoreError('unavailable', 'rejected', 'no endpoint can be reached');
+
+/** Lets a test lose the response to the store's next transaction, and make transactions fail. */
+function faultsOf(t: TestContext, store: Store): { isAway: boolean; beforeLoss: (() => unknown) | undefined } {
+  const faults: ReturnType<typeof faultsOf> = { isAway: false, beforeLoss: undefined };
+  const backend = Store.backendOf(store);
+  const send = backend.txn.bind(backend);
+  const txn: typeof send = async (request, call) => {
+    if (faults.isAway) throw AWAY;
+    const { beforeLoss } = faults;
+    faults.beforeLoss = undefined;
+    const result = await send(request, call);
+    if (beforeLoss === undefined) return result;
+    await beforeLoss();
+    throw LOST;
+  };
+  t.mock.method(backend, 'txn', txn);
+  return faults;
+}
+
+test('an add() whose repetition finds no store has an unknown outcome, and names its id', async (t) => {
+  const store = testStore();
+  const faults = faultsOf(t, store);
+  faults.beforeLoss = () => (faults.isAway = true);
+  const error = await store
+    .queue('q')
+    .add(1)
+    .catch((thrown: unknown) => thrown);
+  const { value: job } = await store.another().queue('q').jobs().next();
+  assert.ok(error instanceof StoreError && job !== undefined);
+  assert.deepEqual([error.kind, error.message.includes(job.id)], ['outcome-unknown', true]);
+});
+
+test('a repeated add() tells its own job from a duplicate, whether the job waits, has failed or is done', async (t) => {
+  for (const handler of [undefined, () => assert.fail('declined'), () => {}]) {
+    const store = testStore();
+    const [faults, queue] = [faultsOf(t, store), store.queue('q')];
+    if (handler !== undefined) void store.another().queue('q', { attempts: 1 }).work(handler);
+    for (const added of [true, false]) {
+      faults.beforeLoss = () => store.clock.advance(10);
+      assert.deepEqual(await queue.add(1, { id: 'a' }), { id: 'a', added });
+    }
+    const { waiting, failed } = await queue.counts();
+    assert.equal(waiting, handler === undefined ? 1 : 0, `${failed} failed`);
+  }
+});
+
+test('a repeated add() has an unknown outcome if a worker of an earlier release has done the job', async (t) => {
+  const store = testStore();
+  const other = store.another();
+  faultsOf(t, store).beforeLoss = () => Promise.all([other.kv.delete('q/jobs/a'), other.kv.put('q/done/a', '')]);
+  await assert.rejects(store.queue('q').add(1, { id: 'a' }), { kind: 'outcome-unknown' });
+});
+
+/** Closes like a real store. A test store waits only for a moment. */
+class PatientStore extends Store {
+  readonly #inner: Store;
+
+  constructor(inner: Store) {
+    super(Store.backendOf(inner));
+    this.#inner = inner;
+  }
+
+  override async close(): Promise<void> {
+    await this.leave(STORE_CLOSED);
+    await this.#inner.close();
+  }
+}
+
+test('close() waits for the result of a job to be recorded, and warns if that never happens', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  for (const [awayMs, doesThrow, state, warnings] of [
+    [4_000, false, undefined, 0],
+    [4_000, true, 'failed', 0],
+    [60_000, false, 'waiting', 1],
+  ] as const) {
+    const other = testStore();
+    const store = new PatientStore(other.another());
+    const faults = faultsOf(t, store);
+    await other.queue('q').add(1, { id: 'invoice' });
+    let closed: Promise<void> | undefined;
+    const handler = (): void => {
+      faults.isAway = true;
+      closed = store.close();
+      assert.ok(!doesThrow);
+    };
+    void store.queue('q', { attempts: 1 }).work(handler, { graceMs: 20_000 });
+    await other.clock.advance(awayMs);
+    faults.isAway = false;
+    await other.clock.advance(30_000);
+    await closed;
+    assert.equal((await other.queue('q').get('invoice'))?.state, state);
+    assert.equal(mock.calls.filter((call) => String(call.arguments[0]).includes("'invoice'")).length, warnings);
+  }
+});
+
+test('the only attempt counts when its lease runs out, even if the store still has the claim', async () => {
+  const store = testStore();
+  const queue = store.queue('q', { attempts: 1 });
+  await queue.add(1, { id: 'a' });
+  let starts = 0;
+  void queue.work((_, { signal }) => {
+    starts += 1;
+    return new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  });
+  await store.clock.advance(10);
+  const other = store.another();
+  const { lease } = (await other.kv.get('q/claims/a')) ?? assert.fail('no claim');
+  store.pause();
+  // A store that restarts prolongs its leases in the same way.
+  for (let step = 0; step < 3; step += 1) {
+    await other.clock.advance(5_000);
+    await other.leases.keepAliveOnce(lease);
+  }
+  store.resume();
+  await store.clock.advance(30_000);
+  assert.deepEqual([starts, (await queue.get('a'))?.state], [1, 'failed']);
+});
