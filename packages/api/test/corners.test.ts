@@ -206,10 +206,11 @@ for (const mode of MODES) {
       const begunMs = store.clock.nowMs();
       const endedMs: number[] = [];
       const calls = [
-        slow.kv.put('a', '1', { once: 'r', deadlineMs: 300 }),
-        slow.queue('q').add(1, { delayMs: 1_000, deadlineMs: 300 }),
-        slow.lock('a', { waitMs: 300 }),
-      ].map((call) => assert.rejects(call, lost).finally(() => endedMs.push(store.clock.nowMs() - begunMs)));
+        assert.rejects(slow.kv.put('a', '1', { once: 'r', deadlineMs: 300 }), lost),
+        // The job is on its way when the time runs out.
+        assert.rejects(slow.queue('q').add(1, { delayMs: 1_000, deadlineMs: 300 }), { kind: 'outcome-unknown' }),
+        assert.rejects(slow.lock('a', { waitMs: 300 }), lost),
+      ].map((call) => call.finally(() => endedMs.push(store.clock.nowMs() - begunMs)));
       await store.clock.advance(400);
       await Promise.all(calls);
       assert.ok(Math.max(...endedMs) <= 400, endedMs.join());
