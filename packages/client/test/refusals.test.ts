@@ -1,5 +1,6 @@
 /** Tests the client at limits and refusals: its own, a proxy's, and a member's. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { describe, type TestContext, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions, ClientStore } from '../src/index.js';
@@ -48,21 +49,22 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
 
   test('calls beyond callsMax wait in order, until their deadline or signal', async (t) => {
     const keys: string[] = [];
-    let open: (response: object) => void = () => {};
-    const opened = new Promise((resolve) => (open = resolve));
-    const server = await answeringServer((_, request) => {
-      keys.push(String(Buffer.from((request as { readonly key: Uint8Array }).key)));
-      return opened;
+    const gate = new EventTarget();
+    const opened = once(gate, 'open');
+    const server = await fakeServer((stream, _, headers) => {
+      keys.push(String(headers['name']));
+      void opened.then(() => succeed(stream));
     });
     const { kv } = clientOf(t, server, { callsMax: 1 });
     const stop = new AbortController();
-    const puts = [kv.put('a', ''), kv.put('b', '')];
-    const ended = [kv.put('late', '', { deadlineMs: 20 }), kv.put('stopped', '', { signal: stop.signal })].map(failure);
-    puts.push(kv.put('c', ''));
+    const put = (name: string, options = {}) => kv.put('a', '', { metadata: { name }, ...options });
+    const puts = [put('a'), put('b')];
+    const ended = [put('late', { deadlineMs: 20 }), put('stopped', { signal: stop.signal })].map(failure);
+    puts.push(put('c'));
     stop.abort();
     const codes = (await Promise.all(ended)).map(({ code, outcome }) => `${code} ${outcome}`);
     assert.deepEqual(codes, ['busy rejected', 'cancelled rejected']);
-    open({});
+    gate.dispatchEvent(new Event('open'));
     await Promise.all(puts);
     assert.deepEqual(keys, ['a', 'b', 'c']);
   });

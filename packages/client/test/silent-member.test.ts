@@ -5,17 +5,20 @@ import type { RangeRequest, WatchRequest } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { Client, ClientStore } from '../src/index.js';
 import { failure } from './failure.js';
-import { type Answer, answeringServer, fakeServer } from './fake-server.js';
+import { type Answer, answeringServer, type FakeServer, fakeServer } from './fake-server.js';
 import { Link } from './link.js';
+
+/** Starts a server that notes the methods of its requests. */
+function start(answer: Answer, methods: string[]): Promise<FakeServer> {
+  return answeringServer((method, request) => {
+    methods.push(method);
+    return method === 'Status' ? {} : answer(method, request);
+  });
+}
 
 /** Two members, of which the first is behind a link. The client has used the first. Only a ping can end a wait. */
 async function pair(t: TestContext, first: Answer, second: Answer = first) {
   const seen: readonly [string[], string[]] = [[], []];
-  const start = (answer: Answer, methods: string[]) =>
-    answeringServer((method, request) => {
-      methods.push(method);
-      return method === 'Status' ? {} : answer(method, request);
-    });
   const [one, other] = [await start(first, seen[0]), await start(second, seen[1])];
   const link = await Link.to(one.endpoint);
   const patient = { callTimeoutMs: 30_000, keepAliveMs: 600_000, connectTimeoutMs: 600_000 };
@@ -29,6 +32,11 @@ async function pair(t: TestContext, first: Answer, second: Answer = first) {
 function put(revision: number): object {
   return { header: { revision }, events: [{ kv: { key: Buffer.from('a'), modRevision: revision } }] };
 }
+
+const resumed: Answer = (method, request) =>
+  method === 'Watch' ? put((request as WatchRequest).createRequest?.startRevision ?? 0) : {};
+const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 3 : 60 });
+const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
 
 describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
   test('loses reads and new writes, and still responds to the write that it has', async (t) => {
@@ -77,8 +85,6 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
   });
 
   test('loses its watches, which go on after their last revision', async (t) => {
-    const resumed: Answer = (method, request) =>
-      method === 'Watch' ? put((request as WatchRequest).createRequest?.startRevision ?? 0) : {};
     const { client, link } = await pair(t, () => put(7), resumed);
     const events = client.watch({ key: 'a', startRevision: 5 })[Symbol.asyncIterator]();
     assert.equal((await events.next()).value?.keyValue.modRevision, 7);
@@ -109,8 +115,6 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     await next;
   });
 
-  const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 3 : 60 });
-
   test('loses the renewals in time', async (t) => {
     const { client, link, seen } = await pair(t, leases);
     const { signal } = await client.leases.grant(3);
@@ -120,7 +124,6 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
   });
 
   test('loses the renewals too if it answers only pings', async (t) => {
-    const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
     const { client, seen } = await pair(t, grantsOnly, leases);
     const { signal } = await client.leases.grant(3);
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
