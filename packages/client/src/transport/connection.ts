@@ -1,10 +1,11 @@
-/** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost. */
+/** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost or crowded. */
 import type { CallOwner, GrpcCall, Request } from './grpc-call.js';
 import { Session, type SessionOwner } from './session.js';
 
 export class Connection {
   readonly origin: string;
   readonly #owner: SessionOwner;
+  readonly #onSilence: ((silentMs: number) => void) | undefined;
   /** Session for new requests. */
   #session: Session | undefined;
   /** All sessions, including retired sessions that still have requests in flight. */
@@ -12,13 +13,32 @@ export class Connection {
   #opening: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(origin: string, owner: SessionOwner) {
+  /** Without `onSilence`, the connection does not look for silence. */
+  constructor(origin: string, owner: SessionOwner, onSilence?: (silentMs: number) => void) {
     this.origin = origin;
     this.#owner = owner;
+    this.#onSilence = onSilence;
   }
 
   get isOpen(): boolean {
-    return this.#session?.isOpen === true;
+    if (this.#session?.isOpen === true) return true;
+    // A session that was crowded may have room again.
+    const roomy = [...this.#sessions].find(({ isOpen }) => isOpen);
+    this.#session = roomy ?? this.#session;
+    return roomy !== undefined;
+  }
+
+  get isCrowded(): boolean {
+    return this.#session?.isCrowded === true;
+  }
+
+  get isSilent(): boolean {
+    for (const session of this.#sessions) if (session.isSilent) return true;
+    return false;
+  }
+
+  offerToLeave(silentMs: number): void {
+    for (const session of this.#sessions) session.offerToLeave(silentMs);
   }
 
   /** Resolves when requests can be sent. Rejects after the connect timeout. */
@@ -50,7 +70,7 @@ export class Connection {
 
   async #open(): Promise<void> {
     if (this.#isClosed) throw new Error('the client is closed');
-    const session = new Session(this.origin, this.#owner);
+    const session = new Session(this.origin, this.#owner, this.#onSilence);
     this.#sessions.add(session);
     void session.closed.then(() => this.#sessions.delete(session));
     await session.ready;

@@ -48,6 +48,11 @@ export class Sender {
     this.#encoder = encoder;
   }
 
+  /** The server's limit on concurrent streams. */
+  get streamsMax(): number {
+    return this.#streamsMax;
+  }
+
   /** Whether any call has something to send. */
   get hasWork(): boolean {
     return this.queued.first !== undefined || this.#sending.size > 0;
@@ -88,8 +93,8 @@ export class Sender {
     checkWindow(call === undefined ? this.#window : this.#initialWindow + call.sendCredit);
   }
 
-  /** Frames as much as the server allows and one write holds. */
-  fill(): void {
+  /** Frames as much as the server allows and one write holds. Calls without a stream stay queued unless `mayOpen`. */
+  fill(mayOpen: boolean): void {
     this.#roomBytes = WRITE_BYTES_MAX;
     const nowMs = performance.now();
     // Older calls go first, so that the server holds few incomplete requests.
@@ -98,7 +103,7 @@ export class Sender {
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
     }
     for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
-      if (this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
+      if (!mayOpen || this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
       call.request.limits.check(nowMs);
       if (call.isOver) continue;
       this.#open(call, nowMs);
