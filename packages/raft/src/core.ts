@@ -23,6 +23,25 @@ import { RaftLog } from './log/log.js';
 import type { Progress } from './tracking/progress.js';
 import { ReadQueue } from './tracking/read-queue.js';
 
+/** What orders the members that ask for pre-votes while they suspect the leader: the log, then the lower rank. */
+export interface Claim {
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  readonly rank: number;
+}
+
+/** The state of a follower that has a sign that its leader's process is gone (suspicion.ts). */
+export interface Suspicion {
+  /** This member's id, or Infinity if it gives way to any equal log. */
+  readonly rank: number;
+  /** Ticks until this member asks for pre-votes. */
+  waitTicks: number;
+  /** The other member that this one backs, and the tick at which that ends. */
+  rival: (Claim & { readonly untilTick: number }) | undefined;
+  /** The members that have granted this member's pre-vote. */
+  readonly granted: Set<MemberId>;
+}
+
 export class Core {
   readonly options: RaftConfig;
   /** Source of the data with which this member begins a term as leader. Without data, that entry is empty. */
@@ -69,6 +88,9 @@ export class Core {
   readonly votes: Map<MemberId, boolean> = new Map();
   /** True if the leader has told this member to campaign, but the member must first apply its committed configuration entries. */
   campaignOrdered = false;
+  suspicion: Suspicion | undefined;
+  /** The latest term whose leader is known not to use lease reads. */
+  termWithoutLease = 0;
 
   /** Replication progress of each member, including the leader itself unless it was removed. Empty unless this member leads. */
   readonly progress: Map<MemberId, Progress> = new Map();

@@ -10,7 +10,8 @@
  *           +-----  a quorum refused  <---------------------------------------------+------------------------+
  *
  * A pre-candidate asks whether it could win in term + 1 without entering that term, so a member that was cut off returns
- * without deposing anyone. A member that was ordered to campaign (TimeoutNow) skips that [B49].
+ * without deposing anyone. A member that was ordered to campaign (TimeoutNow) skips that [B49]. A follower with a sign that its
+ * leader is gone asks without becoming a pre-candidate (suspicion.ts).
  *
  * Two rules are stricter than in etcd-io/raft with asynchronous writes, because a vote is counted while it is written:
  * - A candidate's requests leave only when its own term and vote are durable. Otherwise it could win, send entries, crash,
@@ -61,6 +62,7 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   drawElectionTimeout(core);
   core.votes.clear();
   core.campaignOrdered = false;
+  core.suspicion = undefined;
   core.progress.clear();
   core.peers = [];
   core.appendOwed.clear();
@@ -114,7 +116,7 @@ export function noteRemoval(core: Core, change: ConfigChange): void {
 }
 
 /** Whether this member may campaign, by itself or ordered: it votes, its state is whole, and its disk works. */
-function mayCampaign(core: Core): boolean {
+export function mayCampaign(core: Core): boolean {
   // A snapshot that is not written yet could be forgotten after the election. A committed change that is not applied
   // yet may say that this member votes no more, or who else does [B12].
   return (
@@ -134,6 +136,12 @@ export function campaign(core: Core, kind: CampaignKind): void {
     // Counted in persistedVote, when it is durable.
     core.vote = core.id;
   }
+  requestVotes(core, kind);
+  countVotes(core);
+}
+
+export function requestVotes(core: Core, kind: CampaignKind): void {
+  const preVote = kind === 'pre-vote';
   const { voters, votersOutgoing } = core.config;
   const asked = [...new Set([...voters, ...votersOutgoing])].toSorted((a, b) => a - b);
   for (const to of asked) {
@@ -150,7 +158,6 @@ export function campaign(core: Core, kind: CampaignKind): void {
     if (preVote) core.send(message);
     else core.sendAfterPersist(message);
   }
-  countVotes(core);
 }
 
 /** A write is durable: if it holds this candidate's vote for itself, that counts from now on. */
@@ -188,6 +195,7 @@ export function handleVoteResponse(core: Core, message: VoteResponseMessage): vo
  * rely on that (thesis 6.4.1), also after this member has restarted, and however its ticks come.
  */
 export function inLease(core: Core): boolean {
+  if (core.suspicion !== undefined) return false;
   if (core.leader !== NO_MEMBER && core.electionElapsed < core.options.electionTicks) return true;
   return hasPromised(core);
 }

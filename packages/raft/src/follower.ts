@@ -17,6 +17,7 @@ import { raiseCommit } from './replication.js';
 /** Restarts the election timeout. */
 export function heardFromLeader(core: Core, leader: MemberId): void {
   core.electionElapsed = 0;
+  core.suspicion = undefined;
   if (core.leader !== leader) {
     core.leader = leader;
     drawElectionTimeout(core);
@@ -78,6 +79,8 @@ function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entrie
 
 export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   raiseCommit(core, message.commit);
+  // A leader with lease reads numbers every heartbeat (read-index.ts).
+  if (message.readContext === 0) core.termWithoutLease = core.term;
   const response = {
     type: 'heartbeat-response',
     from: core.id,

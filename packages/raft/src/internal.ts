@@ -5,3 +5,4 @@
 export { openRaft } from './checked-raft.js';
 export { checkInvariants, configMembers, isVoter } from './config/config-change.js';
 export type { Raft } from './raft.js';
+export { suspectLeader } from './suspicion.js';

@@ -11,6 +11,7 @@
  *     replication.ts    a leader's messages                    transfer.ts     handing over leadership
  *     leader.ts         answers and time at a leader           membership.ts   configuration changes
  *     follower.ts       a leader's messages at a follower      ready.ts        the output
+ *     suspicion.ts      elections before the timeout
  *
  * core.ts and log.ts contain the state.
  */
@@ -61,6 +62,7 @@ import { checkRaftConfig } from './raft-config.js';
 import { requestRead } from './read-index.js';
 import { hasReady, takeReady } from './ready.js';
 import { advanceCommit, appendOwn } from './replication.js';
+import { backsRival, countPreVote, tickSuspicion } from './suspicion.js';
 import { startTransfer } from './transfer.js';
 
 export class Raft {
@@ -83,6 +85,7 @@ export class Raft {
       return;
     }
     core.electionElapsed += 1;
+    if (core.suspicion !== undefined) tickSuspicion(core, core.suspicion);
     if (core.electionElapsed < core.electionTimeout || core.options.priority === 0 || !core.isVoter) return;
     if (core.electionElapsed < core.electionTimeout + core.campaignDelayTicks) return;
     if (!hasPromised(core)) campaign(core, 'pre-vote');
@@ -177,7 +180,7 @@ export class Raft {
   get idleTicks(): number {
     const { core } = this;
     const { electionTicks, heartbeatTicks } = core.options;
-    if (core.leader === NO_MEMBER) return 0;
+    if (core.leader === NO_MEMBER || core.suspicion !== undefined) return 0;
     if (core.role !== 'leader') return Math.max(0, core.electionTimeout - core.electionElapsed - 1);
     return Math.max(0, Math.min(heartbeatTicks - core.heartbeatElapsed, electionTicks - core.electionElapsed) - 1);
   }
@@ -402,12 +405,16 @@ export class Raft {
     const { core } = this;
     switch (message.type) {
       case 'vote':
-      case 'pre-vote':
         handleVoteRequest(core, message);
+        return;
+      case 'pre-vote':
+        if (core.suspicion === undefined || message.term === core.term || backsRival(core, core.suspicion, message))
+          handleVoteRequest(core, message);
         return;
       case 'vote-response':
       case 'pre-vote-response':
-        handleVoteResponse(core, message);
+        if (core.suspicion === undefined) handleVoteResponse(core, message);
+        else countPreVote(core, core.suspicion, message);
         return;
       case 'append':
       case 'heartbeat':

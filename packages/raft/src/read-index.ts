@@ -77,7 +77,9 @@ export function heartbeat(core: Core): void {
   const { reads, options } = core;
   const asks = options.reads === 'lease' || core.isRetiring;
   const round = asks ? nextRound(core) : reads.round;
-  broadcastHeartbeat(core, asks || reads.confirmed < round ? round : 0);
+  // A heartbeat without a round tells followers that this leader has no lease (suspicion.ts). Steady reads must not crowd it out.
+  if (!asks) broadcastHeartbeat(core, 0);
+  if (asks || reads.confirmed < round) broadcastHeartbeat(core, round);
 }
 
 /** Records that a member has answered a heartbeat round. The response proves that the member had not yet voted for another leader. */

@@ -151,6 +151,15 @@ export class Driver implements NetworkInput {
     this.#run(() => this.replica.unreachable(peer));
   }
 
+  gone(peer: MemberId): void {
+    // An idle member first runs its overdue ticks. It then needs the next ones on time, because it may suspect its leader.
+    if (this.#together > 0) this.#wake();
+    this.#run(() => this.replica.gone(peer));
+    if (this.#together === 0 || this.replica.ticksTogether > 0) return;
+    this.#together = 0;
+    this.#wake();
+  }
+
   introduced(peer: PeerAddress, version: number, mark?: number): void {
     this.#run(() => this.replica.introduced(peer, version, mark));
   }

@@ -16,7 +16,7 @@
  */
 
 import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
-import { configMembers, type Raft } from '@quorate/raft/internal';
+import { configMembers, type Raft, suspectLeader } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
 import { WatchHub } from '@quorate/store';
 import type { Channel, DiskError, NetworkInput, PeerAddress, PeerRefusal } from '../seams/index.js';
@@ -56,6 +56,7 @@ import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
+import { suspicionDelay } from './timing/election-delay.js';
 import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { Leaderless } from './timing/leaderless.js';
@@ -322,6 +323,16 @@ export class Replica implements NetworkInput {
     // Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
+  }
+
+  gone(peer: MemberId): void {
+    if (this.#halted) return;
+    const { core } = this.#raft;
+    const delayTicks = suspicionDelay(this.#options, this.#departure.hasBegun);
+    if (!suspectLeader(core, peer, delayTicks)) return;
+    this.#seams.trace.event('leader-gone', { leader: peer, term: core.term });
+    this.#leaderless.postpone(core.electionTimeout - core.electionElapsed);
+    this.#requestTurnIfDue();
   }
 
   introduced(peer: PeerAddress, version: number, mark?: number): void {

@@ -311,6 +311,7 @@ function networkInput(driver: Driver, reports: Reports, backup: ContinuousBackup
       else reports.receive(from, kind, frame);
     },
     unreachable: (peer) => driver.unreachable(peer),
+    gone: (peer) => driver.gone(peer),
     introduced: (peer, version) => driver.introduced(peer, version),
     refused: (peer, reason, why) => driver.refused(peer, reason, why),
   };

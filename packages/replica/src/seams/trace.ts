@@ -19,6 +19,8 @@ export interface TraceEvents {
   restored: { timeline: string; at: string; revision: number; raisedRevision: number; keys: number; advice: string };
   /** `leader` is 0 while no leader is known. */
   role: { role: string; term: number; leader: number };
+  /** The leader's connections have closed and its address refuses new ones, so this member does not wait for the election timeout. */
+  'leader-gone': { leader: number; term: number };
   configuration: { index: number; config: object };
   'cluster-version': { from: number; to: number };
   'member-added': NewMember;

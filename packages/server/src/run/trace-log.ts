@@ -18,6 +18,7 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['role', 'info'],
   ['configuration', 'debug'],
   ['cluster-version', 'info'],
+  ['leader-gone', 'info'],
   ['priority-handover', 'info'],
   ['priority-waits', 'warn'],
   ['member-added', 'info'],

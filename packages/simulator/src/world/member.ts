@@ -172,7 +172,7 @@ export class Member implements Resident {
     if (!this.#isStray) this.#world.rules.forget(life.memberId, life.entered);
     this.#disk = kind === 'kill' ? this.#disk.kill() : this.#disk.crash(kind === 'torn');
     this.#world.log.note('member', this.name, `${kind === 'kill' ? 'is killed' : 'loses power'}: ${why}`);
-    this.#world.ended(this);
+    this.#world.ended(this, life.memberId);
   }
 
   /** Replaces the disk with an empty one. The process then restarts as a new member with the same name. */
@@ -525,6 +525,7 @@ export class Member implements Resident {
     return {
       frame: (from, channel, frame) => inbox.frame(from, channel, frame),
       unreachable: (peer) => this.enter(life, () => life.driver?.unreachable(peer)),
+      gone: (peer) => this.enter(life, () => life.driver?.gone(peer)),
       introduced: (...peer) => this.enter(life, () => life.driver?.introduced(...peer)),
       refused: (peer, reason) => this.enter(life, () => life.driver?.refused(peer, reason)),
     };

@@ -91,7 +91,7 @@ export interface Surroundings {
   drawCrashKind(random: Stream): CrashKind;
   newDisk(random: SeededRandom): MemoryDisk;
   belongs(member: Resident, clusterId: number): void;
-  ended(member: Resident): void;
+  ended(member: Resident, id: number): void;
   /**
    * Returns the peer addresses that the peers in `reached` know. Also includes the addresses known to one more running member, which
    * simulates a contact address supplied by an operator.

@@ -108,7 +108,8 @@ export type PlanName =
   | 'two-joins'
   | 'rolling-upgrade'
   | 'torn-write'
-  | 'second-machine';
+  | 'second-machine'
+  | 'false-signs';
 
 export const PLAN_NAMES: readonly PlanName[] = [
   'lonely-leader',
@@ -136,13 +137,21 @@ export const PLAN_NAMES: readonly PlanName[] = [
   'rolling-upgrade',
   'torn-write',
   'second-machine',
+  'false-signs',
 ];
 /** Fault plans that simulate operator actions, mostly from swarm/faults/operators.ts. */
 const OPERATORS_PLANS = ['forced-member', 'lost-volume', 'moving-day', 'two-joins', 'rolling-upgrade'] as const;
 /** Fault plans that work with any scenario. Other plans need a dedicated scenario. */
 const PLANS_BY_CHANCE = PLAN_NAMES.filter(
   (name) =>
-    !['forgotten-founder', 'forgetful-founder', 'torn-write', 'second-machine', ...OPERATORS_PLANS].includes(name),
+    ![
+      'forgotten-founder',
+      'forgetful-founder',
+      'torn-write',
+      'second-machine',
+      'false-signs',
+      ...OPERATORS_PLANS,
+    ].includes(name),
 );
 /** Share of runs that follow a fault plan (a scripted sequence of faults). */
 const PLAN_CHANCE = 0.5;
@@ -170,12 +179,18 @@ export interface Scenario {
   readonly powerLoss: number;
   /** Probability of a crash at each disk or network operation. */
   readonly crashPointChance: number;
+  /** Probability that a follower gets the sign that its leader's process has ended (swarm/faults/signs.ts). */
+  readonly signChance: number;
+  /** Probability that a cut link gives that sign falsely. */
+  readonly falseSignChance: number;
 
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
   readonly requestTimeoutTicks: number;
   readonly reads: 'safe' | 'lease';
+  /** True if only the first member has lease reads. */
+  readonly isLeaseAlone: boolean;
   /** A member's tick takes between (1 - clockSkew) and (1 + clockSkew) times tickMs. */
   readonly clockSkew: number;
   readonly turnDelayMs: number;
@@ -264,6 +279,8 @@ const SHARED_CHANCE = 0.04;
  * directories or the fault plan `torn-write`.
  */
 const RESTORED_CHANCE = 0.04;
+/** Share of runs that are turned into the fault plan `false-signs`. */
+const FALSE_SIGNS_CHANCE = 0.06;
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -287,6 +304,26 @@ const NO_STORE_WORK = {
 } as const;
 
 export function drawScenario(random: Stream): Scenario {
+  const scenario = drawScenarioWithoutSigns(random);
+  const signs = { signChance: random.pick([0, 0.7, 1, 1]), falseSignChance: random.pick([0, 0, 0.5, 1]) };
+  return random.chance(FALSE_SIGNS_CHANCE) ? withFalseSigns(random) : { ...scenario, ...signs };
+}
+
+/** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term stays. */
+function withFalseSigns(random: Stream): Scenario {
+  const planned = withPlan(random, drawChanceScenario(random), 'false-signs');
+  const reads = random.pick(['safe', 'safe', 'lease'] as const);
+  return {
+    ...planned,
+    ...drawNetwork(random, true, planned.heartbeatTicks * planned.tickMs),
+    faults: {},
+    clockSkew: 0,
+    reads,
+    isLeaseAlone: reads === 'safe' && random.chance(0.5),
+  };
+}
+
+function drawScenarioWithoutSigns(random: Stream): Scenario {
   const scenario = drawOrdinaryScenario(random);
   if (random.chance(OPERATORS_CHANCE)) return withOperators(random, scenario);
   if (random.chance(TORN_CHANCE)) return withLongWrites(random, scenario);
@@ -382,11 +419,14 @@ export function drawChanceScenario(random: Stream): Scenario {
     stormMs: random.between(10, 40) * electionMs,
     plan: 'none',
     ...drawFaults(random, electionMs),
+    signChance: 1,
+    falseSignChance: 0,
     tickMs,
     heartbeatTicks,
     electionTicks,
     requestTimeoutTicks: random.pick([4, 10, 40]) * electionTicks,
     reads,
+    isLeaseAlone: false,
     clockSkew: reads === 'lease' || random.chance(0.5) ? 0 : random.between(0, 0.3),
     turnDelayMs: random.pick([0, 0.05, 1]),
     ...drawNetwork(random, calmNetwork, heartbeatTicks * tickMs),

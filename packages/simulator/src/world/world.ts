@@ -54,6 +54,8 @@ export class World implements Surroundings {
   readonly members: Member[] = [];
   readonly founding: Founding;
   readonly releases: Releases;
+  /** Random choices about the signs that a process is gone. */
+  readonly signs: Stream;
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;
   readonly #choices: Stream;
@@ -64,6 +66,8 @@ export class World implements Surroundings {
   crashes = 0;
   /** Called when a member's process ends. */
   onEnd: (member: Member) => void = () => {};
+  /** Called after onEnd, with the id that the process had. */
+  onGone: (member: Member, id: number) => void = () => {};
   /** Called when a member learns its id, which may differ from its id before the restart. */
   onIdentified: () => void = () => {};
   accompany: Surroundings['accompany'];
@@ -76,6 +80,7 @@ export class World implements Surroundings {
     this.log = new EventLog({ linesMax: options.linesMax, nowMs: () => this.schedule.nowMs });
     this.#latency = this.random.stream('disk latency');
     this.#choices = this.random.stream('world');
+    this.signs = this.random.stream('signs');
     this.rules = new ClusterRules(this.platform);
     this.oracle = this.#makeOracle();
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
@@ -162,10 +167,12 @@ export class World implements Surroundings {
     this.onIdentified();
   }
 
-  ended(member: Resident): void {
+  ended(member: Resident, id: number): void {
     this.crashes += 1;
     const ended = this.members.find((one) => one === member);
-    if (ended !== undefined) this.onEnd(ended);
+    if (ended === undefined) return;
+    this.onEnd(ended);
+    this.onGone(ended, id);
   }
 
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[] {

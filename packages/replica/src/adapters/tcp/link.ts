@@ -60,6 +60,10 @@ export interface TcpLinkOptions {
   readonly marks: () => readonly DirectoryMark[];
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
+  /** Called when an open connection was lost. */
+  readonly onLost: () => void;
+  /** Called when the peer's address has refused a connection, or closed it without a byte. A timeout does not count. */
+  readonly onVacant: () => void;
   /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
   readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
   readonly trace: Tracer;
@@ -67,6 +71,9 @@ export interface TcpLinkOptions {
 
 /** Caps the backoff exponent to prevent overflow. The delay reaches backoffMaxMs much earlier. */
 const DOUBLINGS_MAX = 30;
+
+/** The errors of a dial to an address without a process. A dying process, or a proxy in front of it, accepts and then resets. */
+const VACANT_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 
 type LinkState = 'idle' | 'dialling' | 'open' | 'waiting' | 'closed';
 
@@ -87,6 +94,7 @@ export class TcpLink {
   #takesMarks = false;
   #sweepsSilent = 0;
   #sweepsIdle = 0;
+  #hasProbed = false;
 
   constructor(options: TcpLinkOptions) {
     this.#options = options;
@@ -129,6 +137,13 @@ export class TcpLink {
     this.#dial(this.#options.versions);
   }
 
+  /** Skips the backoff to learn whether the peer's process is gone. Does so once per sweep, so that a bad link cannot cause a busy loop. */
+  probe(): void {
+    if (this.#state !== 'waiting' || this.#hasProbed) return;
+    this.#hasProbed = true;
+    this.dial();
+  }
+
   #dial(offer: Versions): void {
     forget(this.#timer);
     this.#state = 'dialling';
@@ -143,15 +158,20 @@ export class TcpLink {
     }
     this.#socket = socket;
     let reason = 'closed by the peer';
+    let isVacant = true;
     this.#timer = later(() => {
       reason = 'no response in time';
+      isVacant = false;
       socket.destroy();
     }, this.#options.limits.handshakeTimeoutMs).unref();
-    socket.on('error', (error) => {
+    socket.on('error', (error: NodeJS.ErrnoException) => {
       reason = error.message;
+      isVacant &&= VACANT_CODES.has(error.code);
     });
     socket.on('close', () => {
-      if (socket === this.#socket) this.#lost(reason);
+      if (socket !== this.#socket) return;
+      this.#lost(reason);
+      if (isVacant) this.#options.onVacant();
     });
     const { platform, token, hello } = this.#options;
     const marks = this.#options.marks();
@@ -159,6 +179,7 @@ export class TcpLink {
     const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer, marks), 'answer');
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
+      isVacant = false;
       // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
       if (this.#state === 'open') this.#sweepsSilent = 0;
       else this.#answered(socket, handshake, chunk);
@@ -193,6 +214,7 @@ export class TcpLink {
   /** Sends keepalives and closes the connection if the peer has gone silent. Called every keepaliveMs. */
   sweep(): void {
     const { limits, channel } = this.#options;
+    this.#hasProbed = false;
     const socket = this.#socket;
     if (this.#state !== 'open' || socket === undefined) return;
     if (this.#isExcused && this.#options.token?.mayHaveOldPeers !== true) {
@@ -305,6 +327,7 @@ export class TcpLink {
     trace.event('network.disconnected', { peer: peer.id, channel, reason });
     this.#pause();
     this.#options.onUnreachable();
+    this.#options.onLost();
   }
 
   #fail(reason: string): void {

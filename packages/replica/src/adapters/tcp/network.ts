@@ -268,6 +268,10 @@ export class TcpNetwork implements Network {
         return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, marks });
       },
       onUnreachable: () => this.#input?.unreachable(id),
+      onLost: () => this.#probe(id),
+      onVacant: () => {
+        if (channel === 'control' && !this.#hearsFrom(id)) this.#input?.gone(id);
+      },
       onRefused: (reason, why) => {
         // Do not report a refusal if a different member answered at this address. The intended peer is merely unreachable.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
@@ -276,6 +280,17 @@ export class TcpNetwork implements Network {
     });
     peer.links.set(channel, link);
     return link;
+  }
+
+  /** Dials a peer at once when its connections have closed, because a refusal then starts an election if the peer was the leader. */
+  #probe(id: number): void {
+    if (!this.#hearsFrom(id)) this.#peers.get(id)?.links.get('control')?.probe();
+  }
+
+  /** Whether a connection from the peer is open. Without one, no late frame of a dead leader can undo the sign of its death. */
+  #hearsFrom(id: number): boolean {
+    for (const { hello } of this.#inbound) if (hello?.from === id) return true;
+    return false;
   }
 
   #accept(socket: Socket): void {
@@ -302,6 +317,7 @@ export class TcpNetwork implements Network {
         const { from: peer, channel } = closed.hello ?? {};
         this.#trace.event('network.inbound-closed', { peer, channel, remote: closed.remoteAddress, reason, bad });
         this.#forgetCounters();
+        if (peer !== undefined) this.#probe(peer);
       },
     });
     this.#inbound.add(inbound);

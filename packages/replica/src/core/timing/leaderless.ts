@@ -18,6 +18,8 @@ export class Leaderless {
   readonly #electionTicks: number;
   #patienceTicks: number;
   #ticks = 0;
+  /** Ticks for which the lack of a leader does not count yet. */
+  #postponedTicks = 0;
 
   constructor(options: { readonly electionTicks: number; readonly tickMs: number }) {
     this.#electionTicks = options.electionTicks;
@@ -30,8 +32,17 @@ export class Leaderless {
   }
 
   tick(leader: MemberId): void {
-    if (leader === NO_MEMBER) this.#ticks += 1;
-    else this.ended();
+    if (leader !== NO_MEMBER) this.ended();
+    else if (this.#postponedTicks === 0) this.#ticks += 1;
+    if (this.#postponedTicks > 0) this.#postponedTicks -= 1;
+  }
+
+  /**
+   * Starts counting only after the `ticks` that are left of the election timeout. Otherwise requests would fail just before the election
+   * that follows a failed early one.
+   */
+  postpone(ticks: number): void {
+    this.#postponedTicks = ticks;
   }
 
   /** Call this when the member learns of a leader again. */

@@ -53,6 +53,7 @@ export class TestMember implements PeerAddress {
         log.onFrame?.(from, channel, frame);
       },
       unreachable: (peer) => log.unreachable.push(peer),
+      gone: (peer) => log.gone.push(peer),
       introduced: (peer, version) => {
         log.introduced.push(peer);
         log.versions.push(version);
@@ -74,6 +75,7 @@ export class TestMember implements PeerAddress {
 export class MemberLog {
   readonly received: { readonly from: number; readonly channel: Channel; readonly text: string }[] = [];
   readonly unreachable: number[] = [];
+  readonly gone: number[] = [];
   readonly introduced: PeerAddress[] = [];
   /** The highest protocol version that each peer in `introduced` supports, in the same order as `introduced`. */
   readonly versions: number[] = [];

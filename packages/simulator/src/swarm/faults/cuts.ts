@@ -4,6 +4,7 @@
  */
 import type { Member } from '../../world/member.js';
 import type { World } from '../../world/world.js';
+import { giveSigns } from './signs.js';
 
 /** A directed link between two members, identified by name. */
 export type Link = `${string}>${string}`;
@@ -22,6 +23,17 @@ export class Cuts {
   add(links: readonly Link[]): void {
     for (const link of links) this.#links.add(link);
     this.#apply();
+    if (this.#world.signs.chance(this.#world.scenario.falseSignChance)) this.#reject(links);
+  }
+
+  /** Makes the cut links refuse connections, so that followers take their leader for dead. */
+  #reject(links: readonly Link[]): void {
+    const { leader, members } = this.#world;
+    if (leader === undefined) return;
+    for (const member of members) {
+      const link = linkOf(member, leader);
+      if (links.includes(link)) giveSigns(this.#world, member, leader.memberId, () => this.#links.has(link));
+    }
   }
 
   remove(links: readonly Link[]): void {

@@ -6,6 +6,7 @@ import type { World } from '../../world/world.js';
 import { Cuts, type Link, linkOf } from './cuts.js';
 import { Director } from './director.js';
 import { MEMBERS_MAX, Membership } from './membership.js';
+import { signalEnd } from './signs.js';
 
 /** Probability that a partition isolates the leader. Deposed leaders are a likely source of bugs. */
 const LONELY_LEADER_CHANCE = 0.5;
@@ -31,6 +32,7 @@ export class Nemesis {
     this.#cuts = new Cuts(world);
     this.#membership = new Membership(world, this.#random);
     this.#director = new Director(world, this.#cuts, this.#membership);
+    world.onGone = (member, id) => signalEnd(world, member, id);
   }
 
   /** Number of faults by kind. */

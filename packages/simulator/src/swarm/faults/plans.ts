@@ -8,6 +8,7 @@ import type { PlanName } from '../../world/scenario.js';
 import { bareHeader } from './bare-header.js';
 import { busyLoop } from './busy-loop.js';
 import { linkOf, linksBetween } from './cuts.js';
+import { falseSigns } from './false-signs.js';
 import { figureEight } from './figure-eight.js';
 import { laggard } from './laggard.js';
 import { MEMBERS_MAX } from './membership.js';
@@ -43,6 +44,7 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
   'rolling-upgrade': rollingUpgrade,
   'torn-write': tornWrite,
   'second-machine': secondMachine,
+  'false-signs': falseSigns,
 };
 
 /**

@@ -1,0 +1,83 @@
+/**
+ * An election before the timeout, when the owner has a sign that the leader's process is gone
+ * (docs/internals/decisions/0039-election-at-once.md).
+ *
+ *     follower --(suspectLeader)--> follower that suspects --(a quorum grants its pre-vote)--> candidate
+ *         ^                                   |
+ *         +--(a message from the leader, or the election timeout)
+ *
+ * The sign may be false. So the member asks for pre-votes as a follower, and keeps its leader, term, vote and election timer.
+ *
+ * All followers get the sign at about the same time, and would split the votes. Each therefore backs only the best member that has asked.
+ */
+import { type MemberId, NO_MEMBER, type VoteMessage, type VoteResponseMessage } from './common/types.js';
+import { voteResult } from './config/quorum.js';
+import type { Claim, Core, Suspicion } from './core.js';
+import { campaign, mayCampaign, requestVotes } from './election.js';
+
+/** Ticks for which a member backs a rival after the rival's last request. A rival asks at each of its own ticks, which may be late. */
+const BACKING_TICKS = 3;
+
+/**
+ * Begins to suspect `leader`, and returns whether it did. With `delayTicks` above 0, the member waits that long before it asks for
+ * pre-votes, and gives way to any equal log.
+ */
+export function suspectLeader(core: Core, leader: MemberId, delayTicks: number): boolean {
+  if (core.role !== 'follower' || leader === NO_MEMBER || leader !== core.leader) return false;
+  if (core.suspicion !== undefined || core.electionElapsed >= core.options.electionTicks) return false;
+  // A leader that is wrongly suspected may still serve reads from a lease, which rests on this member's timeout.
+  if (core.options.reads === 'lease' || core.termWithoutLease !== core.term) return false;
+  const rank = delayTicks > 0 ? Number.POSITIVE_INFINITY : core.id;
+  core.suspicion = { rank, waitTicks: delayTicks, rival: undefined, granted: new Set() };
+  ask(core, core.suspicion);
+  return true;
+}
+
+/** Repeats the request, because a voter that has no sign yet drops it silently. */
+export function tickSuspicion(core: Core, suspicion: Suspicion): void {
+  if (core.electionElapsed >= core.options.electionTicks) {
+    core.suspicion = undefined;
+    return;
+  }
+  suspicion.waitTicks -= 1;
+  if (suspicion.rival !== undefined && suspicion.rival.untilTick <= core.ticks) suspicion.rival = undefined;
+  ask(core, suspicion);
+}
+
+/** Returns whether to answer a pre-vote request. If this member is the better one, it asks again, now that the sender has a sign too. */
+export function backsRival(core: Core, suspicion: Suspicion, message: VoteMessage): boolean {
+  const { lastTerm, lastIndex, from } = message;
+  const claim = { lastTerm, lastIndex, rank: from };
+  const own = { lastTerm: core.log.lastTerm, lastIndex: core.log.lastIndex, rank: suspicion.rank };
+  const best = isAsking(core, suspicion) ? own : suspicion.rival;
+  if (best !== undefined && isBetter(best, claim)) {
+    ask(core, suspicion);
+    return false;
+  }
+  if (!core.log.isUpToDate(lastIndex, lastTerm)) return true;
+  suspicion.rival = { ...claim, untilTick: core.ticks + BACKING_TICKS };
+  suspicion.granted.clear();
+  return true;
+}
+
+export function countPreVote(core: Core, suspicion: Suspicion, message: VoteResponseMessage): void {
+  if (!message.granted || message.term !== core.term + 1 || !isAsking(core, suspicion)) return;
+  const { granted } = suspicion;
+  granted.add(message.from);
+  const result = voteResult(core.config, (id) => (id === core.id || granted.has(id) ? true : undefined));
+  if (result === 'won') campaign(core, 'election');
+}
+
+function ask(core: Core, suspicion: Suspicion): void {
+  if (isAsking(core, suspicion)) requestVotes(core, 'pre-vote');
+}
+
+function isAsking(core: Core, suspicion: Suspicion): boolean {
+  if (suspicion.waitTicks > 0 || suspicion.rival !== undefined) return false;
+  return core.options.priority > 0 && core.campaignDelayTicks === 0 && mayCampaign(core);
+}
+
+function isBetter(one: Claim, other: Claim): boolean {
+  if (one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
+  return one.lastIndex === other.lastIndex ? one.rank < other.rank : one.lastIndex > other.lastIndex;
+}

@@ -1,0 +1,49 @@
+/** Fault plan: false signs of a dead leader, at one follower after the other, or at all of them at once. */
+import { require } from '../../checks/violation.js';
+import { linksBetween } from './cuts.js';
+import { giveSigns } from './signs.js';
+import type { Plan, Scene, Stage } from './stage.js';
+
+export function* falseSigns(stage: Stage): Plan {
+  const { world, random } = stage;
+  const scene = yield* stage.scene(world.members.length - 1);
+  if (scene === undefined) return;
+  const [first] = world.members;
+  if (world.scenario.isLeaseAlone && first !== undefined && scene.leader !== first) {
+    scene.leader.administer({ kind: 'transfer', target: first.memberId }, () => {});
+    yield* stage.sleep(2 * stage.electionMs);
+    return;
+  }
+  yield* stage.sleep(stage.electionMs);
+  if (world.leader !== scene.leader || scene.leader.replica?.raft.term !== scene.term) return;
+  yield* random.chance(0.5) ? badLinks(stage, scene) : firewall(stage, scene);
+}
+
+/** The rule `one bad link`: a follower that alone is refused by the leader raises no term. */
+function* badLinks(stage: Stage, { leader, others, term }: Scene): Plan {
+  for (const follower of others) {
+    const links = linksBetween([leader], [follower]);
+    let isRefused = true;
+    stage.cut(links);
+    giveSigns(stage.world, follower, leader.memberId, () => isRefused);
+    yield* stage.sleep(stage.random.between(0, stage.electionMs / 2));
+    isRefused = false;
+    stage.uncut(links);
+    // The next link may fail only when this follower hears the leader again.
+    yield* stage.sleep(stage.electionMs / 2);
+    const isKept = stage.world.members.every(({ replica }) => replica?.raft.term === term);
+    require(isKept, 'one bad link', () => `${follower.name} alone has lost ${leader.name}, and term ${term} has ended`);
+  }
+}
+
+/** All followers are refused, while the leader runs on and is asked for reads. */
+function* firewall(stage: Stage, { leader, others, term }: Scene): Plan {
+  stage.cut(linksBetween([leader], others));
+  for (const follower of others) giveSigns(stage.world, follower, leader.memberId, () => !stage.isSucceeded(term));
+  const isOver = (): boolean => {
+    leader.read(() => {});
+    return stage.isSucceeded(term);
+  };
+  yield* stage.until(isOver, 4);
+  yield* stage.sleep(stage.random.between(0, stage.electionMs));
+}
