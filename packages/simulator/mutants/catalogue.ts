@@ -14,6 +14,7 @@ import { requests } from './requests.js';
 import { snapshots } from './snapshots.js';
 import { stateMachine } from './state-machine.js';
 import { storage } from './storage.js';
+import { suspicion } from './suspicion.js';
 
 /** All mutants, sorted by known-bug id. Mutants for Quorate's own bugs come last. */
 export const mutants: readonly Mutant[] = [
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...rights,
   ...backups,
   ...checks,
+  ...suspicion,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

@@ -84,6 +84,7 @@ export class Narrator {
 
   logged(name: string, line: LogLine): void {
     if (line['msg'] === 'role') this.#roleChanged(name, String(line['role']), Number(line['term']), line['leader']);
+    if (line['msg'] === 'leader-gone') this.#lostLeader(name, Number(line['term']), line['leader']);
     if (line['msg'] === 'snapshot-installed') {
       const why =
         'The leader no longer has the old entries that it lacked, and sent a copy of the whole store instead.';
@@ -121,6 +122,16 @@ export class Narrator {
     for (const { name } of before.filter((was) => !members.some((one) => one.name === was.name))) {
       this.#tell('plain', `${name} is no longer a member.`, `Its removal was committed like any other entry. ${size}`);
     }
+  }
+
+  #lostLeader(name: string, term: number, leaderId: unknown): void {
+    const leader = this.#members.find(({ id }) => memberIdText(id) === leaderId)?.name ?? 'the leader';
+    const why =
+      this.#explainedTerm === term
+        ? ''
+        : `That is how a dead process looks, so ${name} asks for pre-votes without waiting for its timeout. Members that still hear ${leader} ignore it.`;
+    this.#explainedTerm = term;
+    this.#tell('plain', `${name} has lost its connections to ${leader}, and a new one is refused.`, why);
   }
 
   #joined(name: string, before: readonly MemberInfo[]): void {

@@ -68,6 +68,12 @@ test('an election is told with the votes that reached the winner in its term', (
   ]);
 });
 
+test('a follower that finds its leader gone is told', () => {
+  const { narrator, told } = narrated();
+  narrator.logged('node2', { msg: 'leader-gone', leader: '1', term: 2 });
+  assert.deepEqual(told, ['node2 has lost its connections to node1, and a new one is refused.']);
+});
+
 test('a leader without links steps down, and its term stays', () => {
   const { narrator, role, told } = narrated(0);
   role('node1', 'leader', 2);

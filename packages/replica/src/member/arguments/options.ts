@@ -61,6 +61,7 @@ export interface Tuning extends RepairTuning {
    * How the leader confirms that it is still the leader before serving a read.
    * - `safe` (default): the leader asks a quorum, once per batch of reads.
    * - `lease`: the leader relies on its lease. All members' clocks must then run at nearly the same rate.
+   *   A dead leader is replaced only after the election timeout.
    *
    * In `lease` mode, a leader may serve stale data after its machine was suspended, because suspension stops the clock.
    */

@@ -25,7 +25,7 @@ const EXPERIMENTS: readonly Experiment[] = [
     kind: 'kill',
     verb: 'Kill',
     watch:
-      'A bar under each follower shows its timeout running out. The first one asks for votes, and new entries get the colour of its term.',
+      'The followers find its port closed, and elect the one with the longest log at once. After a pause of the leader instead, they wait until the bar of a timeout runs out.',
     mend: 'Start it again',
   },
   {
