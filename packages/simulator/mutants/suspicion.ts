@@ -8,7 +8,7 @@ const IN_NETWORK = replicaTest('adapters/tcp/gone');
 /** A mutant whose only harm is an election that comes later, needlessly or to another member. */
 function untimely(name: string, planted: string, test: string, edit: Edit): Mutant {
   const outOfReach =
-    test === IN_NETWORK ? 'the simulator has no sockets' : 'a leader is still elected in the time that the calm allows';
+    test === IN_NETWORK ? 'it has no sockets' : 'a leader is still elected in the time that the calm allows';
   return { bug: 'own', name, planted, kind: 'liveness', edits: [edit], test, outOfReach };
 }
 

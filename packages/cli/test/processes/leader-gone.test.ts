@@ -28,7 +28,7 @@ it('reset links keep the leader, and its death needs no timeout', async (t) => {
   const env = {
     QUORATE_ELECTION_TIMEOUT: '5m',
     QUORATE_HEARTBEAT_INTERVAL: '10ms',
-    QUORATE_JOIN_TOKEN: 'a token of this test, long enough',
+    QUORATE_JOIN_TOKEN: 'the-token-of-this-test',
     QUORATE_PEER_TLS_CERT_FILE: certFile,
     QUORATE_PEER_TLS_KEY_FILE: keyFile,
     QUORATE_PEER_TLS_CA_FILE: ca.caFile,

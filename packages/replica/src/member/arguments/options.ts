@@ -53,6 +53,7 @@ export interface Tuning extends RepairTuning {
   /**
    * Election timeout in milliseconds. A follower starts an election after hearing nothing from a leader for this long, plus a jitter of up
    * to about a third. Default 500; must be at least 5 heartbeats, so that one lost heartbeat does not trigger an election.
+   * Followers do not wait if the leader's connections have closed and its port refuses new ones.
    */
   readonly electionMs: number;
   /** Milliseconds after which a request without a response fails. Default 20,000. */

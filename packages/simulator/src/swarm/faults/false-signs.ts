@@ -1,5 +1,6 @@
 /** Fault plan: false signs of a dead leader, at one follower after the other, or at all of them at once. */
 import { require } from '../../checks/violation.js';
+import type { Scenario } from '../../world/scenario.js';
 import { linksBetween } from './cuts.js';
 import { giveSigns } from './signs.js';
 import type { Plan, Scene, Stage } from './stage.js';
@@ -16,7 +17,13 @@ export function* falseSigns(stage: Stage): Plan {
   }
   yield* stage.sleep(stage.electionMs);
   if (world.leader !== scene.leader || scene.leader.replica?.raft.term !== scene.term) return;
-  yield* random.chance(0.5) ? badLinks(stage, scene) : firewall(stage, scene);
+  yield* random.chance(0.5) && isQuiet(world.scenario) ? badLinks(stage, scene) : firewall(stage, scene);
+}
+
+/** Whether nothing else can end a term. That may not hold for a scenario that was changed with `--set`. */
+function isQuiet({ faults, dropChance, clockSkew, latencyMaxMs, heartbeatTicks, tickMs }: Scenario): boolean {
+  const isLinkGood = dropChance === 0 && latencyMaxMs <= (heartbeatTicks * tickMs) / 4;
+  return isLinkGood && clockSkew === 0 && Object.keys(faults).length === 0;
 }
 
 /** The rule `one bad link`: a follower that alone is refused by the leader raises no term. */
