@@ -83,7 +83,7 @@ export const suspicion: readonly Mutant[] = [
     'low-priority-asks-first',
     'suspicion: a member with a low priority asks at once',
     IN_MEMBER,
-    inReplica('core/timing/election-delay', '? heartbeatTicks + 1 : 0', '? 0 : 0'),
+    inReplica('core/timing/leader-gone', '? heartbeatTicks + 1 : 0', '? 0 : 0'),
   ),
   untimely(
     'suspects-while-idle',

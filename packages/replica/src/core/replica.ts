@@ -16,7 +16,7 @@
  */
 
 import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft';
-import { configMembers, type Raft, suspectLeader } from '@quorate/raft/internal';
+import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
 import { WatchHub } from '@quorate/store';
 import type { Channel, DiskError, NetworkInput, PeerAddress, PeerRefusal } from '../seams/index.js';
@@ -56,9 +56,9 @@ import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
-import { suspicionDelay } from './timing/election-delay.js';
 import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
+import { heedSign } from './timing/leader-gone.js';
 import { Leaderless } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
 import { makeChecks, makeQuarantine, makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
@@ -169,12 +169,8 @@ export class Replica implements NetworkInput {
 
   #makeApplier(resultsMax: number, workBytesMax: number): Applier {
     return new Applier({
-      raft: this.#raft,
-      requests: this.#requests,
+      ...this.#parts(),
       counters: this.counters,
-      time: this.time,
-      watches: this.watches,
-      work: this.#work,
       resultsMax,
       workBytesMax,
       differs: () => this.quarantine.isOn,
@@ -326,13 +322,7 @@ export class Replica implements NetworkInput {
   }
 
   gone(peer: MemberId): void {
-    if (this.#halted) return;
-    const { core } = this.#raft;
-    const delayTicks = suspicionDelay(this.#options, this.#departure.hasBegun);
-    if (!suspectLeader(core, peer, delayTicks)) return;
-    this.#seams.trace.event('leader-gone', { leader: peer, term: core.term });
-    this.#leaderless.postpone(core.electionTimeout - core.electionElapsed);
-    this.#requestTurnIfDue();
+    if (!this.#halted) heedSign(this.#parts(), peer, this.#leaderless, this.#departure.hasBegun);
   }
 
   introduced(peer: PeerAddress, version: number, mark?: number): void {

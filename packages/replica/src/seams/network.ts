@@ -41,7 +41,7 @@ export interface NetworkInput {
    * Called when the peer's process seems to be gone: no connection from it is left, and its address refuses a new one. The sign may be
    * repeated, and a firewall can give a false one.
    */
-  gone(peer: number): void;
+  gone?(peer: number): void;
   /**
    * Called after a peer's handshake, with the peer's listen address and highest supported protocol version (wire/versions.ts). The peer
    * may not be a known member yet. `mark` stands for the peer's data directory (core/members/directory-marks.ts).

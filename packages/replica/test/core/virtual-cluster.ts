@@ -331,7 +331,6 @@ export class VirtualMember {
         else this.#enterIn(life, () => this.companion?.receive(from, kept));
       },
       unreachable: (peer) => this.#enterIn(life, () => driver.unreachable(peer)),
-      gone: (peer) => this.#enterIn(life, () => driver.gone(peer)),
       introduced: (peer, version) => this.#enterIn(life, () => driver.introduced(peer, version)),
       refused: (peer, reason) => this.#enterIn(life, () => driver.refused(peer, reason)),
     });

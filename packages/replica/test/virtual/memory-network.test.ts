@@ -63,7 +63,6 @@ class World {
     endpoint.start({
       frame: (from, channel, frame) => events.push(`${from} ${channel} ${Buffer.from(frame).toString()}`),
       unreachable: (peer) => events.push(`unreachable ${peer}`),
-      gone: () => {},
       introduced: (peer) => events.push(`introduced ${peer.id}`),
       refused: (peer, reason) => events.push(`refused by ${peer}: ${reason}`),
     });
@@ -127,7 +126,6 @@ networkContract('MemoryNetwork', () => {
       endpoint.start({
         frame: (from, channel, frame) => member.received.push({ from, channel, text: Buffer.from(frame).toString() }),
         unreachable: (peer) => member.unreachable.push(peer),
-        gone: () => {},
         introduced: (peer) => member.introduced.push(peer),
         refused: () => {},
       });
@@ -250,7 +248,6 @@ describe('MemoryNetwork', () => {
     endpoint.start({
       frame: (_from, _channel, frame) => kept.push(frame),
       unreachable: () => {},
-      gone: () => {},
       introduced: () => {},
       refused: () => {},
     });

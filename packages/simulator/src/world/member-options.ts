@@ -33,7 +33,7 @@ export function replicaOptions(scenario: Scenario, identity: Identity, peering: 
     checkIntervalMs: CHECK_ELECTIONS * scenario.electionTicks * scenario.tickMs,
     ...scenario,
     ...MEMBER_OPTIONS,
-    reads: scenario.isLeaseAlone && identity.name === 'n1' ? 'lease' : scenario.reads,
+    reads: scenario.isLeaseAlone === true && identity.name === 'n1' ? 'lease' : scenario.reads,
     ...ids,
     ...addresses,
     directoryOfGivenId: isIdGiven ? instance : undefined,

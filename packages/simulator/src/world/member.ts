@@ -525,7 +525,6 @@ export class Member implements Resident {
     return {
       frame: (from, channel, frame) => inbox.frame(from, channel, frame),
       unreachable: (peer) => this.enter(life, () => life.driver?.unreachable(peer)),
-      gone: (peer) => this.enter(life, () => life.driver?.gone(peer)),
       introduced: (...peer) => this.enter(life, () => life.driver?.introduced(...peer)),
       refused: (peer, reason) => this.enter(life, () => life.driver?.refused(peer, reason)),
     };

@@ -52,7 +52,7 @@ const TICKS = integer(1, 1_000_000);
 const WEIGHT = integer(0, 1_000_000);
 const COUNT_MAX = 1_000;
 
-const PARTS: { readonly [K in keyof Scenario]: Kind } = {
+const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
   members: integer(1, 15),
   founding: oneOf('alone', 'listed', 'together', 'restored'),
   stormMs: DURATION_MS,

@@ -179,10 +179,10 @@ export interface Scenario {
   readonly powerLoss: number;
   /** Probability of a crash at each disk or network operation. */
   readonly crashPointChance: number;
-  /** Probability that a follower gets the sign that its leader's process has ended (swarm/faults/signs.ts). */
-  readonly signChance: number;
-  /** Probability that a cut link gives that sign falsely. */
-  readonly falseSignChance: number;
+  /** Probability that a follower gets the sign that its leader's process has ended (swarm/faults/signs.ts). Default: 1. */
+  readonly signChance?: number;
+  /** Probability that a cut link gives that sign falsely. Default: 0. */
+  readonly falseSignChance?: number;
 
   readonly tickMs: number;
   readonly heartbeatTicks: number;
@@ -190,7 +190,7 @@ export interface Scenario {
   readonly requestTimeoutTicks: number;
   readonly reads: 'safe' | 'lease';
   /** True if only the first member has lease reads. */
-  readonly isLeaseAlone: boolean;
+  readonly isLeaseAlone?: boolean;
   /** A member's tick takes between (1 - clockSkew) and (1 + clockSkew) times tickMs. */
   readonly clockSkew: number;
   readonly turnDelayMs: number;
@@ -419,14 +419,11 @@ export function drawChanceScenario(random: Stream): Scenario {
     stormMs: random.between(10, 40) * electionMs,
     plan: 'none',
     ...drawFaults(random, electionMs),
-    signChance: 1,
-    falseSignChance: 0,
     tickMs,
     heartbeatTicks,
     electionTicks,
     requestTimeoutTicks: random.pick([4, 10, 40]) * electionTicks,
     reads,
-    isLeaseAlone: false,
     clockSkew: reads === 'lease' || random.chance(0.5) ? 0 : random.between(0, 0.3),
     turnDelayMs: random.pick([0, 0.05, 1]),
     ...drawNetwork(random, calmNetwork, heartbeatTicks * tickMs),

@@ -270,7 +270,7 @@ export class TcpNetwork implements Network {
       onUnreachable: () => this.#input?.unreachable(id),
       onLost: () => this.#probe(id),
       onVacant: () => {
-        if (channel === 'control' && !this.#hearsFrom(id)) this.#input?.gone(id);
+        if (channel === 'control' && !this.#hearsFrom(id)) this.#input?.gone?.(id);
       },
       onRefused: (reason, why) => {
         // Do not report a refusal if a different member answered at this address. The intended peer is merely unreachable.

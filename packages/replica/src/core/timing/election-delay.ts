@@ -21,17 +21,6 @@ const SPREAD = 1 / 3;
 /** Minimum number of distinct random delays. With fewer, split votes would keep recurring. */
 const DRAWS_MIN = 5;
 
-/**
- * Ticks that a member waits before it asks for pre-votes, after a sign that the leader's process is gone. A stopping member only votes.
- */
-export function suspicionDelay(
-  { priority, heartbeatTicks }: { readonly priority: number; readonly heartbeatTicks: number },
-  isStopping: boolean,
-): number {
-  if (isStopping) return Number.POSITIVE_INFINITY;
-  return priority < PRIORITY_DEFAULT ? heartbeatTicks + 1 : 0;
-}
-
 /** The state machine fields needed to compute an election delay. */
 export interface AppliedElections {
   readonly config: ConfigState;

@@ -43,7 +43,10 @@ function failOver(cluster: VirtualCluster): number {
 test('three or five voters elect a leader within a heartbeat interval, in one term', () => {
   for (const size of [3, 5]) {
     for (let seed = 1; seed <= 5; seed++) {
-      const cluster = clusterOf(new Array<Settings>(size).fill({}), seed);
+      const cluster = clusterOf(
+        Array.from({ length: size }, () => ({})),
+        seed,
+      );
       const term = cluster.theLeader.replica?.raft.term ?? 0;
       assert.ok(failOver(cluster) < HEARTBEAT_MS, `${size} voters, seed ${seed}`);
       assert.equal(cluster.theLeader.replica?.raft.term, term + 1);

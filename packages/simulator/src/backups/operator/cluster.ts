@@ -233,7 +233,6 @@ export class Member {
           reportFrameKind(frame) === undefined ? driver.frame(from, channel, frame) : backup.receive(from, frame),
         ),
       unreachable: (peer) => enter(() => driver.unreachable(peer)),
-      gone: (peer) => enter(() => driver.gone(peer)),
       introduced: (...peer) => enter(() => driver.introduced(...peer)),
       refused: (peer, reason) => enter(() => driver.refused(peer, reason)),
     });

@@ -23,7 +23,7 @@ export class Cuts {
   add(links: readonly Link[]): void {
     for (const link of links) this.#links.add(link);
     this.#apply();
-    if (this.#world.signs.chance(this.#world.scenario.falseSignChance)) this.#reject(links);
+    if (this.#world.signs.chance(this.#world.scenario.falseSignChance ?? 0)) this.#reject(links);
   }
 
   /** Makes the cut links refuse connections, so that followers take their leader for dead. */

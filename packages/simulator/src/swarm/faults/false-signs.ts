@@ -10,7 +10,7 @@ export function* falseSigns(stage: Stage): Plan {
   const scene = yield* stage.scene(world.members.length - 1);
   if (scene === undefined) return;
   const [first] = world.members;
-  if (world.scenario.isLeaseAlone && first !== undefined && scene.leader !== first) {
+  if (world.scenario.isLeaseAlone === true && first !== undefined && scene.leader !== first) {
     scene.leader.administer({ kind: 'transfer', target: first.memberId }, () => {});
     yield* stage.sleep(2 * stage.electionMs);
     return;

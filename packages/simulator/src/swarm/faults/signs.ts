@@ -26,7 +26,7 @@ export function giveSigns(world: World, member: Member, peer: number, isRefused:
 /** Gives the followers of a leader whose process has ended their signs. Some get none, as after a power cut or with an earlier release. */
 export function signalEnd(world: World, ended: Member, id: number): void {
   for (const member of world.members) {
-    if (id === 0 || member.replica?.raft.leader !== id || !world.signs.chance(world.scenario.signChance)) continue;
+    if (id === 0 || member.replica?.raft.leader !== id || !world.signs.chance(world.scenario.signChance ?? 1)) continue;
     giveSigns(world, member, id, () => !ended.isUp);
   }
 }
