@@ -9,12 +9,12 @@ import { operators } from './operators.js';
 import { reads } from './reads.js';
 import { backups } from './recovery/backups.js';
 import { checks } from './recovery/checks.js';
+import { suspicion } from './recovery/suspicion.js';
 import { replication } from './replication.js';
 import { requests } from './requests.js';
 import { snapshots } from './snapshots.js';
 import { stateMachine } from './state-machine.js';
 import { storage } from './storage.js';
-import { suspicion } from './suspicion.js';
 
 /** All mutants, sorted by known-bug id. Mutants for Quorate's own bugs come last. */
 export const mutants: readonly Mutant[] = [

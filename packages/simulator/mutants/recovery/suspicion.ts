@@ -1,5 +1,5 @@
 /** Mutants that break the election after a sign that the leader's process is gone. */
-import { type Edit, inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
+import { type Edit, inRaft, inReplica, type Mutant, raftTest, replicaTest } from '../mutant.js';
 
 const IN_CORE = raftTest('suspicion');
 const IN_MEMBER = replicaTest('core/timing/leader-gone');
