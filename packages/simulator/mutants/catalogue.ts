@@ -9,6 +9,7 @@ import { operators } from './operators.js';
 import { reads } from './reads.js';
 import { backups } from './recovery/backups.js';
 import { checks } from './recovery/checks.js';
+import { suspicion } from './recovery/suspicion.js';
 import { replication } from './replication.js';
 import { requests } from './requests.js';
 import { snapshots } from './snapshots.js';
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...rights,
   ...backups,
   ...checks,
+  ...suspicion,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

@@ -58,6 +58,7 @@ import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
 import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
+import { heedSign } from './timing/leader-gone.js';
 import { Leaderless } from './timing/leaderless.js';
 import { TurnMeter } from './turn-meter.js';
 import { makeChecks, makeQuarantine, makeRequestPath, makeSnapshots, makeSuccession, type Parts } from './wiring.js';
@@ -168,12 +169,8 @@ export class Replica implements NetworkInput {
 
   #makeApplier(resultsMax: number, workBytesMax: number): Applier {
     return new Applier({
-      raft: this.#raft,
-      requests: this.#requests,
+      ...this.#parts(),
       counters: this.counters,
-      time: this.time,
-      watches: this.watches,
-      work: this.#work,
       resultsMax,
       workBytesMax,
       differs: () => this.quarantine.isOn,
@@ -322,6 +319,10 @@ export class Replica implements NetworkInput {
     // Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
+  }
+
+  gone(peer: MemberId): void {
+    if (!this.#halted) heedSign(this.#parts(), peer, this.#leaderless, this.#departure.hasBegun);
   }
 
   introduced(peer: PeerAddress, version: number, mark?: number): void {

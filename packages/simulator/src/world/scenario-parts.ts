@@ -52,7 +52,7 @@ const TICKS = integer(1, 1_000_000);
 const WEIGHT = integer(0, 1_000_000);
 const COUNT_MAX = 1_000;
 
-const PARTS: { readonly [K in keyof Scenario]: Kind } = {
+const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
   members: integer(1, 15),
   founding: oneOf('alone', 'listed', 'together', 'restored'),
   stormMs: DURATION_MS,
@@ -62,11 +62,14 @@ const PARTS: { readonly [K in keyof Scenario]: Kind } = {
   faultDurationMs: DURATION_MS,
   powerLoss: CHANCE,
   crashPointChance: CHANCE,
+  signChance: CHANCE,
+  falseSignChance: CHANCE,
   tickMs: INTERVAL_MS,
   heartbeatTicks: TICKS,
   electionTicks: TICKS,
   requestTimeoutTicks: TICKS,
   reads: oneOf('safe', 'lease'),
+  isLeaseAlone: { allowed: 'true or false', accepts: (value) => typeof value === 'boolean' },
   clockSkew: number(0, 0.9),
   turnDelayMs: DURATION_MS,
   latencyMinMs: DURATION_MS,
