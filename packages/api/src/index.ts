@@ -65,6 +65,7 @@ export type {
 } from './store/kv-options.js';
 export { type LeaseCalls, LeaseKeeper } from './store/lease-keeper.js';
 export { type GrantOptions, type Lease, Leases, type TimeToLiveOptions } from './store/leases.js';
+export { type NumberedWrite, Numbering, type Setback, type Verdict } from './store/numbering.js';
 export {
   type Comparison,
   type Conditions,

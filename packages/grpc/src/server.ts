@@ -1,4 +1,5 @@
 /** Public API of the gRPC server. The caller registers methods by path and hands over accepted sockets. */
+
 import type { Socket } from 'node:net';
 import type { GrpcServerOptions } from './common/options.js';
 import { Connections, type GrpcServerStats } from './connections.js';
@@ -16,6 +17,11 @@ export class GrpcServer {
   /** Registers a method. Register every method before the first accept(). */
   unary(path: string, handler: UnaryHandler): void {
     this.#connections.methods.add(path, { kind: 'unary', handler });
+  }
+
+  /** Registers a method's handler for calls of another `grpc-encoding`. That handler gets the message as it was sent. @internal */
+  unaryEncoded(path: string, encoding: string, handler: UnaryHandler): void {
+    this.#connections.methods.addEncoded(path, encoding, { kind: 'unary', handler });
   }
 
   serverStream(path: string, handler: ServerStreamHandler): void {

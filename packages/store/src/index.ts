@@ -9,12 +9,14 @@ export {
   decodeCommand,
   encodeCommand,
   withAuthor,
+  withTicket,
 } from './codec/command.js';
 export {
   carriesTime,
   FIFTH_VERSION,
   isRenewal,
   putsWithTtl,
+  SEVENTH_VERSION,
   SIXTH_VERSION,
   stampTime,
   TIME_MS_MAX,

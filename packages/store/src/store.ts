@@ -2,7 +2,7 @@
  * The key-value state machine: commands in, responses and events out.
  *
  *     apply(command)     txn.ts validates and chooses the branch -> writer.ts runs it -> keyspace.ts changes tree, slabs, leases and counts
- *                        control.ts: cluster time, leases, alarms
+ *                        control.ts: cluster time, leases, alarms; numbered.ts: the results of numbered commands
  *     range(operation)   range.ts
  *     historyScan()      history-scan.ts, over revision-index.ts
  *     browse()           browse/: folders, search and changes, within a user's permissions
@@ -70,7 +70,9 @@ import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js
 import { FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
 import type { Applied } from './write/applied.js';
 import { Control } from './write/control.js';
+import type { KeptReads } from './write/kept-results.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
+import { NumberedCommands } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import type { RevisionDates } from './write/revision-dates.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
@@ -87,6 +89,7 @@ export class Store {
   readonly debt: Debt;
   /** The state machine notes the date entries of the log here. */
   readonly dates: RevisionDates;
+  readonly numbered: NumberedCommands;
   readonly #control: Control;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
@@ -120,8 +123,9 @@ export class Store {
     this.#compactRevision = state.compactRevision;
     const { leases, judgedLeases } = this.keyspace;
     const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, loaded?.rights);
-    this.#control = new Control(leases, state, judged);
+    this.#control = new Control(platform, leases, state, judged);
     this.dates = this.#control.revisionDates;
+    this.numbered = new NumberedCommands(platform, this.#control);
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
       this.#sweeper.readerLeft(from < this.#compactRevision);
       if (from < this.#compactRevision) this.#trimChanges();
@@ -292,7 +296,7 @@ export class Store {
   apply(command: Command, resultsMax: number = Number.POSITIVE_INFINITY, mayPostpone = false): Applied {
     const { rights } = this.#control;
     this.#control.advance(command);
-    if (!rights.state.isEnabled) return this.#apply(command, resultsMax, mayPostpone);
+    if (!rights.state.isEnabled) return this.#applyOnce(command, resultsMax, mayPostpone);
     const { operation, author } = command;
     const denied = rights.refusalOf(author, operation);
     if (denied !== undefined) {
@@ -300,24 +304,27 @@ export class Store {
       return refused(denied);
     }
     const before = this.#revision;
-    const applied = this.#apply(command, resultsMax, mayPostpone);
+    const applied = this.#applyOnce(command, resultsMax, mayPostpone);
     if (this.#revision > before) rights.authors.note(before + 1, author);
     return applied;
   }
 
-  #apply({ operation, limits, author }: Command, resultsMax: number, mayPostpone: boolean): Applied {
+  #applyOnce(command: Command, resultsMax: number, mayPostpone: boolean): Applied {
+    if (command.ticket === undefined) return this.#apply(command, resultsMax, mayPostpone);
+    return this.numbered.apply(command, command.ticket, (kept) => this.#apply(command, resultsMax, mayPostpone, kept));
+  }
+
+  #apply({ operation, limits, author }: Command, resultsMax: number, mayPostpone: boolean, kept?: KeptReads): Applied {
     switch (operation.kind) {
       case 'put':
       case 'delete':
-      case 'txn':
-        return this.#write(
-          operation,
-          this.#writer(limits, resultsMax, mayPostpone && isFewEnough(operation) ? this.#walkNow : undefined),
-        );
+      case 'txn': {
+        const walkNow = mayPostpone && isFewEnough(operation) ? this.#walkNow : undefined;
+        return this.#write(operation, this.#writer(limits, resultsMax, walkNow, kept));
+      }
       case 'auth': {
-        const denied = this.#control.rights.change(operation, this.#revision);
-        if (denied !== undefined) return refused(denied);
-        return { response: { kind: 'auth', revision: this.#revision }, events: NO_EVENTS };
+        const denied = this.#control.changeRights(operation, this.#revision);
+        return denied ? refused(denied) : { response: { kind: 'auth', revision: this.#revision }, events: NO_EVENTS };
       }
       case 'compact':
         return { response: this.#compact(operation), events: NO_EVENTS };
@@ -380,17 +387,11 @@ export class Store {
     return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks };
   }
 
-  #writer(limits: WriteLimits | undefined, resultsMax = Number.POSITIVE_INFINITY, walkNow?: WalkNow): Writer {
+  #writer(limits: WriteLimits | undefined, resultsMax = Infinity, walkNow?: WalkNow, kept?: KeptReads): Writer {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
-    return new Writer(
-      this.keyspace,
-      this.#revision,
-      this.#compactRevision,
-      limits,
-      { watchedWithin, eventsMax: this.eventsMax, deferredKeysMin: this.deferredKeysMin, resultsMax, walkNow },
-      this.#markedKeysMin,
-      this.#control,
-    );
+    const { keyspace, eventsMax, deferredKeysMin, revision, compactRevision } = this;
+    const demand = { watchedWithin, eventsMax, deferredKeysMin, resultsMax, walkNow, kept };
+    return new Writer(keyspace, revision, compactRevision, limits, demand, this.#markedKeysMin, this.#control);
   }
 
   /**

@@ -2,7 +2,7 @@
  * The store of `open({ dir, shared: true })`: a client of the socket in the data directory.
  *
  * The host's own store uses the socket too. A takeover is then the same for every store, and nothing new to the client: a lost connection,
- * after which it repeats what is safe to repeat, resumes its watches and renews its leases.
+ * after which it repeats its calls, resumes its watches and renews its leases.
  */
 import { Client, ClientStore } from '@quorate/client';
 import type { BackupStatus, ClusterOptions } from '@quorate/replica';

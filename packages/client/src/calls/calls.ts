@@ -3,6 +3,7 @@
  *
  * retries.ts decides that. For all other failures, the error's `outcome` says whether the request may have been applied.
  */
+import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
 import {
   etcdErrorNameOf,
   GRPC_CODES,
@@ -13,14 +14,15 @@ import {
   type ResponseHeader,
   SERVICES,
 } from '@quorate/proto';
+import { TICKET_PATHS } from '@quorate/proto/tickets';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
-import { type CallFacts, isMemberUnfit, mayLeave, mayRepeat } from '../common/retries.js';
+import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '../common/retries.js';
 import { Backoff } from '../transport/backoff.js';
 import type { Connection } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
-import { frameOf } from '../transport/framing.js';
+import { frameOf, withTicket } from '../transport/framing.js';
 import { type Request as CallRequest, leave, type OnSilence } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
 import type { LeaseClock } from '../transport/session.js';
@@ -54,6 +56,7 @@ interface StreamOptions extends CallOptions {
 export class Calls {
   readonly settings: Settings;
   readonly highWater: HighWater = new HighWater();
+  readonly numbering: Numbering = new Numbering(systemClock);
   readonly #endpoints: Endpoints;
   readonly #hasSeveralEndpoints: boolean;
   readonly #tokens: Tokens;
@@ -88,7 +91,7 @@ export class Calls {
     return new Backoff(this.settings, this.origins.length);
   }
 
-  /** Makes a unary call. `onSend` is called before each attempt. */
+  /** Makes a unary call. `onSend` is called before each attempt, unless an earlier one may have been applied. */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
@@ -96,8 +99,7 @@ export class Calls {
     onSend?: () => void,
   ): Promise<Response> {
     const frame = encode(method, request);
-    const facts = this.#factsOf(options, isRead(method, request));
-    const onSilence: OnSilence = (attempt) => mayLeave(attempt.stage, facts) && leave(attempt);
+    const isRepeatable = isRead(method, request);
     const isAnywhere = options.endpoint === undefined;
     const range = isAnywhere && method.path === RANGE.path ? (request as MessageInit<RangeRequest>) : undefined;
     const metadata = metadataOf(options.metadata);
@@ -107,24 +109,37 @@ export class Calls {
       const failure = call.interruption as CallFailure;
       throw tracedError(failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED ? this.#admission.refusal : failure, false);
     }
+    const write = !isRepeatable && TICKET_PATHS.has(method.path) ? this.numbering.begin() : undefined;
+    const facts = this.#factsOf(options, isRepeatable, write);
+    const onSilence: OnSilence = (attempt) => mayLeave(attempt.stage, facts) && leave(attempt);
+    /** The cluster that may have applied the write. After a restore, the same endpoints lead to another. */
+    let clusterId = 0n;
     try {
       for (;;) {
         try {
           const connection = this.#ready(options) ?? (await this.#connect(call, options));
           if (!maySend(call, connection)) continue;
-          onSend?.();
-          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence };
-          const sent = exchange(connection, head, frame, method.response);
+          const [ticket, isInDoubt] = [write?.ticket, write?.isInDoubt === true];
+          if (!isInDoubt) {
+            onSend?.();
+            clusterId = this.highWater.mark?.clusterId ?? 0n;
+          }
+          const hasTicket = ticket !== undefined;
+          const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence, hasTicket };
+          const message = hasTicket ? withTicket(frame, ticket, isInDoubt ? clusterId : 0n) : frame;
+          const sent = exchange(connection, head, message, method.response);
           const response = await (range?.serializable === true
             ? (this.#notBehind(sent as Promise<RangeResponse>, connection, head, range) as Promise<Response>)
             : sent);
           if (isAnywhere) this.highWater.see((response as { readonly header?: ResponseHeader }).header);
+          write?.succeeded();
           return response;
         } catch (error) {
           await this.#prepareRetry(call, options, error, facts);
         }
       }
     } finally {
+      write?.end();
       this.#pending.delete(call);
       this.#admission.endCall();
     }
@@ -189,8 +204,13 @@ export class Calls {
     this.#admission.endStream();
   }
 
-  #factsOf({ endpoint, isRepeatedByCaller = false }: UnaryOptions, isRepeatable: boolean): CallFacts {
-    return { isRepeatable, isRepeatedByCaller, hasOtherEndpoints: this.#hasSeveralEndpoints && endpoint === undefined };
+  #factsOf(
+    { endpoint, isRepeatedByCaller = false }: UnaryOptions,
+    isRepeatable: boolean,
+    write?: NumberedWrite,
+  ): CallFacts {
+    const hasOtherEndpoints = this.#hasSeveralEndpoints && endpoint === undefined;
+    return { isRepeatable, isRepeatedByCaller, write, hasOtherEndpoints };
   }
 
   /** Returns the response to a serializable read. If its member lacks what the client has seen elsewhere, reads again, linearizably. */
@@ -219,15 +239,21 @@ export class Calls {
   #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: CallFacts): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
     const { failure, connection } = error;
-    const clientFailure = tracedError(failure, facts.isRepeatable, connection?.origin);
-    const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(clientFailure);
+    const own = tracedError(failure, facts.isRepeatable, connection?.origin);
+    const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(own);
     if (isRenewed) call.tokenRenewals += 1;
+    const { verdict, failure: whole } = isRenewed
+      ? { verdict: 'resend', failure: inDoubtIf(facts.write, failure) }
+      : decide(failure, own, facts);
+    const clientFailure = whole === failure ? own : tracedError(whole, false, connection?.origin);
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-    if ((timedOut || isMemberUnfit(clientFailure, facts)) && connection !== undefined) this.avoid(connection.origin);
+    if ((timedOut || isMemberUnfit(own, facts)) && connection !== undefined) this.avoid(connection.origin);
     // A deadline that passes before the next attempt is sent says less than the attempt before, as it does during a pause.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
-    if (!isRenewed && !mayRepeat(failure.stage, clientFailure, facts)) throw clientFailure;
+    if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
+    // The refusal of a ticket is no news for the caller, so it does not become the call's last error.
+    if (verdict === 'resend' && !isRenewed) return Promise.resolve();
     call.backoff ??= this.backoff();
     const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;

@@ -101,6 +101,8 @@ export interface CallFailure {
    */
   readonly stage: 'unsent' | 'sent' | 'answered';
   readonly cause?: unknown;
+  /** Whether the store has recorded this error under the write's ticket, so that no attempt at the write is applied. */
+  readonly isFinal?: boolean;
 }
 
 /** Status codes that guarantee the server did not apply the request. */

@@ -1,5 +1,7 @@
 /** Decides which calls may be sent again. This file has no sockets and no clock, so that a simulation can run it. */
+import type { NumberedWrite, Setback, Verdict } from '@quorate/api';
 import { GRPC_CODES } from '@quorate/proto';
+import { openingIn } from '@quorate/proto/tickets';
 import type { CallFailure, ClientError } from './errors.js';
 
 /** The facts about a call that the decisions depend on. */
@@ -8,25 +10,69 @@ export interface CallFacts {
   readonly isRepeatable: boolean;
   /** Whether the caller repeats the write itself after an unknown outcome. */
   readonly isRepeatedByCaller: boolean;
+  /** Set for a write that a cluster of version 7 would recognise when it is repeated. */
+  readonly write?: NumberedWrite | undefined;
   /** Whether another endpoint may serve the call. */
   readonly hasOtherEndpoints: boolean;
 }
 
-type Verdict = Pick<ClientError, 'grpcCode' | 'etcdName'>;
+type Refusal = Pick<ClientError, 'grpcCode' | 'etcdName'>;
 
 /** Returns whether the member could not serve the call, although another member, or the same one later, may. */
-export function isMemberUnfit({ grpcCode, etcdName }: Verdict, { hasOtherEndpoints }: CallFacts): boolean {
+export function isMemberUnfit({ grpcCode, etcdName }: Refusal, { hasOtherEndpoints }: CallFacts): boolean {
   return grpcCode === GRPC_CODES.UNAVAILABLE || (etcdName === 'NotSupportedForLearner' && hasOtherEndpoints);
 }
 
-/** Returns whether the client sends a failed call again. A write is sent again only if it was certainly not applied. */
-export function mayRepeat(stage: CallFailure['stage'], error: Verdict, call: CallFacts): boolean {
+/** Returns whether a failed call may be sent again without a ticket. That is so for a write only if it was certainly not applied. */
+function mayRepeat(stage: CallFailure['stage'], error: Refusal, call: CallFacts): boolean {
   if (!isMemberUnfit(error, call)) return false;
   const isUnbegun = stage === 'unsent' || error.etcdName === 'NoLeader' || error.etcdName === 'NotSupportedForLearner';
   return isUnbegun || call.isRepeatable;
 }
 
+function setbackOf(
+  failure: CallFailure,
+  error: ClientError,
+  call: CallFacts,
+  { ticket, isInDoubt }: NumberedWrite,
+): Setback {
+  if (ticket !== undefined && failure.stage === 'answered') {
+    if (failure.isFinal === true) return { kind: 'final' };
+    if (failure.grpcCode === GRPC_CODES.UNIMPLEMENTED) return { kind: 'unsupported' };
+    const openingMs = openingIn(failure.message);
+    if (openingMs !== undefined) return { kind: 'session-lost', openingMs };
+  }
+  const isUnfit = isMemberUnfit(error, call);
+  if (error.outcome === 'unknown') return { kind: 'unknown', isPassing: isUnfit };
+  // All the writes that were in flight reach the next member at once, which may then be busy.
+  const isBusy = isUnfit || error.etcdName === 'TooManyRequests';
+  return { kind: 'refused', isPassing: isInDoubt ? isBusy : mayRepeat(failure.stage, error, call) };
+}
+
+export interface Decision {
+  readonly verdict: Verdict;
+  /** The call's failure if no further attempt gets a response. */
+  readonly failure: CallFailure;
+}
+
+/** Decides what follows a failed attempt, and tells the call's write of it. */
+export function decide(failure: CallFailure, error: ClientError, call: CallFacts): Decision {
+  const { write } = call;
+  if (write === undefined) return { verdict: mayRepeat(failure.stage, error, call) ? 'retry' : 'fail', failure };
+  const verdict = write.failed(setbackOf(failure, error, call, write));
+  return { verdict, failure: verdict === 'fail' || error.outcome === 'unknown' ? failure : inDoubtIf(write, failure) };
+}
+
+/** A refusal of a repetition must not read as if the write had not been applied. */
+export function inDoubtIf(write: NumberedWrite | undefined, failure: CallFailure): CallFailure {
+  if (write?.isInDoubt !== true) return failure;
+  if (failure.stage !== 'answered') return { ...failure, stage: 'sent' };
+  const message = `a response was lost, and the repeated write was refused: ${failure.message}`;
+  return { grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent' };
+}
+
 /** Returns whether a call stops waiting for a silent member. A call that nobody would repeat stays, because the member may only pause. */
 export function mayLeave(stage: CallFailure['stage'], call: CallFacts): boolean {
-  return call.hasOtherEndpoints && (stage === 'unsent' || call.isRepeatable || call.isRepeatedByCaller);
+  const isRepeated = call.isRepeatable || call.isRepeatedByCaller || call.write?.isRecognised === true;
+  return call.hasOtherEndpoints && (stage === 'unsent' || isRepeated);
 }

@@ -2,6 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { readU32 } from '@quorate/grpc/wire';
 import { type Codec, GRPC_PREFIX_BYTES, type MessageInit, Writer } from '@quorate/proto';
+import { TICKET_BYTES, type Ticket, writeTicket } from '@quorate/proto/tickets';
 
 /** Largest writer that is kept for the next request. */
 const WRITER_BYTES_MAX = 65_536;
@@ -27,6 +28,17 @@ export function frameOf<Message>(codec: Codec<Message>, message: MessageInit<Mes
   writer.clear();
   spareWriter = writer;
   return frame;
+}
+
+/** Returns a copy of a frame whose message begins with a ticket, and is marked as encoded. */
+export function withTicket(frame: Uint8Array, ticket: Ticket, clusterId: bigint): Uint8Array {
+  const numbered = Buffer.allocUnsafe(TICKET_BYTES + frame.length);
+  // The ticket and the new prefix overwrite the copy's prefix.
+  numbered.set(frame, TICKET_BYTES);
+  writeTicket(numbered, GRPC_PREFIX_BYTES, ticket, clusterId);
+  numbered[0] = 1;
+  numbered.writeUInt32BE(numbered.length - GRPC_PREFIX_BYTES, 1);
+  return numbered;
 }
 
 export class FrameError extends Error {

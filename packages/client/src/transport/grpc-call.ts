@@ -224,9 +224,9 @@ export class GrpcCall implements Interruptible, MessageSink {
   }
 
   /** Ends the call with the server's status, after all messages that came before the status. */
-  #conclude({ grpcCode, message }: Status): void {
+  #conclude(status: Status): void {
     while (this.#held !== undefined) this.#readHeld(this.#held);
-    if (grpcCode !== GRPC_CODES.OK) this.#finish({ grpcCode, message, stage: 'answered' });
+    if (status.grpcCode !== GRPC_CODES.OK) this.#finish({ ...status, stage: 'answered' });
     else if (this.#messages.isEmpty) this.#finish(undefined);
     else this.cancel(GRPC_CODES.INTERNAL, 'the response ended within a message');
   }

@@ -5,6 +5,7 @@
  * about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate server cache such blocks.
  */
 import { ENTRY_OVERHEAD_BYTES, pushInteger, pushString, STATIC_ENTRIES, TABLE_BYTES_DEFAULT } from '@quorate/grpc/wire';
+import { TICKET_ENCODING } from '@quorate/proto/tickets';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import { invalidRequest } from '../common/errors.js';
 
@@ -15,6 +16,8 @@ export interface RequestHead {
   readonly path: string;
   readonly metadata: Metadata | undefined;
   readonly token: string | undefined;
+  /** Whether the message begins with a ticket. */
+  readonly hasTicket?: boolean;
 }
 
 /** Matches metadata keys that are reserved for gRPC and HTTP. */
@@ -57,6 +60,8 @@ export class RequestEncoder {
   #mustEmptyTable = false;
   /** The last block of each path. A change of the dynamic table invalidates all blocks. */
   readonly #blocks = new Map<string, CachedBlock>();
+  /** The same for calls with a ticket. */
+  readonly #ticketBlocks = new Map<string, CachedBlock>();
 
   constructor(isSecure: boolean, authority: string) {
     this.#scheme = isSecure ? SCHEME_HTTPS : SCHEME_HTTP;
@@ -67,7 +72,7 @@ export class RequestEncoder {
   setTableBytesMax(bytes: number): void {
     if (bytes >= TABLE_BYTES_DEFAULT) return;
     this.#table.clear();
-    this.#blocks.clear();
+    this.#clearBlocks();
     this.#freeBytes = 0;
     this.#mustEmptyTable = true;
   }
@@ -76,17 +81,23 @@ export class RequestEncoder {
   encode(head: RequestHead, remainingMs: number): Uint8Array {
     const { path, metadata, token } = head;
     const timeoutMs = roundedUp(remainingMs);
-    const cached = metadata === undefined ? this.#blocks.get(path) : undefined;
+    const blocks = head.hasTicket === true ? this.#ticketBlocks : this.#blocks;
+    const cached = metadata === undefined ? blocks.get(path) : undefined;
     if (cached?.timeoutMs === timeoutMs && cached.token === token) return cached.block;
     const entries = this.#table.size;
     const isReusable = metadata === undefined && !this.#mustEmptyTable;
     const block = this.#build(head, timeoutMs);
-    if (this.#table.size !== entries) this.#blocks.clear();
-    else if (isReusable) this.#blocks.set(path, { timeoutMs, token, block });
+    if (this.#table.size !== entries) this.#clearBlocks();
+    else if (isReusable) blocks.set(path, { timeoutMs, token, block });
     return block;
   }
 
-  #build({ path, metadata, token }: RequestHead, timeoutMs: number): Uint8Array {
+  #clearBlocks(): void {
+    this.#blocks.clear();
+    this.#ticketBlocks.clear();
+  }
+
+  #build({ path, metadata, token, hasTicket }: RequestHead, timeoutMs: number): Uint8Array {
     const bytes = this.#mustEmptyTable ? [TABLE_SIZE_ZERO] : [];
     this.#mustEmptyTable = false;
     bytes.push(METHOD_POST, this.#scheme);
@@ -94,6 +105,7 @@ export class RequestEncoder {
     this.#pushRepeating(bytes, ':path', path);
     this.#pushRepeating(bytes, 'content-type', 'application/grpc');
     this.#pushRepeating(bytes, 'te', 'trailers');
+    if (hasTicket === true) this.#pushRepeating(bytes, 'grpc-encoding', TICKET_ENCODING);
     if (timeoutMs !== Infinity) pushLiteral(bytes, LITERAL, 'grpc-timeout', grpcTimeout(timeoutMs));
     if (token !== undefined) this.#pushRepeating(bytes, 'token', token);
     for (const [name, value] of metadata ?? []) {

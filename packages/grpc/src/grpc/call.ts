@@ -548,6 +548,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   private deliverCompressed(message: Uint8Array): void {
+    if (this.head.isOwnEncoding) return this.deliver(message);
     if (!this.head.isGzip) {
       const text = 'grpc: compressed flag set with identity or empty encoding';
       return this.abort(GrpcStatus.internal, text, 'protocol');

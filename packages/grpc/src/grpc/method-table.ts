@@ -10,6 +10,7 @@ const PATH = /^\/[^/]+(\/[^/]+)+$/;
 
 export class MethodTable {
   readonly #methods = new Map<string, MethodEntry>();
+  readonly #encoded = new Map<string, MethodEntry>();
   readonly #services = new Set<string>();
 
   add(path: string, entry: MethodEntry): void {
@@ -17,6 +18,15 @@ export class MethodTable {
     if (this.#methods.has(path)) throw new TypeError(`${path} is registered already`);
     this.#methods.set(path, entry);
     this.#services.add(path.slice(1, path.lastIndexOf('/')));
+  }
+
+  /** Adds the handler of a method's calls with the given `grpc-encoding`. */
+  addEncoded(path: string, encoding: string, entry: MethodEntry): void {
+    this.#encoded.set(`${path} ${encoding}`, entry);
+  }
+
+  findEncoded(path: string, encoding: string | undefined): MethodEntry | undefined {
+    return encoding === undefined ? undefined : this.#encoded.get(`${path} ${encoding}`);
   }
 
   find(path: string): MethodEntry | undefined {

@@ -22,6 +22,8 @@ interface RequestHeadInit {
   /** Timeout in milliseconds, or Infinity if the call has no deadline. */
   readonly timeoutMs: number;
   readonly isGzip: boolean;
+  /** True if the method's handler decodes the call's encoding itself. */
+  readonly isOwnEncoding: boolean;
   /** True if the content type is not gRPC's. `refusal` then applies only on a connection that serves nothing but gRPC. */
   readonly isHttp: boolean;
   /** Value of `content-length`, or -1 if the header is absent. */
@@ -35,6 +37,7 @@ export class RequestHead implements RequestHeadInit {
   readonly authority: string;
   readonly timeoutMs: number;
   readonly isGzip: boolean;
+  readonly isOwnEncoding: boolean;
   readonly isHttp: boolean;
   readonly contentLength: number;
   readonly method: MethodEntry | undefined;
@@ -48,6 +51,7 @@ export class RequestHead implements RequestHeadInit {
     this.authority = init.authority;
     this.timeoutMs = init.timeoutMs;
     this.isGzip = init.isGzip;
+    this.isOwnEncoding = init.isOwnEncoding;
     this.isHttp = init.isHttp;
     this.contentLength = init.contentLength;
     this.method = init.method;
@@ -69,16 +73,18 @@ function requestHead(fields: readonly string[], request: RequestFields, methods:
   const timeoutMs = request.timeout === undefined ? Infinity : parseTimeoutMs(request.timeout);
   const refusal = refuseProtocol(request, timeoutMs === undefined);
   const method = refusal === undefined ? methods.find(request.path) : undefined;
+  const encoded = method && methods.findEncoded(request.path, request.encoding);
   const isHttp = refusal !== undefined && !GRPC_TYPE.test(request.contentType);
   return new RequestHead(fields, {
     path: request.path,
     authority: request.authority,
     timeoutMs: timeoutMs ?? Infinity,
     isGzip: request.encoding === 'gzip',
+    isOwnEncoding: encoded !== undefined,
     isHttp,
     contentLength: request.contentLength,
-    method: isHttp ? HTTP_METHOD : method,
-    refusal: refusal ?? (method === undefined ? refuseMethod(request.path, methods) : refuseEncoding(request)),
+    method: isHttp ? HTTP_METHOD : (encoded ?? method),
+    refusal: refusal ?? (method === undefined ? refuseMethod(request.path, methods) : refuseEncoding(request, encoded)),
   });
 }
 
@@ -89,6 +95,7 @@ export function tooLargeHead(listBytes: number, listBytesMax: number): RequestHe
     authority: '',
     timeoutMs: Infinity,
     isGzip: false,
+    isOwnEncoding: false,
     isHttp: false,
     contentLength: -1,
     method: undefined,
@@ -274,7 +281,8 @@ function refuseMethod(path: string, methods: MethodTable): Refusal {
   return { httpStatus: 200, code: GrpcStatus.unimplemented, message };
 }
 
-function refuseEncoding(request: RequestFields): Refusal | undefined {
+function refuseEncoding(request: RequestFields, encoded: MethodEntry | undefined): Refusal | undefined {
+  if (encoded !== undefined) return undefined;
   if (request.encoding === undefined || request.encoding === 'identity' || request.encoding === 'gzip')
     return undefined;
   return {

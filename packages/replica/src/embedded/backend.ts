@@ -47,6 +47,7 @@ import { FairShare } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
 import { inSlices, longResultOf } from './long-results.js';
 import { randomLeaseId, updateOf } from './put-updates.js';
+import type { RepeatedWrites } from './repeated-writes.js';
 import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
 import { watchOf } from './watch.js';
 
@@ -64,6 +65,8 @@ export interface MemberBackendOptions {
   readonly isSimulated?: boolean;
   /** Runs in the turn of each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
+  /** Makes writes outlast the loss of a leader. @internal */
+  readonly repeated?: RepeatedWrites | undefined;
 }
 
 /** The options of a write. `limits` comes from the dialect of MemberKv. */
@@ -85,6 +88,7 @@ export class MemberBackend implements Backend {
   readonly #newLeaseId: () => bigint;
   readonly #fairShare: FairShare | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
+  readonly #repeated: RepeatedWrites | undefined;
   readonly #closed = new AbortController();
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
@@ -97,6 +101,7 @@ export class MemberBackend implements Backend {
     this.#door = door;
     this.#checkRead = options.checkRead;
     this.#newLeaseId = newLeaseId;
+    this.#repeated = options.repeated;
     this.#fairShare = options.isSimulated === true ? undefined : new FairShare();
     const owner = {
       write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, accepted),
@@ -191,8 +196,10 @@ export class MemberBackend implements Backend {
   ): Promise<Value> {
     return this.#bounded(call, 'unknown', () =>
       this.#ask(convert, (done, resolve) => {
+        const long = convertLong && ((answer: LongAnswer, most: number): void => resolve(convertLong(answer, most)));
         try {
-          this.#door.execute(command, done, convertLong && ((answer, most) => resolve(convertLong(answer, most))));
+          if (this.#repeated === undefined) this.#door.execute(command, done, long);
+          else this.#repeated.execute(this.#door, command, call, done, long);
         } catch (error) {
           // A command cannot be encoded if, for example, its transactions are nested too deeply.
           throw error instanceof StoreCodecError

@@ -7,13 +7,17 @@ import type { Kv, MemberDoor } from '../member/interface/api.js';
 import type { ServedDoor } from '../member/user-door.js';
 import { MemberBackend } from './backend.js';
 import { MemberKv } from './kv.js';
+import type { RepeatedWrites } from './repeated-writes.js';
 
 /**
  * Returns the same API as `member.kv`, but sends every command and every read through the given callback interface (`door`). If
  * `memberKv` is the member's own `kv`, the reads count in that member's metrics.
  */
 export function kvThrough(door: MemberDoor, memberKv?: Kv): Kv {
-  const reads = memberKv && MemberKv.backendOf(memberKv)?.reads;
-  const backend = new MemberBackend(door as ServedDoor, { clock: systemClock, name: '' }, reads);
+  return kvOver(door as ServedDoor, undefined, memberKv && MemberKv.backendOf(memberKv)?.reads);
+}
+
+export function kvOver(door: ServedDoor, repeated: RepeatedWrites | undefined, reads?: MemberBackend['reads']): Kv {
+  const backend = new MemberBackend(door, { clock: systemClock, name: '', repeated }, reads);
   return new MemberKv(backend, new Writes(backend, new Leases(backend.leases)));
 }

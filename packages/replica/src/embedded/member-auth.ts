@@ -11,7 +11,8 @@ import { settler } from '../member/interface/member-errors.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
 import { ownerDoor } from '../member/owner-door.js';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
-import { kvThrough } from './kv-through.js';
+import { kvOver } from './kv-through.js';
+import type { RepeatedWrites } from './repeated-writes.js';
 
 const TOKEN_KEY_BYTES = 32;
 
@@ -27,15 +28,17 @@ const access = checks.oneOf<PermissionType>('read', 'write', 'readwrite');
 /** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
 export class MemberAuth {
   readonly #member: BareMember;
+  readonly #repeated: RepeatedWrites | undefined;
 
-  constructor(member: BareMember) {
+  constructor(member: BareMember, repeated?: RepeatedWrites) {
     this.#member = member;
+    this.#repeated = repeated;
   }
 
   /** Returns a Kv restricted to this user's permissions while authentication is enabled. */
   kvOf(user: string): Kv {
     const door = directDoor(this.#member.door) as ServedDoor;
-    return kvThrough(new UserDoor(door, { user: nameOf('user', user), revision: undefined }));
+    return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), this.#repeated);
   }
 
   /** Returns whether authentication is enabled, and the revision of the users and roles. */

@@ -17,6 +17,7 @@ import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
+import { RepeatedWrites } from './repeated-writes.js';
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
@@ -40,7 +41,7 @@ export class MemberStore extends Store implements Member {
     this.#member = member;
     this.#backend = backend;
     this.cluster = member.cluster as Required<Cluster>;
-    this.auth = new MemberAuth(member);
+    this.auth = new MemberAuth(member, options.repeated);
     this.door = member.door;
     this.stopped = member.stopped;
   }
@@ -99,5 +100,7 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     await member.close();
     throw openError(error, signal);
   }
-  return new MemberStore(member, { clock: systemClock, callTimeoutMs: requestTimeoutMs });
+  const hasPeers = (): boolean => (directDoor(member.door) as ServedDoor).hasPeers === true;
+  const repeated = new RepeatedWrites({ clock: systemClock, timeoutMs: requestTimeoutMs, hasPeers });
+  return new MemberStore(member, { clock: systemClock, callTimeoutMs: requestTimeoutMs, repeated });
 }

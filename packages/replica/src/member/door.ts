@@ -144,6 +144,11 @@ export class ReplicaDoor implements ServedDoor {
     return behindOf(this.#replica, this.header.memberId);
   }
 
+  get hasPeers(): boolean {
+    const { voters, learners } = this.#replica.state.config;
+    return voters.length + learners.length > 1;
+  }
+
   store(): Store {
     return this.#replica.state.store;
   }

@@ -54,6 +54,8 @@ const STORE_ERRORS: Readonly<Record<StoreErrorCode, readonly [QuorateError['code
   'value-too-long': ['value-too-long', 'the value is longer than the limit'],
   'too-many-keys': ['too-many-keys', 'the store has reached its limit of keys'],
   'no-command': ['invalid-argument', 'this is no command'],
+  'session-lost': ['outcome-unknown', "the cluster no longer knows the caller's session"],
+  'result-not-kept': ['outcome-unknown', 'the write was applied, but its response was too large to keep'],
   'user-empty': ['permission-denied', 'user name is empty'],
   'role-empty': ['invalid-argument', 'role name is empty'],
   'auth-invalid': ['invalid-argument', 'invalid auth management'],

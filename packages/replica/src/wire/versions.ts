@@ -12,6 +12,7 @@
  *     5   release 0.5.0: the TTL of a key runs while no member does, the store checks rate limits, a frame updates a hello's marks,
  *         and members exchange reports
  *     6   release 0.6.0: backups have a timeline, revisions have dates, and members compare their states
+ *     7   release 0.7.0: commands have tickets, and the store keeps the clients' sessions
  *
  * To add a message, command or snapshot format that the previous release cannot read:
  * 1. Raise `highest` and the release's minor version together, and keep supporting the previous version.
@@ -26,7 +27,7 @@ export interface Versions {
 }
 
 /** Versions that this program supports. */
-export const VERSIONS: Versions = { lowest: 1, highest: 6 };
+export const VERSIONS: Versions = { lowest: 1, highest: 7 };
 
 /**
  * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version

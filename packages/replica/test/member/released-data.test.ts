@@ -107,7 +107,7 @@ test('the leases of version 0.3.0 stay as they are until the cluster version ris
       // The first snapshot that ends from now on may have begun before the grant.
       for (snapshots.length = 0; snapshots.length < 2; await sleep(10)) await member.kv.put('more', 'x'.repeat(5_000));
       await member.close();
-      assert.equal(formats().at(-1), 7);
+      assert.equal(formats().at(-1), 8);
       member = await open({ dir, name: 'm' });
       assert.deepEqual(leasesOf(member), ['1', '2', '4', '6anna']);
       assert.deepEqual([(await member.kv.get('leased'))?.lease, (await member.kv.get('kept'))?.lease], [1n, 2n]);

@@ -134,6 +134,11 @@ export class ByteWriter {
   bytes(value: Uint8Array): void {
     if (!isBytes(value)) throw new StoreCodecError('a value is a Uint8Array');
     this.varint(value.length);
+    this.raw(value);
+  }
+
+  /** Writes bytes without their length. */
+  raw(value: Uint8Array): void {
     this.#bytes.set(value, this.#position);
     this.#position += value.length;
   }

@@ -1,7 +1,8 @@
 /**
  * Binary encoding of commands, used in the log and for forwarding to the leader.
  *
- *     format version u8 | flags u8 | cluster time u64, if TIMED | three varints: the limits, if LIMITS | operation | the author, if AUTHOR
+ *     format version u8 | flags u8 | cluster time u64, if TIMED | three varints: the limits, if LIMITS | operation
+ *     | five varints: the ticket, if TICKET | the author, if AUTHOR
  *
  *     operations on keys           codec/operation.ts
  *     lease and alarm operations   codec/control.ts
@@ -18,10 +19,11 @@
  */
 
 import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
+import { isTicket } from '@quorate/proto/tickets';
 import { asCodecError, ByteWriter, FieldReader, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
 import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { type Command, usesReserve, type WriteLimits } from '../model/types.js';
+import { type Command, type Ticket, usesReserve, type WriteLimits } from '../model/types.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth.js';
 import {
   COMMAND_FORMAT_VERSION,
@@ -32,6 +34,7 @@ import {
   LIMITS,
   readControl,
   readTime,
+  SEVENTH_VERSION,
   SIXTH_VERSION,
   THIRD_VERSION,
   TIMED,
@@ -59,12 +62,16 @@ export const AUTHOR = 2;
 const BY_SYSTEM = 4;
 /** Flag of version 5: the operation has `useReserve`. */
 const RESERVE = 16;
+/** Flag of version 7. */
+const TICKET = 32;
 
 /** Size of the command header: one byte for the format version, and one for the flags. */
 const COMMAND_HEAD_BYTES = 2;
 const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
+const TICKET_BYTES_MAX = 5 * VARINT_BYTES_MAX;
 
-function versionOf({ operation, author }: Command): number {
+function versionOf({ operation, author, ticket }: Command): number {
+  if (ticket !== undefined) return SEVENTH_VERSION;
   if (usesReserve(operation)) return FIFTH_VERSION;
   if (operation.kind === 'auth' && operation.change === 'grant-cluster-permission') return SIXTH_VERSION;
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
@@ -89,22 +96,55 @@ export function encodeCommand(platform: Platform, command: Command): Uint8Array 
 
 /** The author is written after the operation, so that the timestamp of a lease operation stays at its fixed offset. */
 function encode(platform: Platform, command: Command): Uint8Array {
-  const { operation, limits, author, timeMs = 0 } = command;
+  const { operation, limits, author, ticket, timeMs = 0 } = command;
   checkLimits(command);
   const isLimited = limits !== undefined;
   const isTimed = extentOf(operation) === 'timed';
   const named = author === SYSTEM ? undefined : author;
   const headBytes = COMMAND_HEAD_BYTES + (isTimed ? INT64_BYTES : 0) + (isLimited ? LIMITS_BYTES_MAX : 0);
-  const authorBytes = named === undefined ? 0 : authorBytesMax(named);
-  const writer = new ByteWriter(platform, headBytes + bytesMaxOf(operation) + authorBytes);
+  const tailBytes = (ticket === undefined ? 0 : TICKET_BYTES_MAX) + (named === undefined ? 0 : authorBytesMax(named));
+  const writer = new ByteWriter(platform, headBytes + bytesMaxOf(operation) + tailBytes);
   writer.byte(versionOf(command));
   const by = author === SYSTEM ? BY_SYSTEM : named === undefined ? 0 : AUTHOR;
-  writer.byte((isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | (usesReserve(operation) ? RESERVE : 0) | by);
+  const parts = (isLimited ? LIMITS : 0) | (isTimed ? TIMED : 0) | (ticket === undefined ? 0 : TICKET);
+  writer.byte(parts | (usesReserve(operation) ? RESERVE : 0) | by);
   if (isTimed) writeTime(writer, timeMs);
   if (isLimited) writeLimits(writer, limits);
   writeOperation(writer, operation);
+  if (ticket !== undefined) writeTicket(writer, ticket);
   if (named !== undefined) writeAuthor(writer, named);
   return writer.finish();
+}
+
+/** The number is written as its distance from the lowest one, which is short and cannot be negative. */
+function writeTicket(writer: ByteWriter, ticket: Ticket): void {
+  const { session, sinceMs, number, lowest, nonce } = checked(ticket);
+  writer.varint(session);
+  writer.varint(sinceMs);
+  writer.varint(lowest);
+  writer.varint(number - lowest);
+  writer.varint(nonce);
+}
+
+function readTicket(reader: FieldReader): Ticket {
+  const [session, sinceMs, lowest] = [reader.varint(), reader.varint(), reader.varint()];
+  return checked({ session, sinceMs, number: lowest + reader.varint(), lowest, nonce: reader.varint() });
+}
+
+function checked(ticket: Ticket): Ticket {
+  if (isTicket(ticket)) return ticket;
+  throw new StoreCodecError('a ticket with a field out of range');
+}
+
+/** Returns a copy of an encoded command with a ticket. The original must have no ticket and no author. */
+export function withTicket(platform: Platform, command: Uint8Array, ticket: Ticket): Uint8Array {
+  const writer = new ByteWriter(platform, command.length + TICKET_BYTES_MAX);
+  writer.raw(command);
+  writeTicket(writer, ticket);
+  const numbered = writer.finish();
+  numbered[0] = SEVENTH_VERSION;
+  numbered[1] = (command[1] ?? 0) | TICKET;
+  return numbered;
 }
 
 function writeLimits(writer: ByteWriter, limits: WriteLimits): void {
@@ -119,8 +159,8 @@ function readLimits(reader: FieldReader): WriteLimits {
 
 /** Returns the change of users or roles in an encoded command, if any. Other commands are recognized without being decoded. */
 export function authChangeIn(platform: Platform, data: Uint8Array): AuthChange | undefined {
-  if ((data[0] !== THIRD_VERSION && data[0] !== SIXTH_VERSION) || data[COMMAND_HEAD_BYTES] !== KIND_AUTH)
-    return undefined;
+  const mayBeChange = data[0] === THIRD_VERSION || data[0] === SIXTH_VERSION || data[0] === SEVENTH_VERSION;
+  if (!mayBeChange || data[COMMAND_HEAD_BYTES] !== KIND_AUTH) return undefined;
   const operation = commandIn(platform, data)?.operation;
   return operation?.kind === 'auth' ? operation : undefined;
 }
@@ -150,7 +190,7 @@ export function withAuthor(platform: Platform, command: Uint8Array, author: Auth
   authored.set(command);
   authored.set(suffix, command.length);
   authored[0] = Math.max(THIRD_VERSION, command[0] ?? 0);
-  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED | RESERVE)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
+  authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED | RESERVE | TICKET)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
   return authored;
 }
 
@@ -191,17 +231,19 @@ function readOperation(reader: FieldReader): Command['operation'] {
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
-  if (version < COMMAND_FORMAT_VERSION || version > SIXTH_VERSION)
+  if (version < COMMAND_FORMAT_VERSION || version > SEVENTH_VERSION)
     throw new StoreVersionError('a command of version', version);
-  const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | RESERVE);
+  const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | RESERVE | TICKET);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);
   const limits = (flags & LIMITS) === 0 ? undefined : readLimits(reader);
   const operation = (flags & RESERVE) === 0 ? readOperation(reader) : withReserve(readOperation(reader));
+  const ticket = (flags & TICKET) === 0 ? undefined : readTicket(reader);
   const author = readAnyAuthor(reader, flags);
   reader.finish();
   const command: { -readonly [Field in keyof Command]: Command[Field] } = { operation, limits };
   if (author !== undefined) command.author = author;
   if (timeMs !== undefined) command.timeMs = timeMs;
+  if (ticket !== undefined) command.ticket = ticket;
   checkLimits(command);
   if (versionOf(command) !== version) throw new StoreCodecError(`this ${operation.kind} is not of version ${version}`);
   if ((extentOf(operation) === 'timed') !== (timeMs !== undefined))

@@ -33,6 +33,8 @@ export const THIRD_VERSION = 3;
 export const FIFTH_VERSION = 5;
 /** The cluster version that added the timeline of backups, the dates of revisions and the checks between members. */
 export const SIXTH_VERSION = 6;
+/** The format version that added tickets, and the cluster version that added client sessions. */
+export const SEVENTH_VERSION = 7;
 /** Flag in a command: write limits are present. */
 export const LIMITS = 1;
 /** Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL. */
@@ -61,7 +63,12 @@ export function stampTime(data: Uint8Array, timeMs: number): boolean {
 
 /** Whether an encoded command contains a put with a TTL. */
 export function putsWithTtl(data: Uint8Array): boolean {
-  return (data[0] === THIRD_VERSION || data[0] === FIFTH_VERSION) && ((data[1] ?? 0) & TIMED) !== 0;
+  return mayBeTimed(data) && ((data[1] ?? 0) & TIMED) !== 0;
+}
+
+/** Entries of version 6 have no timestamp, and their second byte need not be flags. */
+function mayBeTimed(data: Uint8Array): boolean {
+  return data[0] === THIRD_VERSION || data[0] === FIFTH_VERSION || data[0] === SEVENTH_VERSION;
 }
 
 /** Whether stampTime() would write a time into the command. */
@@ -69,9 +76,9 @@ export function carriesTime(data: Uint8Array): boolean {
   if (putsWithTtl(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
   const isTimed = (kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE) || kind === KIND_DATED_EXPIRE;
-  // Lease commands have their timestamp at the same offset in every format version. The author that version 3 adds comes last.
+  // Lease commands have their timestamp at the same offset in every format version. A ticket and an author come last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
-  const isAuthored = (data[0] === THIRD_VERSION || data[0] === FIFTH_VERSION) && ((data[1] ?? 0) & LIMITS) === 0;
+  const isAuthored = mayBeTimed(data) && ((data[1] ?? 0) & LIMITS) === 0;
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;
 }
 

@@ -11,7 +11,7 @@
  *     lease-end  kind u8 | revision | count | leases int64
  *     alarm    kind u8 | revision | count | alarms, each: number u8 | member
  *     auth     kind u8 | revision
- *     error    kind u8 | code u8
+ *     error    kind u8 | code u8, plus FINAL
  *     key-value  key | value | createRevision | modRevision | version | 0, or 1 and the lease int64
  */
 
@@ -49,6 +49,8 @@ const KINDS: readonly Response['kind'][] = [
 // Flags of a put.
 const PREVIOUS = 1;
 const VALUE = 2;
+/** Flag in an error's code. */
+const FINAL = 0x80;
 
 /** Upper bounds on the bytes that the encoding adds to each response, and to each key-value pair. */
 const RESPONSE_BYTES_MAX = 2 + 3 * VARINT_BYTES_MAX;
@@ -90,6 +92,8 @@ const ERROR_NUMBERS = {
   'permission-denied': 30,
   'not-a-number': 31,
   'not-json': 32,
+  'session-lost': 33,
+  'result-not-kept': 34,
 } as const satisfies Record<StoreErrorCode, number>;
 
 const ERROR_CODES: ReadonlyMap<number, StoreErrorCode> = new Map(
@@ -126,7 +130,7 @@ function keyValueBytesMax(keyValue: KeyValue | undefined): number {
   return keyValue === undefined ? 0 : KEY_VALUE_BYTES_MAX + keyValue.key.length + keyValue.value.length;
 }
 
-function responseBytesMax(response: Response): number {
+export function responseBytesMax(response: Response): number {
   switch (response.kind) {
     case 'put':
       return RESPONSE_BYTES_MAX + keyValueBytesMax(response.previous) + (response.value?.length ?? 0);
@@ -202,7 +206,7 @@ function writeResponse(writer: ByteWriter, response: Response, depth: number): v
       writeAlarms(writer, response.alarms);
       break;
     case 'error':
-      writer.byte(errorNumber(response.code));
+      writer.byte(errorNumber(response.code) | flagBit('isFinal', response.isFinal, FINAL));
       break;
     default:
       unreachable(response);
@@ -238,7 +242,7 @@ function readResponse(reader: FieldReader, depth: number): Response {
   const code = reader.byte();
   const kind = KINDS[code - 1];
   if (kind === undefined) throw new StoreCodecError(`unknown kind of response ${code}`);
-  if (kind === 'error') return { kind, code: readErrorCode(reader) };
+  if (kind === 'error') return readError(reader);
   const revision = reader.varint();
   switch (kind) {
     case 'put': {
@@ -274,9 +278,9 @@ function readResponse(reader: FieldReader, depth: number): Response {
   }
 }
 
-function readErrorCode(reader: FieldReader): StoreErrorCode {
+function readError(reader: FieldReader): Response {
   const number = reader.byte();
-  const code = ERROR_CODES.get(number);
+  const code = ERROR_CODES.get(number & ~FINAL);
   if (code === undefined) throw new StoreCodecError(`unknown error number ${number}`);
-  return code;
+  return (number & FINAL) === 0 ? { kind: 'error', code } : { kind: 'error', code, isFinal: true };
 }

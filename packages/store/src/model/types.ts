@@ -4,8 +4,11 @@
  *
  * Keys are latin1 strings with one char per byte: compact, hashable, and `<` compares their bytes.
  */
+import type { Ticket } from '@quorate/proto/tickets';
 import type { Computation, UpdateRefusal } from '@quorate/proto/updates';
 import type { AuthErrorCode, AuthOperation, Author } from './auth-types.js';
+
+export type { Ticket };
 
 export type Key = string;
 
@@ -270,6 +273,8 @@ export interface Command {
   readonly author?: Author | undefined;
   /** Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL. */
   readonly timeMs?: number | undefined;
+  /** Makes the store apply the command only once (write/sessions.ts). */
+  readonly ticket?: Ticket | undefined;
 }
 
 export interface PutResponse {
@@ -353,6 +358,8 @@ export interface LeaseInfo {
 export interface ErrorResponse {
   readonly kind: 'error';
   readonly code: StoreErrorCode;
+  /** Set if the error is recorded under the command's ticket, so that no other attempt at this write is ever applied. */
+  readonly isFinal?: true;
 }
 
 export type StoreErrorCode =
@@ -378,6 +385,10 @@ export type StoreErrorCode =
   | 'too-many-keys'
   /** The log entry holds no valid command. */
   | 'no-command'
+  /** The store does not know the ticket's session or number. This attempt was not applied, but an earlier one may have been. */
+  | 'session-lost'
+  /** An earlier attempt was applied, and its response was too large to keep. */
+  | 'result-not-kept'
   | UpdateRefusal
   | AuthErrorCode;
 

@@ -11,6 +11,7 @@ import type { Platform } from '../model/platform.js';
 import { type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
 import { NO_DATE } from '../write/control.js';
 import { NO_DATE_ENTRIES } from '../write/revision-dates.js';
+import { NO_SESSIONS } from '../write/sessions.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
 import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
 import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
@@ -32,6 +33,7 @@ export const EMPTY_STATE: StateHeader = {
   compactRevision: 0,
   leases: 0,
   revisionDates: NO_DATE_ENTRIES,
+  sessions: NO_SESSIONS,
 };
 
 export class StoreLoader<Store> {

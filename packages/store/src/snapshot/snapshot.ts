@@ -7,6 +7,7 @@
  *               | from format 4 on: users and roles, as length varint and the bytes of codec/auth.ts
  *                 | number of blocks varint, each a length varint and the bytes of auth/authors.ts
  *               | from format 7 on: the dates of revisions, as length varint and the bytes of write/revision-dates.ts
+ *               | from format 8 on: the clients' sessions, as length varint and the bytes of write/sessions.ts
  *     leases    in the order of their grants, each: id int64 | TTL in seconds varint | deadline varint
  *               a lease that was made for a key has 0 as its TTL, then the TTL in milliseconds varint, and a deadline in key time
  *               from format 5 on, a lease that a user asked for has 0 | 0 | length of the name varint | name before its TTL in seconds
@@ -15,7 +16,7 @@
  *     trailer   0 | entries varint | live keys varint | CRC-32 of all bytes before, u32
  *
  * Cluster version 1 uses format 2, which release 0.1.0 can read. Cluster version 2 uses format 3, version 3 format 4, version 4
- * format 5, version 5 format 6, and later versions use format 7.
+ * format 5, version 5 format 6, version 6 format 7, and later versions use format 8.
  *
  * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
  * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
@@ -31,6 +32,7 @@ import {
   alarmsBytesMax,
   DATE_BYTES_MAX,
   FIFTH_VERSION,
+  SEVENTH_VERSION,
   SIXTH_VERSION,
   writeAlarms,
   writeDate,
@@ -60,8 +62,10 @@ export const THIRD_SNAPSHOT_FORMAT = 4;
 export const FOURTH_SNAPSHOT_FORMAT = 5;
 /** Format of cluster version 5. It adds the date. */
 export const FIFTH_SNAPSHOT_FORMAT = 6;
-/** Format for cluster version 6 and later. It adds the dates of revisions. */
-export const SNAPSHOT_FORMAT = 7;
+/** Format of cluster version 6. It adds the dates of revisions. */
+export const SIXTH_SNAPSHOT_FORMAT = 7;
+/** Format for cluster version 7 and later. It adds the clients' sessions. */
+export const SNAPSHOT_FORMAT = 8;
 /** The initial cluster version. */
 export const FIRST_CLUSTER_VERSION = 1;
 const THIRD_CLUSTER_VERSION = 3;
@@ -202,6 +206,8 @@ export interface StateHeader {
   /** Number of leases. */
   readonly leases: number;
   readonly revisionDates: DateEntries;
+  /** See ControlState.sessions. */
+  readonly sessions: Uint8Array;
 }
 
 export function encodeStateHeader(
@@ -215,13 +221,15 @@ export function encodeStateHeader(
   let authBytes = auth === undefined ? 0 : 2 * VARINT_BYTES_MAX + auth.length;
   for (const { bytes } of authors) authBytes += VARINT_BYTES_MAX + bytes.length;
   const dates = header.clusterVersion >= SIXTH_VERSION ? encodeDates(platform, header.revisionDates) : undefined;
-  const datesBytes = dates === undefined ? 0 : VARINT_BYTES_MAX + dates.length;
-  const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes + datesBytes);
+  const sessions = header.clusterVersion >= SEVENTH_VERSION ? header.sessions : undefined;
+  const lastBytes = 2 * VARINT_BYTES_MAX + (dates?.length ?? 0) + (sessions?.length ?? 0);
+  const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes + lastBytes);
   for (const byte of SNAPSHOT_MAGIC) writer.byte(byte);
   if (auth === undefined && header.clusterVersion === FIRST_CLUSTER_VERSION) {
     writer.byte(FIRST_SNAPSHOT_FORMAT);
   } else {
-    if (dates !== undefined) writer.byte(SNAPSHOT_FORMAT);
+    if (sessions !== undefined) writer.byte(SNAPSHOT_FORMAT);
+    else if (dates !== undefined) writer.byte(SIXTH_SNAPSHOT_FORMAT);
     else if (header.clusterVersion >= FIFTH_VERSION) writer.byte(FIFTH_SNAPSHOT_FORMAT);
     else if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(FOURTH_SNAPSHOT_FORMAT);
     else writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : THIRD_SNAPSHOT_FORMAT);
@@ -238,6 +246,7 @@ export function encodeStateHeader(
     writer.list(authors, ({ bytes }) => writer.bytes(bytes));
   }
   if (dates !== undefined) writer.bytes(dates);
+  if (sessions !== undefined) writer.bytes(sessions);
   return writer.finish();
 }
 
@@ -347,7 +356,7 @@ export class SnapshotChunks {
 
   #header(): Uint8Array {
     const { revision, compactRevision, control } = this.#state;
-    const { clusterVersion, timeMs, date, alarms, leases, revisionDates } = control;
+    const { clusterVersion, timeMs, date, alarms, leases, revisionDates, sessions } = control;
     const header = {
       revision,
       compactRevision,
@@ -357,6 +366,7 @@ export class SnapshotChunks {
       alarms,
       leases: leases.size,
       revisionDates,
+      sessions,
     };
     return this.#summed(encodeStateHeader(this.#platform, header, control.auth, control.authors));
   }

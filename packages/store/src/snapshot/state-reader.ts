@@ -10,13 +10,22 @@ import { readU32, readVarint, varintBytes } from '@quorate/common/integers';
 import type { LoadedPermissions } from '../auth/permissions.js';
 import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
 import { readPermissions } from '../codec/auth.js';
-import { FIFTH_VERSION, isTime, readAlarm, readDate, SIXTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
+import {
+  FIFTH_VERSION,
+  isTime,
+  readAlarm,
+  readDate,
+  SEVENTH_VERSION,
+  SIXTH_VERSION,
+  SKIPPED_MS_MAX,
+} from '../codec/control.js';
 import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
 import type { Platform } from '../model/platform.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
 import { ALARMS_MAX, compareAlarms, LEASE_USER_VERSION, NO_DATE, renewalSlackMs } from '../write/control.js';
 import { decodeDates, NO_DATE_ENTRIES } from '../write/revision-dates.js';
+import { NO_SESSIONS, Sessions } from '../write/sessions.js';
 import {
   CRC_BYTES,
   FIFTH_SNAPSHOT_FORMAT,
@@ -24,6 +33,7 @@ import {
   FIRST_SNAPSHOT_FORMAT,
   FOURTH_SNAPSHOT_FORMAT,
   SECOND_SNAPSHOT_FORMAT,
+  SIXTH_SNAPSHOT_FORMAT,
   SNAPSHOT_FORMAT,
   SNAPSHOT_MAGIC,
   type StateHeader,
@@ -260,7 +270,8 @@ export class StateReader {
       (format === SECOND_SNAPSHOT_FORMAT && clusterVersion <= FIRST_CLUSTER_VERSION) ||
       (format === FOURTH_SNAPSHOT_FORMAT && clusterVersion < LEASE_USER_VERSION) ||
       (format === FIFTH_SNAPSHOT_FORMAT && clusterVersion < FIFTH_VERSION) ||
-      (format === SNAPSHOT_FORMAT && clusterVersion < SIXTH_VERSION);
+      (format === SIXTH_SNAPSHOT_FORMAT && clusterVersion < SIXTH_VERSION) ||
+      (format === SNAPSHOT_FORMAT && clusterVersion < SEVENTH_VERSION);
     if (isTooEarly) {
       throw new StoreCodecError(`cluster version ${clusterVersion} in a snapshot of format ${format}`);
     }
@@ -277,7 +288,9 @@ export class StateReader {
     const leases = reader.varint();
     const rights = format >= THIRD_SNAPSHOT_FORMAT ? readPermissions(reader, revision) : undefined;
     const revisionDates =
-      format === SNAPSHOT_FORMAT ? decodeDates(this.#platform, reader.bytes(), revision) : NO_DATE_ENTRIES;
+      format >= SIXTH_SNAPSHOT_FORMAT ? decodeDates(this.#platform, reader.bytes(), revision) : NO_DATE_ENTRIES;
+    const sessions =
+      format === SNAPSHOT_FORMAT ? Sessions.decode(this.#platform, reader.bytes()).encode(this.#platform) : NO_SESSIONS;
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );
@@ -290,7 +303,7 @@ export class StateReader {
     this.#timeMs = timeMs;
     this.#skippedMs = date.skippedMs;
     this.#leases = leases;
-    const header = { clusterVersion, timeMs, date, alarms, revision, compactRevision, leases, revisionDates };
+    const header = { clusterVersion, timeMs, date, alarms, revision, compactRevision, leases, revisionDates, sessions };
     this.#sink.header(header, rights, reader.source, start, reader.position);
     this.#expected = leases > 0 ? 'lease' : 'key';
   }

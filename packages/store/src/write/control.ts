@@ -1,5 +1,5 @@
 /**
- * The store's non-key state: cluster time, leases, alarms and the dates of revisions.
+ * The store's non-key state: cluster time, leases, alarms, the dates of revisions and the clients' sessions.
  *
  * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
@@ -21,7 +21,8 @@ import { unreachable } from '../bytes/bytes.js';
 import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
 import type { FrozenGrants } from '../keyspace/grant-order.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
-import { type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
+import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
+import type { Platform } from '../model/platform.js';
 import {
   type Alarm,
   type AlarmKind,
@@ -37,6 +38,7 @@ import {
   usesReserve,
 } from '../model/types.js';
 import { type DateEntries, RevisionDates } from './revision-dates.js';
+import { Sessions } from './sessions.js';
 
 /** Maximum number of active alarms. Additional alarms are ignored. */
 export const ALARMS_MAX = 1024;
@@ -73,6 +75,8 @@ export interface ControlState {
   /** The record of which user wrote each revision (auth/authors.ts). */
   readonly authors: ReturnType<Authors['blocks']>;
   readonly revisionDates: DateEntries;
+  /** The result of Sessions.encode(). */
+  readonly sessions: Uint8Array;
 }
 
 export class Control {
@@ -86,10 +90,20 @@ export class Control {
   alarms: readonly Alarm[];
   readonly rights: Rights;
   readonly revisionDates: RevisionDates;
+  readonly sessions: Sessions;
+  readonly #platform: Platform;
 
   constructor(
+    platform: Platform,
     leases: Leases,
-    { clusterVersion, timeMs, date, alarms, revisionDates }: Omit<ControlState, 'leases' | 'auth' | 'authors'>,
+    {
+      clusterVersion,
+      timeMs,
+      date,
+      alarms,
+      revisionDates,
+      sessions,
+    }: Omit<ControlState, 'leases' | 'auth' | 'authors'>,
     rights: Rights,
   ) {
     this.leases = leases;
@@ -99,18 +113,30 @@ export class Control {
     this.alarms = alarms;
     this.rights = rights;
     this.revisionDates = new RevisionDates(revisionDates);
+    this.sessions = Sessions.decode(platform, sessions);
+    this.#platform = platform;
   }
 
   get state(): ControlState {
     const { clusterVersion, timeMs, date, alarms, rights } = this;
     const { state: auth, authors } = rights;
     const [leases, revisionDates] = [this.leases.freeze(), this.revisionDates.entries];
-    return { clusterVersion, timeMs, date, alarms, auth, authors: authors.blocks(), leases, revisionDates };
+    const sessions = this.sessions.encode(this.#platform);
+    return { clusterVersion, timeMs, date, alarms, auth, authors: authors.blocks(), leases, revisionDates, sessions };
   }
 
   /** Advances cluster time. Call this before applying any command or operation that may carry a timestamp. */
   advance(timed: ControlOperation | Command): void {
     if ('timeMs' in timed && timed.timeMs !== undefined) this.timeMs = Math.max(this.timeMs, timed.timeMs);
+  }
+
+  /** Applies a change of users and roles. Returns an error code if the change is rejected. */
+  changeRights(change: AuthChange, revision: number): AuthErrorCode | undefined {
+    const { isEnabled } = this.rights.state;
+    const denied = this.rights.change(change, revision);
+    // A repeated write would now come under another user's name, and would not be recognised.
+    if (this.rights.state.isEnabled !== isEnabled) this.sessions.clear();
+    return denied;
   }
 
   /** Ignores the mark below cluster version 5, whose snapshots have no room for it. */

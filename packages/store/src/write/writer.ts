@@ -40,6 +40,7 @@ import { countLatest, type ReadView } from '../read/read-view.js';
 import type { Applied } from './applied.js';
 import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
+import type { KeptReads } from './kept-results.js';
 import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
 import { decideSlot } from './take-slot.js';
 
@@ -86,6 +87,8 @@ export interface OutputDemand {
   readonly resultsMax: number;
   /** Defined if large reads may be postponed (long-response.ts). */
   readonly walkNow: WalkNow | undefined;
+  /** Defined if the command has a ticket. Its small reads are then done whatever the other fields say. */
+  readonly kept: KeptReads | undefined;
 }
 
 export class Writer {
@@ -319,6 +322,8 @@ export class Writer {
   }
 
   #range(operation: RangeOperation): RangeResponse | ErrorResponse {
+    const kept = this.#demand.kept?.read(this.#view, operation);
+    if (kept !== undefined) return kept;
     // Even a range with one result may visit a million keys to select that result.
     if (this.#demand.resultsMax <= 0 && operation.rangeEnd !== undefined) {
       this.#takeResults(1);
@@ -453,12 +458,14 @@ export class Writer {
   }
 
   delete(operation: DeleteOperation): DeleteResponse {
-    const reads = operation.returnPrevious ? this.#readsFor(operation) : undefined;
-    if (reads === undefined) return this.#delete(operation);
-    const read = reads.read(this.#view, rangeOf(operation.key, operation.rangeEnd));
+    if (!operation.returnPrevious) return this.#delete(operation);
+    const range = rangeOf(operation.key, operation.rangeEnd);
+    const reads = this.#readsFor(operation);
+    const read = this.#demand.kept?.read(this.#view, range) ?? reads?.read(this.#view, range);
+    if (read === undefined) return this.#delete(operation);
     const response = this.#delete({ ...operation, returnPrevious: false });
     if ('kind' in read) return { ...response, previous: read.keyValues };
-    reads.walks.set(response, read);
+    reads?.walks.set(response, read);
     return response;
   }
 

@@ -12,7 +12,7 @@
  * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
  */
 import { configMembers, type MemberId, type Raft } from '@quorate/raft';
-import { FIFTH_VERSION, type Store } from '@quorate/store';
+import { FIFTH_VERSION, SEVENTH_VERSION, type Store } from '@quorate/store';
 import type { Tracer } from '../../seams/index.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
@@ -64,6 +64,8 @@ export class ClusterVersion {
     if (needed <= reached || needed > this.#versionMax) return false;
     // Clients have a fallback for commands of version 5, so a member that restarts during an upgrade must not delay these commands.
     if (needed === FIFTH_VERSION && reached > FIRST_VERSION) return false;
+    // A ticket is no reason to wait either: the caller sends the write without it.
+    if (needed === SEVENTH_VERSION) return false;
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 

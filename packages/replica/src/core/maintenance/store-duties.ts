@@ -8,9 +8,11 @@ import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import {
   authChangeIn,
   type Command,
+  commandIn,
   encodeCommand,
   putsWithTtl,
   type Response,
+  SEVENTH_VERSION,
   type Store,
   SYSTEM,
 } from '@quorate/store';
@@ -242,6 +244,14 @@ export class StoreDuties {
    * before that command (see quota.ts).
    */
   checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
+    const refusal = this.#checkQuota(data);
+    if (refusal === undefined || data[0] !== SEVENTH_VERSION) return refusal;
+    // A repeated write adds nothing, and its caller needs the first result.
+    const command = commandIn(this.#owner.platform, data);
+    return command !== undefined && this.#owner.store().numbered.isRepeated(command) ? undefined : refusal;
+  }
+
+  #checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
     const { raft } = this.#owner;
     const store = this.#owner.store();
     const change = authChangeIn(this.#owner.platform, data);

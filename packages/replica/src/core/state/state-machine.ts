@@ -146,6 +146,7 @@ export class StateMachine {
     const second = dateIn(data);
     if (second !== undefined) {
       this.store.dates.note(second, this.store);
+      this.store.numbered.expire();
       return undefined;
     }
     const command = commandIn(this.#platform, data);

@@ -148,7 +148,7 @@ export const readOnlyTxn: Check<TxnOperation> = (name, value) => {
   throw invalidArgument(`${name} may write: that is a command, see execute()`);
 };
 
-const command: Check<Command> = checks.record<Omit<Command, 'author'>>({
+const command: Check<Command> = checks.record<Omit<Command, 'author' | 'ticket'>>({
   operation: operationOf<AnyOperation & Command['operation']>(
     'put',
     'delete',

@@ -151,6 +151,10 @@ export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'a
     return this.#waiting === undefined ? this.#door.behind : 'joining';
   }
 
+  get hasPeers(): boolean | undefined {
+    return this.#door.hasPeers;
+  }
+
   get reports(): Reports | undefined {
     return this.#door.reports;
   }

@@ -16,7 +16,9 @@ export function etcdFailure(name: EtcdErrorName): RpcFailure {
 /** The error for a call whose handler has thrown. It hides the cause, which belongs in the member's log. */
 export const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, message: 'internal error' };
 
-const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, EtcdErrorName>> = {
+type OwnErrorCode = UpdateRefusal | 'session-lost' | 'result-not-kept';
+
+const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, OwnErrorCode>, EtcdErrorName>> = {
   'key-not-found': 'KeyNotFound',
   'key-empty': 'EmptyKey',
   'value-provided': 'ValueProvided',
@@ -51,9 +53,15 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, UpdateRefusal>, Etcd
   'permission-denied': 'PermissionDenied',
 };
 
-/** Maps a store error to an etcd error. Increment and merge errors have no etcd equivalent and become InvalidArgument. */
+/** Maps a store error to an etcd error. The errors of increments, merges and tickets have no etcd equivalent. */
 export function storeFailure(code: StoreErrorCode): RpcFailure {
   if (code === 'not-a-number' || code === 'not-json') return invalidArgument(UPDATE_REFUSALS[code]);
+  if (code === 'session-lost') return { code: GRPC_CODES.FAILED_PRECONDITION, message: 'etcdserver: session lost' };
+  if (code === 'result-not-kept')
+    return memberFailure({
+      code: 'answer-too-large',
+      message: 'applied, but its answer has not been kept: it is too large',
+    });
   return FAILURES[STORE_ERRORS[code]];
 }
 

@@ -20,6 +20,10 @@ export class Headers {
     this.#identities = ResponseHeader.encode({ clusterId: this.#clusterId, memberId: this.#memberId });
   }
 
+  get clusterId(): bigint {
+    return this.#clusterId;
+  }
+
   get memberId(): bigint {
     return this.#memberId;
   }

@@ -5,6 +5,7 @@
  * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
 import type { Method, ResponseHeader } from '@quorate/proto';
+import type { SentTicket } from '@quorate/proto/tickets';
 import type { LongAnswer } from '@quorate/store';
 import type { Claim } from '../../budget/claim.js';
 
@@ -16,6 +17,8 @@ export interface RpcFailure {
   readonly retryAfterMs?: number | undefined;
   /** HTTP status for the JSON gateway to send. By default, the gateway derives the status from `code`. */
   readonly httpStatus?: number;
+  /** See ErrorResponse.isFinal. */
+  readonly isFinal?: true;
 }
 
 /** Returns the `retry-after` header or trailer for a failure, or undefined if the failure has no retry delay. */
@@ -33,6 +36,8 @@ export interface CallContext {
   readonly address?: string | undefined;
   /** Size of the received request, in bytes. */
   readonly requestBytes: number;
+  /** Only gRPC carries a ticket, and only to the methods of TICKET_PATHS, which must pass it to the store. */
+  readonly ticket?: SentTicket | undefined;
   /** The call's part of the budget. Undefined for callers that count as the member's owner. */
   readonly claim?: Claim | undefined;
   /** Whether the client has stopped waiting for the response. */

@@ -16,7 +16,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '@quorate/proto';
-import type { Result, ServedStore } from '@quorate/replica';
+import type { ServedStore } from '@quorate/replica';
 import {
   type Command,
   type Operation,
@@ -25,7 +25,7 @@ import {
   type TxnOperation,
   unreadRange,
 } from '@quorate/store';
-import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
+import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import {
   type CallContext,
@@ -50,6 +50,7 @@ import {
   txnMessage,
   txnOperation,
 } from '../common/translate.js';
+import { executeWrite } from '../common/writes.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
@@ -88,7 +89,7 @@ export class KvService {
         methods.Txn,
         refusing((request, call, reply) => this.#txn(request, call, reply)),
       ),
-      unary(methods.Compact, (request, _call, reply) => this.#compact(request, reply)),
+      unary(methods.Compact, (request, call, reply) => this.#compact(request, call, reply)),
       stream(methods.RangeStream, (parts, call) => this.#rangeStream(parts, call)),
     ];
   }
@@ -155,7 +156,7 @@ export class KvService {
 
   #put(request: PutRequest, call: CallContext, reply: Reply<PutResponse>): void {
     const operation = putOperation(request);
-    this.#execute({ operation, limits: undefined }, 'put', call, reply, putMessage);
+    this.#execute(operation, 'put', call, reply, putMessage);
   }
 
   #putDirectly(request: Uint8Array, call: DirectCall): boolean {
@@ -169,7 +170,7 @@ export class KvService {
 
   #delete(request: DeleteRangeRequest, call: CallContext, reply: Reply<DeleteRangeResponse>): void {
     const operation = deleteOperation(request);
-    this.#execute({ operation, limits: undefined }, 'delete', call, reply, deleteMessage);
+    this.#execute(operation, 'delete', call, reply, deleteMessage);
   }
 
   #txn(request: TxnRequest, call: CallContext, reply: Reply<TxnResponse>): void {
@@ -178,7 +179,7 @@ export class KvService {
       this.#readTransaction(request, operation, reply);
       return;
     }
-    this.#execute({ operation, limits: undefined }, 'txn', call, reply, txnMessage);
+    this.#execute(operation, 'txn', call, reply, txnMessage);
   }
 
   /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
@@ -211,13 +212,9 @@ export class KvService {
    * Ignores the request's `physical` flag, which makes etcd wait until its database file is compacted. Quorate responds without waiting,
    * and frees the memory incrementally afterwards.
    */
-  #compact(request: CompactionRequest, reply: Reply<CompactionResponse>): void {
+  #compact(request: CompactionRequest, call: CallContext, reply: Reply<CompactionResponse>): void {
     const operation = { kind: 'compact', revision: safeInteger(request.revision) } as const;
-    this.#owner.door.execute({ operation, limits: undefined }, (result) => {
-      if (!result.ok) reply.fail(memberFailure(result));
-      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
-      else reply.ok({ header: this.#owner.headers.now() });
-    });
+    executeWrite(this.#owner, operation, call, reply, () => reply.ok({ header: this.#owner.headers.now() }));
   }
 
   #rangeStream(parts: Duplex<RangeRequest, RangeStreamResponse>, call: CallContext): void {
@@ -267,22 +264,18 @@ export class KvService {
   }
 
   #execute<Answer extends Changed, Body extends object>(
-    command: Command,
+    operation: Command['operation'],
     kind: Answer['kind'],
     call: CallContext,
     reply: Reply<Body>,
     translate: (response: Answer, header: ResponseHeader) => Body,
   ): void {
     if (call.requestBytes > this.#owner.settings.requestBytesMax) throw new Refused(etcdFailure('RequestTooLarge'));
-    const done = (result: Result<Response>): void => {
-      if (!result.ok) reply.fail(writeFailure(result));
-      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
-      else if (result.value.kind === kind) {
-        const response = result.value as Answer;
-        reply.ok(translate(response, this.#owner.headers.now(response.revision)));
-      }
+    const applied = (response: Response): void => {
+      if (response.kind !== kind) return;
+      reply.ok(translate(response as Answer, this.#owner.headers.now((response as Answer).revision)));
     };
-    this.#owner.door.execute(command, done, (answer) => {
+    executeWrite(this.#owner, operation, call, reply, applied, (answer) => {
       const header = this.#owner.headers.now((answer.response as Answer).revision);
       reply.list(new OpenList(header, answer, this.#sortedLists.reserve(0), true));
     });

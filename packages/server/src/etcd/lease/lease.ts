@@ -15,7 +15,7 @@ import {
 import { randomLeaseId } from '@quorate/replica/embedded/put-updates';
 import type { LeaseId } from '@quorate/store';
 import { textOf } from '../../auth/callers.js';
-import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
+import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import {
   type CallContext,
@@ -27,6 +27,7 @@ import {
   unary,
 } from '../common/service.js';
 import { keyBytes } from '../common/translate.js';
+import { executeWrite } from '../common/writes.js';
 import { Renewals } from './renewals.js';
 
 /** Longest time to live that a client may request, in seconds [E27]. */
@@ -49,16 +50,16 @@ export class LeaseService {
   methods(): readonly Served[] {
     const methods = SERVICES['etcdserverpb.Lease'];
     return [
-      unary(methods.LeaseGrant, (request, _call, reply) => this.#grant(request, reply)),
-      unary(methods.LeaseRevoke, (request, _call, reply) => this.#revoke(request, reply)),
+      unary(methods.LeaseGrant, (request, call, reply) => this.#grant(request, call, reply)),
+      unary(methods.LeaseRevoke, (request, call, reply) => this.#revoke(request, call, reply)),
       unary(methods.LeaseTimeToLive, (request, _call, reply) => this.#timeToLive(request, reply)),
       unary(methods.LeaseLeases, (request, _call, reply) => this.#leases(request, reply)),
       stream(methods.LeaseKeepAlive, (renewals, call) => new KeepAlive(this.#owner, this.#renewals, renewals, call)),
     ];
   }
 
-  #grant(request: LeaseGrantRequest, reply: Reply<LeaseGrantResponse>): void {
-    const { door, headers, settings } = this.#owner;
+  #grant(request: LeaseGrantRequest, call: CallContext, reply: Reply<LeaseGrantResponse>): void {
+    const { headers, settings } = this.#owner;
     if (request.TTL > TTL_SECONDS_MAX) {
       reply.fail(etcdFailure('LeaseTtlTooLarge'));
       return;
@@ -73,21 +74,17 @@ export class LeaseService {
       timeMs: 0,
       ...(request.useReserve && { useReserve: true as const }),
     } as const;
-    door.execute({ operation, limits: undefined }, (result) => {
-      if (!result.ok) reply.fail(writeFailure(result));
-      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
-      else reply.ok({ header: headers.now(), ID: lease, TTL: ttlSeconds, error: '' });
+    executeWrite(this.#owner, operation, call, reply, (granted) => {
+      // A repeated request has drawn another id, and must get that of its first attempt.
+      if (granted.kind === 'lease')
+        reply.ok({ header: headers.now(), ID: granted.lease, TTL: granted.ttlSeconds, error: '' });
     });
   }
 
-  #revoke(request: LeaseRevokeRequest, reply: Reply<LeaseRevokeResponse>): void {
-    const { door, headers } = this.#owner;
+  #revoke(request: LeaseRevokeRequest, call: CallContext, reply: Reply<LeaseRevokeResponse>): void {
+    const { headers } = this.#owner;
     const operation = { kind: 'lease-revoke', lease: request.ID } as const;
-    door.execute({ operation, limits: undefined }, (result) => {
-      if (!result.ok) reply.fail(memberFailure(result));
-      else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));
-      else reply.ok({ header: headers.now(result.value.revision) });
-    });
+    executeWrite(this.#owner, operation, call, reply, ({ revision }) => reply.ok({ header: headers.now(revision) }));
   }
 
   /** Lease deadlines are replicated, so any up-to-date member can answer this request. */

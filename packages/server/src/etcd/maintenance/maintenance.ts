@@ -13,12 +13,13 @@ import {
   type MoveLeaderRequest,
   type MoveLeaderResponse,
   SERVICES,
+  type StatusRequest,
   type StatusResponse,
 } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
 import { failureToCatchUp } from '@quorate/replica/core/common/failure';
 import { etcdDatabaseOf } from '@quorate/replica/etcd/to-etcd';
-import type { Alarm, AlarmKind, StoreHash } from '@quorate/store';
+import { type Alarm, type AlarmKind, SEVENTH_VERSION, type StoreHash } from '@quorate/store';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';
 import { errorFailure, etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
@@ -46,7 +47,7 @@ export class MaintenanceService {
   methods(): readonly Served[] {
     const methods = SERVICES['etcdserverpb.Maintenance'];
     return [
-      unary(methods.Status, (_request, _call, reply) => reply.ok(this.#status())),
+      unary(methods.Status, (request, _call, reply) => reply.ok(this.#status(request))),
       unary(methods.Alarm, (request, _call, reply) => this.#alarm(request, reply)),
       // Defragment is a no-op, because the store frees memory without defragmentation. The reply has no header, as in etcd [E37].
       unary(methods.Defragment, (_request, _call, reply) => reply.ok({ header: undefined })),
@@ -75,7 +76,7 @@ export class MaintenanceService {
     return door.snapshot(isForEtcd ? etcdDatabaseOf : undefined);
   }
 
-  #status(): StatusResponse {
+  #status(request: StatusRequest): StatusResponse {
     const { cluster, headers } = this.#owner;
     const status = cluster.status();
     const { leaderId, alarms, quotaBytes } = status;
@@ -99,6 +100,7 @@ export class MaintenanceService {
       storageVersion: ETCD_CLUSTER_VERSION,
       dbSizeQuota: Math.max(0, quotaBytes),
       downgradeInfo: { enabled: false, targetVersion: '' },
+      tickets: request.tickets && (status.clusterVersion ?? 0) >= SEVENTH_VERSION,
     };
   }
 

@@ -1,6 +1,14 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, TooManyPartsError, Writer } from '@quorate/proto';
+import {
+  FINAL_TRAILER,
+  readTicket,
+  type SentTicket,
+  TICKET_BYTES,
+  TICKET_ENCODING,
+  TICKET_PATHS,
+} from '@quorate/proto/tickets';
 import { Claim } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
@@ -30,23 +38,9 @@ export function grpcServer(
     const count = counts.of(one.method);
     const parts = new RequestParts(request, txnOperationsMax);
     if (one.kind === 'unary') {
-      const { handler, direct } = one;
-      server.unary(path, (call, bytes) => {
-        const reply = new GrpcReply(call, response, count, bytes.length);
-        try {
-          if (direct?.(bytes, reply) === true) return;
-          const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
-          if (message === undefined) return;
-          count.traffic?.received(reply, message);
-          const weight = parts.weigh(message);
-          if (typeof weight !== 'number') reply.fail(weight);
-          else if (weight > 0 && !call.keep(weight)) reply.fail(NO_ROOM);
-          else handler(message, new GrpcContext(call, bytes.length), reply);
-        } catch (error) {
-          reply.unpin?.();
-          throw error;
-        }
-      });
+      const serve = unaryOf(one, count, parts);
+      server.unary(path, (call, bytes) => serve(call, bytes, undefined));
+      if (TICKET_PATHS.has(path)) server.unaryEncoded(path, TICKET_ENCODING, withTicket(serve));
     } else if (kind === 'server-stream') {
       server.serverStream(path, (call, bytes) => {
         const context = new GrpcContext(call, bytes.length);
@@ -64,6 +58,40 @@ export function grpcServer(
     }
   }
   return server;
+}
+
+type Serve = (call: UnaryCall, bytes: Uint8Array, ticket: SentTicket | undefined) => void;
+
+function unaryOf(
+  { method, handler, direct }: Served & { kind: 'unary' },
+  count: CallCount,
+  parts: RequestParts,
+): Serve {
+  const { request, response } = method;
+  return (call, bytes, ticket) => {
+    const reply = new GrpcReply(call, response, count, bytes.length);
+    try {
+      if (ticket === undefined && direct?.(bytes, reply) === true) return;
+      const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
+      if (message === undefined) return;
+      count.traffic?.received(reply, message);
+      const weight = parts.weigh(message);
+      if (typeof weight !== 'number') reply.fail(weight);
+      else if (weight > 0 && !call.keep(weight)) reply.fail(NO_ROOM);
+      else handler(message, new GrpcContext(call, bytes.length, ticket), reply);
+    } catch (error) {
+      reply.unpin?.();
+      throw error;
+    }
+  };
+}
+
+function withTicket(serve: Serve): (call: UnaryCall, bytes: Uint8Array) => void {
+  return (call, bytes) => {
+    const ticket = readTicket(bytes);
+    if (ticket === undefined) call.fail(GrpcStatus.invalidArgument, 'etcdserver: the ticket is malformed');
+    else serve(call, bytes.subarray(TICKET_BYTES), ticket);
+  };
 }
 
 /** grpc-go's error messages for a malformed request, in unary and streaming calls respectively. */
@@ -98,14 +126,16 @@ function claimOf(call: UnaryCall | StreamCall): Claim | undefined {
 
 class GrpcContext implements CallContext {
   readonly requestBytes: number;
+  readonly ticket: SentTicket | undefined;
   readonly #call: UnaryCall | StreamCall;
   #onCancel: (() => void) | undefined;
   #onEnd: (() => void) | undefined;
   #isRefused = false;
 
-  constructor(call: UnaryCall | StreamCall, requestBytes: number) {
+  constructor(call: UnaryCall | StreamCall, requestBytes: number, ticket?: SentTicket) {
     this.#call = call;
     this.requestBytes = requestBytes;
+    this.ticket = ticket;
   }
 
   metadata(name: string): string | undefined {
@@ -392,6 +422,7 @@ function lengthOf(parts: readonly Uint8Array[]): number {
 }
 
 function trailersOf(failure: RpcFailure | undefined): readonly (readonly [string, string])[] | undefined {
+  if (failure?.isFinal === true) return [[FINAL_TRAILER, '1']];
   const field = failure && retryAfter(failure);
   return field && [field];
 }

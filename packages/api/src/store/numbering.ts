@@ -1,0 +1,208 @@
+/**
+ * The caller's side of client sessions: numbers writes, and decides whether a failed one is sent again
+ * (docs/internals/decisions/0041-client-sessions.md). The client, an embedded member and the simulator all run this code, so it has no
+ * sockets and no timers.
+ */
+import { NONCE_BOUND, type Ticket } from '@quorate/proto/tickets';
+import type { Clock } from '../common/clock.js';
+
+/** Milliseconds of silence after which a new session begins. The store waits twice as long, and a refusal would cost a round trip. */
+const IDLE_MS_MAX = 300_000;
+/** Milliseconds until a server that has refused a ticket is asked again. The time doubles with each refusal. */
+const PROBE_MS = 100;
+const PROBE_MS_MAX = 60_000;
+/** A store that refuses more new sessions than this is short of room for them, and the write goes without a ticket. */
+const RENEWALS_MAX = 2;
+
+/** What the failure of one attempt says. */
+export type Setback =
+  /** The attempt may have been applied, or may yet be. `isPassing` says that another could get a response. */
+  | { readonly kind: 'unknown'; readonly isPassing: boolean }
+  /** The attempt was not applied, which says nothing about earlier ones. */
+  | { readonly kind: 'refused'; readonly isPassing: boolean }
+  /** The store has recorded this error under the write's number. */
+  | { readonly kind: 'final' }
+  /** The server takes no tickets. */
+  | { readonly kind: 'unsupported' }
+  /** The store does not know the session. It accepts a new one that starts at `openingMs`. */
+  | { readonly kind: 'session-lost'; readonly openingMs: number };
+
+/**
+ * What follows a setback:
+ * - `resend`: the next attempt may go at once to the same member.
+ * - `retry`: the next attempt needs a pause, or another member.
+ * - `fail`: the attempt's own error is the write's.
+ * - `unknown`: the write fails with an unknown outcome, whatever that error says.
+ */
+export type Verdict = 'resend' | 'retry' | 'fail' | 'unknown';
+
+class Session {
+  readonly id: number;
+  readonly sinceMs: number;
+  lowest = 0;
+  #next = 0;
+  readonly #awaited = new Set<number>();
+
+  constructor(id: number, sinceMs: number) {
+    this.id = id;
+    this.sinceMs = sinceMs;
+  }
+
+  take(): number {
+    this.#awaited.add(this.#next);
+    return this.#next++;
+  }
+
+  release(number: number): void {
+    this.#awaited.delete(number);
+    while (this.lowest < this.#next && !this.#awaited.has(this.lowest)) this.lowest += 1;
+  }
+}
+
+/** Math.random() would not do: a program's tests may replace it, and two clients would then share a session. */
+function randomId(): number {
+  const [high = 0, low = 0] = crypto.getRandomValues(new Uint32Array(2));
+  return (high >>> 12) * 2 ** 32 + low;
+}
+
+/** The sessions of one client. */
+export class Numbering {
+  readonly #clock: Pick<Clock, 'nowMs' | 'dateMs'>;
+  readonly #newId: () => number;
+  #session: Session | undefined;
+  #usedMs = 0;
+  /** The cluster's date less this machine's, if a refusal has shown it. */
+  #offsetMs = 0;
+  /** Zero unless the last ticket was refused as unsupported. Until `#probeDueMs`, writes then go without one. */
+  #probeMs = 0;
+  #probeDueMs = Number.NEGATIVE_INFINITY;
+  /** Whether the cluster is known to take tickets. */
+  isSupported = false;
+
+  constructor(clock: Pick<Clock, 'nowMs' | 'dateMs'>, newId: () => number = randomId) {
+    this.#clock = clock;
+    this.#newId = newId;
+  }
+
+  /** Begins a write. The caller must call its end(). */
+  begin(): NumberedWrite {
+    const nowMs = this.#clock.nowMs();
+    // Nanoseconds differ between two copies of a process, which may have the same random numbers.
+    const nonce = Math.floor(Math.abs(nowMs % 1_000) * 1e6) % NONCE_BOUND;
+    if (nowMs < this.#probeDueMs) return new NumberedWrite(this, undefined, nonce);
+    if (this.#probeMs > 0) {
+      this.#probeMs = Math.min(2 * this.#probeMs, PROBE_MS_MAX);
+      this.#probeDueMs = nowMs + this.#probeMs;
+    }
+    if (nowMs - this.#usedMs > IDLE_MS_MAX) this.#session = undefined;
+    this.#usedMs = nowMs;
+    return new NumberedWrite(this, this.#current, nonce);
+  }
+
+  get #current(): Session {
+    this.#session ??= new Session(this.#newId(), Math.max(1, Math.floor(this.#clock.dateMs() + this.#offsetMs)));
+    return this.#session;
+  }
+
+  /** Returns the session that follows a lost one. */
+  renew(lost: Session, openingMs: number): Session {
+    if (lost === this.#session) {
+      this.#session = new Session(this.#newId(), openingMs);
+      this.#offsetMs = openingMs - this.#clock.dateMs();
+    }
+    return this.#current;
+  }
+
+  /** Notes that the cluster takes tickets. */
+  accepted(): void {
+    this.isSupported = true;
+    this.#probeMs = 0;
+    this.#probeDueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Notes that a server takes no tickets. */
+  unsupported(): void {
+    this.isSupported = false;
+    if (this.#probeMs > 0) return;
+    this.#probeMs = PROBE_MS;
+    this.#probeDueMs = this.#clock.nowMs() + PROBE_MS;
+  }
+}
+
+/** One write over all its attempts, of which one runs at a time. */
+export class NumberedWrite {
+  /** Whether an attempt may have been applied. The write then keeps its ticket, and only the store's response can end it for certain. */
+  isInDoubt = false;
+  readonly #numbering: Numbering;
+  readonly #nonce: number;
+  #session: Session | undefined;
+  #number = 0;
+  #renewals = 0;
+
+  constructor(numbering: Numbering, session: Session | undefined, nonce: number) {
+    this.#numbering = numbering;
+    this.#nonce = nonce;
+    this.#join(session);
+  }
+
+  #join(session: Session | undefined): void {
+    this.#session?.release(this.#number);
+    this.#session = session;
+    this.#number = session?.take() ?? 0;
+  }
+
+  /** The ticket of the next attempt. Without one, the attempt is an ordinary write. */
+  get ticket(): Ticket | undefined {
+    const session = this.#session;
+    if (session === undefined) return undefined;
+    return {
+      session: session.id,
+      sinceMs: session.sinceMs,
+      number: this.#number,
+      lowest: session.lowest,
+      nonce: this.#nonce,
+    };
+  }
+
+  /** Whether a repetition can be expected to get this write's result. */
+  get isRecognised(): boolean {
+    return this.#session !== undefined && this.#numbering.isSupported;
+  }
+
+  succeeded(): void {
+    if (this.#session !== undefined) this.#numbering.accepted();
+  }
+
+  failed(setback: Setback): Verdict {
+    const session = this.#session;
+    switch (setback.kind) {
+      case 'unknown':
+        this.isInDoubt = true;
+        return session !== undefined && setback.isPassing ? 'retry' : 'unknown';
+      case 'refused':
+        if (setback.isPassing) return 'retry';
+        return this.isInDoubt ? 'unknown' : 'fail';
+      case 'final':
+        this.succeeded();
+        return 'fail';
+      case 'unsupported':
+        // A member that lags behind an upgrade refuses a ticket that another member may have taken.
+        if (this.isInDoubt) return this.isRecognised ? 'retry' : 'unknown';
+        if (session === undefined) return 'fail';
+        this.#numbering.unsupported();
+        this.#join(undefined);
+        return 'resend';
+      default:
+        if (this.isInDoubt) return 'unknown';
+        if (session === undefined) return 'fail';
+        this.#renewals += 1;
+        this.#join(this.#renewals > RENEWALS_MAX ? undefined : this.#numbering.renew(session, setback.openingMs));
+        return 'resend';
+    }
+  }
+
+  /** Lets the store drop the result, and refuse any late attempt. */
+  end(): void {
+    this.#join(undefined);
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * Decides which responses a session keeps (sessions.ts), and converts them.
+ *
+ * Every member must keep the same, although members that no caller waits at skip a command's reads. So a numbered command does its small
+ * reads everywhere, and "small" depends only on the keys and values, never on a member's memory or on its sweep.
+ */
+import { decodeResponse, encodeResponse, responseBytesMax } from '../codec/response.js';
+import type { Platform } from '../model/platform.js';
+import type { Command, RangeOperation, RangeResponse, Response, Ticket } from '../model/types.js';
+import { readRange } from '../read/range.js';
+import { countLatest, type ReadView } from '../read/read-view.js';
+
+export const KEPT_BYTES_MAX: number = 64 * 1024;
+/** Keys in all the ranges of one command, whether or not a limit or a filter leaves them out. */
+export const KEPT_KEYS_MAX = 256;
+
+/** The reads of one numbered command. */
+export class KeptReads {
+  /** False once a read has been too large. */
+  isWhole = true;
+  #keysLeft: number = KEPT_KEYS_MAX;
+  #bytesLeft: number = KEPT_BYTES_MAX;
+
+  /** Returns the response if the read is small, and otherwise undefined. The caller must have validated the operation's revision. */
+  read(view: ReadView, operation: RangeOperation): RangeResponse | undefined {
+    if (!this.isWhole) return undefined;
+    this.#keysLeft -= keysVisitedBy(view, operation);
+    const response = this.#keysLeft < 0 ? undefined : readRange(view, operation);
+    if (response?.kind === 'range') {
+      for (const { key, value } of response.keyValues) this.#bytesLeft -= key.length + value.length;
+      if (this.#bytesLeft >= 0) return response;
+    }
+    this.isWhole = false;
+    return undefined;
+  }
+}
+
+function keysVisitedBy({ root, record }: ReadView, operation: RangeOperation): number {
+  if (operation.rangeEnd === undefined) return 0;
+  // Nothing bounds the keys that a range had at an earlier revision.
+  if (operation.revision > 0) return Number.POSITIVE_INFINITY;
+  return operation.countOnly ? 0 : countLatest(root, record.versions, operation);
+}
+
+function textOf(nonce: number): string {
+  return String.fromCharCode(nonce & 0xff, (nonce >>> 8) & 0xff, (nonce >>> 16) & 0xff, nonce >>> 24);
+}
+
+/** Returns what a session keeps: the ticket's nonce, and the response unless that is too large or lacks reads. */
+export function keptResultOf(platform: Platform, { nonce }: Ticket, response: Response, reads: KeptReads): string {
+  if (response.kind !== 'error' && (!reads.isWhole || responseBytesMax(response) > KEPT_BYTES_MAX))
+    return textOf(nonce);
+  const bytes = encodeResponse(platform, response);
+  return textOf(nonce) + platform.latin1(bytes, 0, bytes.length);
+}
+
+const RESPONSE_KINDS: Partial<Record<Command['operation']['kind'], Response['kind']>> = {
+  'lease-grant': 'lease',
+  'lease-renew': 'lease',
+  'lease-revoke': 'lease-end',
+  'lease-expire': 'lease-end',
+  'raise-revision': 'compact',
+};
+
+/** Returns the response to a repeated command. */
+export function repeatedResponse(
+  platform: Platform,
+  result: string,
+  { nonce }: Ticket,
+  { operation }: Command,
+): Response {
+  const head = textOf(nonce);
+  if (!result.startsWith(head)) return { kind: 'error', code: 'session-lost' };
+  if (result === head) return { kind: 'error', code: 'result-not-kept' };
+  const bytes = platform.allocate(result.length - head.length);
+  platform.writeLatin1(result.slice(head.length), bytes, 0);
+  const response = decodeResponse(platform, bytes);
+  // A faulty client may use one number for two writes, and a service expects the kind of response that it has asked for.
+  const isFitting = response.kind === 'error' || response.kind === (RESPONSE_KINDS[operation.kind] ?? operation.kind);
+  return isFitting ? response : { kind: 'error', code: 'session-lost' };
+}

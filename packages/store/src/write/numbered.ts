@@ -1,0 +1,72 @@
+/** Applies a command that has a ticket, unless its session has a result under that number. */
+import { isControl, SEVENTH_VERSION } from '../codec/control.js';
+import { type Author, SYSTEM } from '../model/auth-types.js';
+import type { Platform } from '../model/platform.js';
+import type { Command, Ticket } from '../model/types.js';
+import type { Applied } from './applied.js';
+import type { Control } from './control.js';
+import { KeptReads, keptResultOf, repeatedResponse } from './kept-results.js';
+import type { Sessions } from './sessions.js';
+import { NO_EVENTS, refused } from './writer.js';
+
+export class NumberedCommands {
+  readonly sessions: Sessions;
+  readonly #platform: Platform;
+  readonly #control: Control;
+
+  constructor(platform: Platform, control: Control) {
+    this.sessions = control.sessions;
+    this.#platform = platform;
+    this.#control = control;
+  }
+
+  /** `apply` runs the command. The caller must have checked the author's permissions. */
+  apply(command: Command, ticket: Ticket, apply: (reads: KeptReads) => Applied): Applied {
+    const { operation, author } = command;
+    // Every member's estimate of cluster time counts on every stamp, also on that of a repetition.
+    if (isControl(operation)) this.#control.advance(operation);
+    const session = this.sessions.enter(this.#userOf(author), ticket, this.#nowMs);
+    if (session === undefined) return refused('session-lost');
+    const result = session.results.get(ticket.number);
+    if (result !== undefined)
+      return { response: repeatedResponse(this.#platform, result, ticket, command), events: NO_EVENTS };
+    const [reads, wasEnabled] = [new KeptReads(), this.#hasUsers];
+    const applied = apply(reads);
+    // The command itself has ended all sessions.
+    if (this.#hasUsers !== wasEnabled) return applied;
+    const response =
+      applied.response.kind === 'error' ? { ...applied.response, isFinal: true as const } : applied.response;
+    this.sessions.keep(session, ticket.number, keptResultOf(this.#platform, ticket, response, reads));
+    return response === applied.response ? applied : { ...applied, response };
+  }
+
+  /** Whether the command repeats one that has been applied, so that it adds nothing to the store. */
+  isRepeated({ author, ticket }: Command): boolean {
+    return ticket !== undefined && this.sessions.has(this.#userOf(author), ticket);
+  }
+
+  /** Returns a start for which a new session of this user is accepted. */
+  openingMs(user: string | undefined): number {
+    return this.sessions.openingMs(this.#hasUsers ? (user ?? '') : '', this.#nowMs);
+  }
+
+  /** Ends the idle sessions. Call this after each date entry of the log. */
+  expire(): void {
+    // Earlier snapshots have no room for the sessions' date.
+    if (this.#control.clusterVersion >= SEVENTH_VERSION) this.sessions.expire(this.#nowMs);
+  }
+
+  /** A raised revision leaves the store without dates for a moment. */
+  get #nowMs(): number {
+    return this.#control.revisionDates.latestMs ?? this.sessions.dateMs;
+  }
+
+  get #hasUsers(): boolean {
+    return this.#control.rights.state.isEnabled;
+  }
+
+  /** The name under which an author's sessions are kept. No user has the empty name. */
+  #userOf(author: Author | undefined): string {
+    return author === undefined || author === SYSTEM || !this.#hasUsers ? '' : author.user;
+  }
+}

@@ -1,0 +1,203 @@
+/** Tests that the store applies each number of a client's session once, and that all members keep the same results. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { rounds } from '@quorate/testkit/common/rounds';
+import { apply, bytes, del, load, platform, put, range, serialise, text, txn } from '@quorate/testkit/common/store';
+import * as fc from 'fast-check';
+import {
+  type Command,
+  carriesTime,
+  decodeCommand,
+  decodeResponse,
+  encodeCommand,
+  encodeResponse,
+  type Response,
+  Store,
+  stampTime,
+  type Ticket,
+  withAuthor,
+  withTicket,
+} from '../../src/index.js';
+import { KEPT_BYTES_MAX, KEPT_KEYS_MAX } from '../../src/write/kept-results.js';
+import { SESSION_BYTES_MAX, SESSION_MS, SESSIONS_BYTES_MAX } from '../../src/write/sessions.js';
+import { anyCommand, atTime } from '../arbitraries.js';
+
+const NOW_MS = 1_800_000_000_000;
+const INCREMENT = put('count', '1', { update: { computation: 'increment', ttlMs: 0 } });
+const LOST = { kind: 'error', code: 'session-lost' };
+
+function date(store: Store, second: number): void {
+  store.dates.note(second, store);
+  store.numbered.expire();
+}
+
+function newStore(): Store {
+  const store = new Store(platform, { markedKeysMin: 3 });
+  store.raiseClusterVersion(7);
+  date(store, NOW_MS / 1000);
+  return store;
+}
+
+function ticketOf(fields: Partial<Ticket> = {}): Ticket {
+  return { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7, ...fields };
+}
+
+function send(store: Store, operation: Command['operation'], fields?: Partial<Ticket>, user?: string): Response {
+  const author = user === undefined ? undefined : { user, revision: store.auth.revision };
+  return store.apply({ operation, limits: undefined, ticket: ticketOf(fields), author }).response;
+}
+
+const countOf = (store: Store): string => text(store.get('count')?.value ?? bytes('0'));
+const copyOf = (store: Store): Store => load(serialise(store.freeze()), 37);
+const encoded = (response: Response): number[] => [...encodeResponse(platform, response)];
+
+function enableAuth(store: Store): void {
+  apply(store, { kind: 'auth', change: 'add-role', role: 'root' });
+  for (const user of ['root', 'other']) {
+    apply(store, { kind: 'auth', change: 'add-user', user, passwordHash: '' });
+    apply(store, { kind: 'auth', change: 'grant-role', user, role: 'root' });
+  }
+  assert.equal(apply(store, { kind: 'auth', change: 'enable', tokenKey: new Uint8Array(32) }).kind, 'auth');
+}
+
+test('a repeated write gets the first result, also from a snapshot, and makes no key, revision or event', () => {
+  const store = newStore();
+  const first = send(store, INCREMENT);
+  send(store, INCREMENT, { number: 1 });
+  for (const member of [store, copyOf(store)]) {
+    const { response, events } = member.apply({ operation: INCREMENT, limits: undefined, ticket: ticketOf() });
+    assert.deepEqual([encoded(response), events], [encoded(first), []]);
+    assert.deepEqual([countOf(member), member.revision, member.keyCount], ['2', 3, 1]);
+  }
+});
+
+test('an error is final: a late attempt gets it too, although it could now succeed', () => {
+  const store = newStore();
+  const leased = put('key', 'value', { lease: 5n });
+  const final = { kind: 'error', code: 'lease-not-found', isFinal: true };
+  assert.deepEqual(decodeResponse(platform, encodeResponse(platform, send(store, leased))), final);
+  apply(store, { kind: 'lease-grant', lease: 5n, ttlSeconds: 10, timeMs: 0 });
+  assert.deepEqual([send(store, leased), store.keyCount], [final, 0]);
+});
+
+test('a number that the client has passed is refused, whether or not it was applied', () => {
+  const store = newStore();
+  send(store, INCREMENT);
+  send(store, INCREMENT, { number: 2, lowest: 2 });
+  assert.deepEqual([send(store, INCREMENT), send(store, INCREMENT, { number: 1 }), countOf(store)], [LOST, LOST, '2']);
+});
+
+test('an idle session ends, and never returns', () => {
+  const store = newStore();
+  send(store, INCREMENT);
+  date(store, (NOW_MS + SESSION_MS) / 1000 - 1);
+  assert.equal(store.numbered.sessions.count, 1);
+  for (const laterMs of [SESSION_MS, 100 * SESSION_MS]) {
+    date(store, (NOW_MS + laterMs) / 1000);
+    assert.deepEqual([store.numbered.sessions.bytes, send(copyOf(store), INCREMENT)], [0, LOST]);
+  }
+  assert.equal(send(store, INCREMENT, { session: 2, sinceMs: store.numbered.openingMs(undefined) }).kind, 'put');
+});
+
+test('a session that starts far ahead is refused, because its end would lock out all others', () => {
+  assert.deepEqual(send(newStore(), INCREMENT, { sinceMs: NOW_MS + 61_000 }), LOST);
+});
+
+test('another write under a used number is refused instead of dropped', () => {
+  const store = newStore();
+  send(store, INCREMENT);
+  assert.deepEqual(
+    [send(store, INCREMENT, { nonce: 8 }), send(store, del('count')), countOf(store)],
+    [LOST, LOST, '1'],
+  );
+});
+
+test('a result that is too large is not kept, and its write is still applied once', () => {
+  const store = newStore();
+  for (let at = 0; at <= KEPT_KEYS_MAX; at++) apply(store, put(`many/${at}`, ''));
+  apply(store, put('large', 'x'.repeat(KEPT_BYTES_MAX)));
+  for (const [number, read] of [range('many/', 'many0'), range('large')].entries()) {
+    const write = txn([], [INCREMENT, read]);
+    assert.equal(send(store, write, { number }).kind, 'txn');
+    assert.deepEqual(send(store, write, { number }), { kind: 'error', code: 'result-not-kept' });
+  }
+  assert.equal(countOf(store), '2');
+});
+
+test('a client that never acknowledges loses its oldest results', () => {
+  const store = newStore();
+  const write = put('key', 'x'.repeat(50_000), { returnPrevious: true });
+  for (let number = 0; number < 100; number++) send(store, write, { number });
+  assert.ok(store.numbered.sessions.bytes <= SESSION_BYTES_MAX);
+  assert.deepEqual([send(store, write).kind, send(store, write, { number: 99 }).kind], ['error', 'put']);
+  assert.equal(store.revision, 101);
+});
+
+test("a flood of sessions stays bounded, and costs only its own user's", () => {
+  const store = newStore();
+  enableAuth(store);
+  const first = send(store, INCREMENT, {}, 'other');
+  const write = put('key', 'x'.repeat(50_000), { returnPrevious: true });
+  for (let session = 1; session < 400; session++) send(store, write, { session, sinceMs: NOW_MS + session }, 'root');
+  assert.ok(store.numbered.sessions.bytes <= SESSIONS_BYTES_MAX);
+  assert.deepEqual(send(store, write, { session: 1, sinceMs: NOW_MS + 1 }, 'root'), LOST);
+  assert.deepEqual(encoded(send(store, INCREMENT, {}, 'other')), encoded(first));
+  assert.equal(send(store, INCREMENT, { session: 2 }, 'other').kind, 'put');
+  assert.equal(copyOf(store).stateHash(), store.stateHash());
+});
+
+test('a write is not applied again under the name that its caller gets when authentication is enabled', () => {
+  const store = newStore();
+  send(store, INCREMENT);
+  enableAuth(store);
+  assert.deepEqual([send(store, INCREMENT, {}, 'root'), countOf(store)], [LOST, '1']);
+});
+
+test('a numbered deletion works in a full store', () => {
+  const store = newStore();
+  apply(store, put('key', 'value'));
+  apply(store, { kind: 'alarm', action: 'activate', alarm: 'no-space', member: 1 });
+  const deleted = { kind: 'delete', revision: 3, deleted: 1, previous: [] };
+  assert.deepEqual([send(store, del('key')), send(store, del('key'))], [deleted, deleted]);
+});
+
+test('a cluster of version 6 writes the snapshot that release 0.6.0 reads', () => {
+  const store = new Store(platform);
+  store.raiseClusterVersion(6);
+  assert.deepEqual([serialise(store.freeze())[4], serialise(newStore().freeze())[4]], [7, 8]);
+});
+
+test('a ticket can be added to any encoded command, and leaves its timestamp in place', () => {
+  const property = fc.property(anyCommand, (command) => {
+    const [ticket, author] = [ticketOf({ number: 300, lowest: 2 }), { user: 'name', revision: 3 }];
+    const plain = encodeCommand(platform, command);
+    const numbered = withAuthor(platform, withTicket(platform, plain, ticket), author);
+    assert.deepEqual([...numbered], [...encodeCommand(platform, { ...command, ticket, author })]);
+    assert.equal(carriesTime(numbered), carriesTime(plain));
+    stampTime(numbered, 99);
+    const stamped = encodeCommand(platform, { ...(atTime(command, 99) ?? command), ticket, author });
+    assert.deepEqual(decodeCommand(platform, numbered), decodeCommand(platform, stamped));
+  });
+  fc.assert(property, { numRuns: rounds(300) });
+});
+
+test('tickets change no result, and members keep the same whatever they read, sweep or load', () => {
+  const property = fc.property(fc.array(fc.tuple(anyCommand, fc.nat(5)), { maxLength: 40, size: 'max' }), (steps) => {
+    const [plain, asked] = [newStore(), newStore()];
+    let follower = newStore();
+    for (const [number, [command, event]] of steps.entries()) {
+      const numbered = { ...command, ticket: ticketOf({ number }) };
+      const expected = plain.apply(command).response;
+      const first = asked.apply(numbered, 1000, true).response;
+      assert.deepEqual(encoded(first), encoded(expected.kind === 'error' ? { ...expected, isFinal: true } : expected));
+      follower.apply(numbered, 0);
+      if (event === 0) follower = copyOf(follower);
+      if (event === 1) follower.sweep(100);
+      assert.equal(follower.stateHash(), asked.stateHash());
+      const again = follower.apply(numbered, 0).response;
+      if (again.kind !== 'error' || again.code !== 'result-not-kept') assert.deepEqual(encoded(again), encoded(first));
+      assert.deepEqual(follower.hash(), plain.hash());
+    }
+  });
+  fc.assert(property, { numRuns: rounds(200) });
+});
