@@ -14,7 +14,7 @@ export type Outcome = 'rejected' | 'unknown' | 'invalid';
  * - `conflict`: another client wrote first or holds the lock. Read again, or wait.
  * - `lock-lost`: the lock of a fenced write has ended. Nothing was written.
  * - `unavailable`: no member could carry out the request. Nothing was written: try again.
- * - `outcome-unknown`: the response was lost, so a write may have been applied. Read to check, or retry if the write used `once`.
+ * - `outcome-unknown`: no response came in time, so a write may have been applied. Read to check, or retry if the write used `once`.
  * - `denied`: the user lacks the permission, or gave a wrong password.
  * - `no-space`: the store has reached its quota. Delete keys and compact.
  * - `cancelled`: the caller's signal ended the call. Nothing was written.
