@@ -5,6 +5,7 @@ export type { Demand, OtherDemand } from './auth/judge.js';
 export { StoreCodecError, StoreVersionError } from './bytes/bytes.js';
 export {
   authChangeIn,
+  bytesWithoutTicket,
   commandIn,
   decodeCommand,
   encodeCommand,

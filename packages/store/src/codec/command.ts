@@ -147,6 +147,15 @@ export function withTicket(platform: Platform, command: Uint8Array, ticket: Tick
   return numbered;
 }
 
+/** Returns the length that an encoded command would have without its ticket. */
+export function bytesWithoutTicket(platform: Platform, data: Uint8Array): number {
+  const ticket = commandIn(platform, data)?.ticket;
+  if (ticket === undefined) return data.length;
+  const writer = new ByteWriter(platform, TICKET_BYTES_MAX);
+  writeTicket(writer, ticket);
+  return data.length - writer.finish().length;
+}
+
 function writeLimits(writer: ByteWriter, limits: WriteLimits): void {
   writer.varint(limits.keyBytesMax);
   writer.varint(limits.valueBytesMax);

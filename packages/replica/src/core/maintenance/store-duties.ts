@@ -7,6 +7,7 @@
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import {
   authChangeIn,
+  bytesWithoutTicket,
   type Command,
   commandIn,
   encodeCommand,
@@ -211,7 +212,9 @@ export class StoreDuties {
 
   /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
   refusalOf(data: Uint8Array): Failure | undefined {
-    if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
+    // A ticket does not count: its length varies, and the caller has not asked for it.
+    const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutTicket(this.#owner.platform, data) : data.length;
+    if (bytes > COMMAND_BYTES_MAX) return commandTooLarge(bytes, COMMAND_BYTES_MAX);
     const change = authChangeIn(this.#owner.platform, data);
     return this.#version.refusalOf(data) ?? (change && this.#authLimits.refusalOf(this.#owner.store().auth, change));
   }
