@@ -9,6 +9,7 @@ import {
   type AuthErrorCode,
   type Author,
   type Command,
+  commandIn,
   type Demand,
   type ErrorResponse,
   encodeCommand,
@@ -175,13 +176,19 @@ export class UserDoor implements ServedDoor {
       this.#propose(command, waiter, 1);
       return;
     }
-    if (!this.#door.rights().auth.isEnabled || !this.#plainPut.read(command, 0, command.length)) {
+    const demand = this.#door.rights().auth.isEnabled ? this.#demandIn(command) : undefined;
+    if (demand === undefined) {
       // Pass the command on without a user name. If authentication is enabled by the time the command is applied, the store rejects
       // the command as anonymous.
       this.#door.put(command, waiter);
       return;
     }
-    this.#proposeIfPermitted(this.#plainPut.demand, command, waiter);
+    this.#proposeIfPermitted(demand, command, waiter);
+  }
+
+  #demandIn(command: Uint8Array): Demand | undefined {
+    if (this.#plainPut.read(command, 0, command.length)) return this.#plainPut.demand;
+    return commandIn(nodePlatform, command)?.operation;
   }
 
   /**
