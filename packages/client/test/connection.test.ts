@@ -4,13 +4,15 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { describe, test } from 'node:test';
 import { FrameType, Setting } from '@quorate/grpc/wire';
 import { SERVICES } from '@quorate/proto';
-import { STEADY_FLAGS, waitUntil } from '@quorate/testkit';
-import { Client, op } from '../src/index.js';
+import { EtcdServers, QUORATE_ETCD, STEADY_FLAGS, waitUntil } from '@quorate/testkit';
+import { Client, connect, op } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { fakeServer, refuse, succeed } from './fake-server.js';
 import { frame, scene, success, u32 } from './frame-server.js';
+import { Relay } from './relay.js';
 import { type Kind, skipOf, startServers } from './servers.js';
+import { withoutTickets } from './without-tickets.js';
 
 const { Put } = SERVICES['etcdserverpb.KV'];
 const KINDS: readonly Kind[] = ['etcd', 'quorate'];
@@ -139,9 +141,11 @@ describe('a repeated call', () => {
     mute.close();
   });
 
-  test('a connection that answers no ping is closed', async () => {
+  test('a connection that answers no ping is closed', async (t) => {
     const members = await startServers('quorate');
     const waiting = new Client({ endpoints: members.endpoints, keepAliveMs: 50, keepAliveTimeoutMs: 200 });
+    // A write with a ticket would be repeated until its deadline.
+    withoutTickets(t, waiting);
     await waiting.kv.get('a');
     members.member(0).pause();
     try {
@@ -253,6 +257,25 @@ for (const kind of KINDS) {
         await servers.stop();
       }
     });
+  });
+}
+
+for (const [name, command, skip] of [
+  ['etcd', ['etcd'], skipOf('etcd')],
+  ['cluster version 6', ['env', 'QUORATE_CLUSTER_VERSION_MAX=6', ...QUORATE_ETCD], false],
+] as const) {
+  test(`a write whose response is lost is never repeated at ${name}`, { skip }, async (t) => {
+    const servers = await EtcdServers.start({ command });
+    t.after(() => servers.stop());
+    const relay = await Relay.to(t, servers.member(0).address);
+    // connect() asks whether the cluster takes tickets, and a Client finds out with its first write.
+    const clients = [await connect(relay.endpoint), new Client({ endpoints: [relay.endpoint] })];
+    t.after(() => Promise.all(clients.map((client) => client.close())));
+    for (const [at, { kv }] of clients.entries()) {
+      relay.loseNext();
+      await assert.rejects(kv.put(`key${at}`, 'value'), { kind: 'outcome-unknown' });
+      assert.deepEqual([relay.writes, (await kv.get(`key${at}`))?.version], [1, 1]);
+    }
   });
 }
 

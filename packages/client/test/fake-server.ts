@@ -1,7 +1,7 @@
 /** Servers that do what a test tells them. */
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream, type ServerOptions } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
-import { METHODS_BY_PATH } from '@quorate/proto';
+import { GRPC_CODES, METHODS_BY_PATH } from '@quorate/proto';
 import { frameOf, MessageReader } from '../src/transport/framing.js';
 
 export interface FakeServer {
@@ -9,7 +9,7 @@ export interface FakeServer {
   readonly stop: () => Promise<void>;
 }
 
-/** A server that passes every stream to `onStream`. */
+/** A server that passes every stream to `onStream`. Like etcd, it first refuses an encoding that it does not know, such as a ticket's. */
 export async function fakeServer(
   onStream: (stream: ServerHttp2Stream, path: string, headers: IncomingHttpHeaders) => void,
   options: ServerOptions = {},
@@ -20,7 +20,8 @@ export async function fakeServer(
   server.on('sessionError', () => undefined);
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined);
-    onStream(stream, headers[':path'] ?? '', headers);
+    if (headers['grpc-encoding'] === undefined) onStream(stream, headers[':path'] ?? '', headers);
+    else refuse(stream.resume(), GRPC_CODES.UNIMPLEMENTED, 'grpc: Decompressor is not installed');
   });
   await new Promise<void>((resolve) => {
     server.listen(0, '127.0.0.1', resolve);

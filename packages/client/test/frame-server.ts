@@ -14,6 +14,7 @@ import {
 } from '@quorate/grpc/wire';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions } from '../src/index.js';
+import { withoutTickets } from './without-tickets.js';
 
 export interface Frame {
   readonly type: number;
@@ -139,6 +140,7 @@ export async function scene(t: TestContext, options: SceneOptions = {}): Promise
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const endpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const client = new Client({ endpoints: [endpoint], backoffMs: 1, ...clientOptions });
+  withoutTickets(t, client);
   t.after(async () => {
     await client.close();
     for (const { socket } of peers) socket.destroy();

@@ -14,6 +14,7 @@ import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, refuse } from './fake-server.js';
 import { Link } from './link.js';
+import { withoutTickets } from './without-tickets.js';
 
 /** Blocks this process for at least `durationMs`, and then until the condition is true. */
 function busy(durationMs: number, condition = (): boolean => true): void {
@@ -84,6 +85,7 @@ describe('connections', () => {
       keepAliveMs: 50,
       keepAliveTimeoutMs: 50,
     });
+    withoutTickets(t, client);
     const first = client.kv.get('a');
     busy(200);
     assert.equal(await first, undefined);
@@ -116,12 +118,13 @@ describe('connections', () => {
     await Promise.all([client.close(), link.close(), server.stop()]);
   });
 
-  test('a connection that came after a goodbye is pinged, too', async () => {
+  test('a connection that came after a goodbye is pinged, too', async (t) => {
     const sessions = new Set<Http2Session | undefined>();
     // This server never answers.
     const server = await fakeServer((stream) => sessions.add(stream.session));
     const link = await Link.to(server.endpoint);
     const client = new Client({ endpoints: [link.endpoint], keepAliveMs: 50, keepAliveTimeoutMs: 100 });
+    withoutTickets(t, client);
     const first = failure(client.kv.put('a', '1'));
     await waitUntil(() => sessions.size === 1, 'the first call is there');
     for (const session of sessions) session?.goaway();

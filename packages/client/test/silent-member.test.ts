@@ -7,6 +7,7 @@ import { Client, ClientStore } from '../src/index.js';
 import { failure } from './failure.js';
 import { type Answer, answeringServer, type FakeServer, fakeServer } from './fake-server.js';
 import { Link } from './link.js';
+import { withoutTickets } from './without-tickets.js';
 
 /** Starts a server that notes the methods of its requests. */
 function start(answer: Answer, methods: string[]): Promise<FakeServer> {
@@ -41,6 +42,7 @@ const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? lease
 describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
   test('loses reads and new writes, and still responds to the write that it has', async (t) => {
     const { client, link, seen } = await pair(t, () => ({}));
+    withoutTickets(t, client);
     link.isSilent = true;
     const sent = client.kv.put('a', '1');
     const named = client.kv.get('a', { endpoint: link.endpoint });

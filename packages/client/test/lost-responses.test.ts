@@ -1,0 +1,200 @@
+/** Tests what a caller of connect() gets from a real member when the response to a write is lost. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { after, before, describe, type TestContext, test } from 'node:test';
+import { Numbering, systemClock } from '@quorate/api';
+import { waitUntil } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { wireOf } from '../src/client.js';
+import { type ClientOptions, type ClientStore, connect, op, when } from '../src/index.js';
+import { Relay } from './relay.js';
+import { type Servers, startServers } from './servers.js';
+import { withoutTickets } from './without-tickets.js';
+
+const DAY_MS = 86_400_000;
+const UNKNOWN = { kind: 'outcome-unknown', outcome: 'unknown' };
+const APP = { user: 'app', password: 'the password of app' };
+const ROOT = { user: 'root', password: 'the password of root' };
+
+/** Returns a store that reaches the member through a new relay. */
+async function relayed(t: TestContext, { endpoints: [target = ''] }: Servers, options: Partial<ClientOptions> = {}) {
+  const relay = await Relay.to(t, target);
+  const store = await connect({ endpoints: [relay.endpoint], callTimeoutMs: 60_000, backoffMs: 1, ...options });
+  t.after(() => store.close());
+  return { relay, store, kv: store.kv };
+}
+
+async function sole(t: TestContext, flags: Record<string, string> = {}): Promise<[Servers, ClientStore]> {
+  const servers = await startServers('quorate', { flags });
+  const direct = await connect(servers.endpoints);
+  t.after(() => direct.close().then(() => servers.stop()));
+  return [servers, direct];
+}
+
+describe('a write whose response is lost', () => {
+  let servers: Servers;
+  let root: ClientStore;
+  const versionOf = async (key: string): Promise<number | undefined> => (await root.kv.get(key))?.version;
+
+  before(async () => {
+    servers = await startServers('quorate');
+    root = await connect({ endpoints: servers.endpoints, auth: ROOT });
+    // The member forgets this write's session when it enables authentication, and then refuses sessions that claim an earlier start.
+    await root.kv.put('first', '');
+    const { auth } = root.client;
+    for (const { user, password } of [ROOT, APP]) {
+      await auth.addRole(user);
+      await auth.addUser(user, password);
+      await auth.grantRole(user, user);
+    }
+    await auth.grantPermission('app', 'readwrite', { prefix: 'app/' });
+    await auth.enable();
+  });
+  after(() => root.close().then(() => servers.stop()));
+
+  test('increments once, and returns its own sum', async (t) => {
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    relay.loseNext(() => root.kv.increment('app/sum', { by: 10 }));
+    assert.deepEqual([await kv.increment('app/sum'), relay.writes], [1, 2]);
+    assert.equal(String((await kv.get('app/sum'))?.value), '11');
+  });
+
+  test('returns the branch and the reads of the first attempt', async (t) => {
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    const { revision: earlier } = await kv.put('app/read/a', 'first');
+    relay.loseNext(() => root.kv.put('app/read/a', 'later'));
+    const { succeeded, revision, results } = await kv
+      .txn()
+      .when(when.absent('app/read/b'))
+      .do(op.put('app/read/b', 'own'), op.get('app/read/a'), op.range({ prefix: 'app/read/' }))
+      .commit();
+    const reads = results.map(
+      (result) => result.kind === 'range' && result.keyValues.map(({ value }) => String(value)),
+    );
+    assert.deepEqual([succeeded, revision, reads], [true, earlier + 1, [false, ['first'], ['first', 'own']]]);
+    assert.deepEqual([relay.writes, await versionOf('app/read/b')], [2, 1]);
+  });
+
+  test('returns what it has deleted, and leaves a later key alone', async (t) => {
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    await kv.put('app/deleted', 'first');
+    relay.loseNext(() => root.kv.put('app/deleted', 'later'));
+    const { deleted, previous } = await kv.delete('app/deleted', { previous: true });
+    assert.deepEqual([deleted, previous.map(({ value }) => String(value)), relay.writes], [1, ['first'], 2]);
+    assert.equal(await versionOf('app/deleted'), 1);
+  });
+
+  test('says that it has created the key', async (t) => {
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    relay.loseNext();
+    const { created, revision } = await kv.put('app/created', 'value');
+    const { version, modRevision } = (await kv.get('app/created')) ?? {};
+    assert.deepEqual([created, relay.writes, version, modRevision], [true, 2, 1, revision]);
+  });
+
+  test('grants one lease, and revokes it without an error', async (t) => {
+    const { relay, store } = await relayed(t, servers, { auth: APP });
+    relay.loseNext();
+    const { id } = await store.leases.grant({ ttlMs: 600_000, keepAlive: false });
+    assert.deepEqual([await root.leases.list(), relay.writes], [[id], 2]);
+    relay.loseNext();
+    await store.client.leases.revoke(id);
+    assert.deepEqual([await root.leases.list(), relay.writes], [[], 2]);
+  });
+
+  test('fails with its first error, although it would succeed by now', async (t) => {
+    const { relay, store, kv } = await relayed(t, servers, { auth: ROOT });
+    relay.loseNext(() => root.leases.grant({ id: 7n, ttlMs: 600_000, keepAlive: false }));
+    await assert.rejects(kv.put('leased', 'value', { lease: 7n }), { code: 'lease-not-found', outcome: 'rejected' });
+    assert.deepEqual([relay.writes, await versionOf('leased')], [2, undefined]);
+    await store.leases.revoke(7n);
+  });
+
+  test('is applied once, with an unknown outcome, if its result was too large to keep', async (t) => {
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    await kv.put('app/large', Buffer.alloc(100_000));
+    relay.loseNext();
+    await assert.rejects(kv.put('app/large', 'small', { previous: true }), UNKNOWN);
+    assert.deepEqual([relay.writes, await versionOf('app/large')], [2, 2]);
+  });
+
+  test('has an unknown outcome if its repetition is denied', async (t) => {
+    await root.client.auth.grantPermission('app', 'readwrite', { prefix: 'lent/' });
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    relay.loseNext(() => root.client.auth.revokePermission('app', { prefix: 'lent/' }));
+    await assert.rejects(kv.increment('lent/sum'), { ...UNKNOWN, message: /permission denied/ });
+    assert.equal(await versionOf('lent/sum'), 1);
+  });
+
+  for (const days of [-1, 1]) {
+    test(`is applied once by a client whose date is off by ${days} day`, async (t) => {
+      const { relay, store, kv } = await relayed(t, servers, { auth: APP });
+      const clock = { nowMs: () => systemClock.nowMs(), dateMs: () => Date.now() + days * DAY_MS };
+      Object.assign(wireOf(store.client).calls, { numbering: new Numbering(clock) });
+      // The member refuses the first session, and names a date that works.
+      assert.deepEqual([await kv.increment(`app/date${days}`), relay.writes], [1, 2]);
+      relay.loseNext();
+      assert.deepEqual([await kv.increment(`app/date${days}`), relay.writes], [2, 2]);
+    });
+  }
+
+  test('may be as large as a write without a ticket', async (t) => {
+    const plain = await connect({ endpoints: servers.endpoints, auth: APP });
+    t.after(() => plain.close());
+    withoutTickets(t, plain.client);
+    // The user's name makes the command longer than the request, so the limit of the log decides.
+    const write = ({ kv }: ClientStore, bytes: number): Promise<unknown> =>
+      kv
+        .txn()
+        .do(op.put('app/largest', Buffer.alloc(bytes)))
+        .commit();
+    let fits = 1.5 * 2 ** 20;
+    while (
+      await write(plain, fits).then(
+        () => false,
+        ({ code }: { code: string }) => code === 'request-too-large',
+      )
+    )
+      fits -= 1;
+    const { relay, store } = await relayed(t, servers, { auth: APP });
+    relay.loseNext();
+    await write(store, fits);
+    await assert.rejects(write(store, fits + 1), { code: 'request-too-large' });
+    assert.equal(await versionOf('app/largest'), 2);
+  });
+});
+
+test('a repeated write gets its result from a store that has become full', async (t) => {
+  const [servers, direct] = await sole(t, { 'quota-backend-bytes': String(2 ** 20) });
+  const { relay, kv } = await relayed(t, servers);
+  const fill = async (): Promise<never> => {
+    for (let at = 0; ; at += 1) await direct.kv.put(`filling/${at}`, Buffer.alloc(100_000));
+  };
+  relay.loseNext(() => assert.rejects(fill(), { kind: 'no-space' }));
+  const value = Buffer.alloc(200_000);
+  assert.deepEqual([(await kv.put('a', value)).created, relay.writes], [true, 2]);
+  await assert.rejects(kv.put('b', value), { kind: 'no-space' });
+  relay.loseNext();
+  assert.deepEqual([(await kv.delete('a')).deleted, relay.writes], [1, 2]);
+});
+
+test('a cluster that was restored at the same address refuses a repeated write, and takes new ones', async (t) => {
+  const [servers, direct] = await sole(t);
+  const { relay, kv } = await relayed(t, servers, { keepAliveMs: 600_000 });
+  const [member, file] = [servers.member(0), path.join(servers.folder, 'backup.db')];
+  await kv.increment('sum');
+  assert.equal((await quorate(['snapshot', 'save', file, '-e', member.address])).code, 0);
+  relay.loseNext(async () => {
+    await member.kill();
+    member.wipe();
+    const flags = ['name', 'data-dir', 'initial-cluster'].flatMap((flag) => [
+      `--${flag}`,
+      servers.flagsOf(0)[flag] ?? '',
+    ]);
+    assert.equal((await quorate(['snapshot', 'restore', file, ...flags])).err, '');
+    member.start();
+    await waitUntil(() => direct.kv.get('sum'), 'the restored member serves');
+  });
+  await assert.rejects(kv.increment('sum'), UNKNOWN);
+  assert.deepEqual([relay.writes, await kv.increment('sum')], [2, 2]);
+});

@@ -1,0 +1,14 @@
+/** Helper for tests that need each write to be one plain request. */
+import type { TestContext } from 'node:test';
+import { type Client, wireOf } from '../src/client.js';
+
+/** Keeps the client as it is just after a server has refused a ticket. */
+export function withoutTickets(t: TestContext, client: Client): void {
+  const { numbering } = wireOf(client).calls;
+  const begin = numbering.begin.bind(numbering);
+  t.mock.method(numbering, 'begin', () => {
+    numbering.accepted();
+    numbering.unsupported();
+    return begin();
+  });
+}
