@@ -17,6 +17,7 @@ import { type ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/te
 import { clusterVersionOf, previousRelease } from '@quorate/testkit/releases/frozen';
 import { APP_USER } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { Counters } from './counters.js';
 import { Programs, type Release } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
 
@@ -24,6 +25,7 @@ const PREVIOUS = previousRelease();
 const OLD_VERSION = clusterVersionOf(PREVIOUS);
 /** Milliseconds between a client's writes while a member restarts. */
 const IDLE_PAUSE_MS = 250;
+const COUNTER_PAUSE_MS = 50;
 
 const urlOf = ({ address }: ProcessMember): string => `https://${address}`;
 
@@ -34,6 +36,8 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
   const tls = (name: string) => ({ ca: file('ca.crt'), cert: file(`${name}.crt`), key: file(`${name}.key`) });
   const stores: ClientStore[] = [];
   const writers: SteadyWriter[] = [];
+  /** Those of the previous release's client, then those of today's. */
+  const counters: Counters[] = [];
   let cluster: ProcessCluster;
   let agent: Agent;
 
@@ -76,7 +80,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
       assert.equal(await versionAt(member), OLD_VERSION);
       await restart(member, release, versionMax);
       await ready(member, release);
-      await Promise.all(writers.map((writer) => writer.goesOn()));
+      await Promise.all([...writers.map((writer) => writer.goesOn()), ...counters.map((one) => one.goOn())]);
     }
   }
 
@@ -122,6 +126,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
         await client.close();
       }
     }
+    for (const { wrongSums } of counters) assert.deepEqual(wrongSums, []);
     const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
     const env = { QUORATE_CACERT: path.join(dir, 'ca.crt'), QUORATE_ENDPOINTS: cluster.members.map(urlOf).join() };
     const { out, err } = await quorate(['check', ...files], env);
@@ -150,11 +155,12 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
     for (const open of [await programs.connectOf(PREVIOUS), connect]) {
       const store = await open({ endpoints: cluster.members.map(urlOf), tls: tls('app'), auth: APP_USER });
       writers.push(new SteadyWriter(store.client, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS));
+      counters.push(new Counters(store.kv, `app/counted/${stores.length}/`, 1, COUNTER_PAUSE_MS));
     }
   });
 
   after(async () => {
-    await Promise.all(writers.map((writer) => writer.stop()));
+    await Promise.all([...writers, ...counters].map((writer) => writer.stop()));
     await Promise.allSettled(stores.map((store) => store.close()));
     agent?.destroy();
     await cluster?.stop();

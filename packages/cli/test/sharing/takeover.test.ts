@@ -48,7 +48,7 @@ test('no call fails while one host after another closes', async (t) => {
   assert.deepEqual(scene.warnings, []);
 });
 
-test('after a host is killed, no acknowledged write is lost, and watches, locks and workers go on', async (t) => {
+test('after a host is killed, no write fails or is applied twice, and watches, locks and workers go on', async (t) => {
   const scene = new Scene(t);
   const host = await scene.run(`await store.lock('of-host', { ttlMs: 2000 }); console.log(store.isHost);`);
   assert.deepEqual(host.lines(), ['true']);
@@ -63,16 +63,14 @@ test('after a host is killed, no acknowledged write is lost, and watches, locks 
       watched.push(keyValue.version);
     }
   })();
-  let [acknowledged, unknown] = [0, 0];
+  let acknowledged = 0;
+  const rejections: unknown[] = [];
   const enough = new AbortController();
   const writers = Array.from({ length: 8 }, async () => {
     while (!enough.signal.aborted) {
       await one.kv.increment('count').then(
         () => (acknowledged += 1),
-        (error: StoreError) => {
-          assert.equal(error.kind, 'outcome-unknown');
-          unknown += 1;
-        },
+        (error: unknown) => rejections.push(error),
       );
     }
   });
@@ -84,9 +82,7 @@ test('after a host is killed, no acknowledged write is lost, and watches, locks 
   enough.abort();
   await Promise.all(writers);
 
-  const count = Number(await textAt(other, 'count'));
-  assert.ok(acknowledged <= count && count <= acknowledged + unknown, `${acknowledged} + ${unknown} for ${count}`);
-  assert.ok(unknown <= writers.length, `${unknown} unknown outcomes`);
+  assert.deepEqual([rejections, await textAt(other, 'count')], [[], String(acknowledged)]);
   const version = (await other.kv.get('count'))?.version ?? 0;
   await waitUntil(() => watched.at(-1) === version);
   assert.deepEqual(
