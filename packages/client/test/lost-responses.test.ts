@@ -31,6 +31,13 @@ async function sole(t: TestContext, flags: Record<string, string> = {}): Promise
   return [servers, direct];
 }
 
+function putLargest({ kv }: ClientStore, bytes: number): Promise<unknown> {
+  return kv
+    .txn()
+    .do(op.put('app/largest', Buffer.alloc(bytes)))
+    .commit();
+}
+
 describe('a write whose response is lost', () => {
   let servers: Servers;
   let root: ClientStore;
@@ -143,14 +150,9 @@ describe('a write whose response is lost', () => {
     t.after(() => plain.close());
     withoutTickets(t, plain.client);
     // The user's name makes the command longer than the request, so the limit of the log decides.
-    const write = ({ kv }: ClientStore, bytes: number): Promise<unknown> =>
-      kv
-        .txn()
-        .do(op.put('app/largest', Buffer.alloc(bytes)))
-        .commit();
     let fits = 1.5 * 2 ** 20;
     while (
-      await write(plain, fits).then(
+      await putLargest(plain, fits).then(
         () => false,
         ({ code }: { code: string }) => code === 'request-too-large',
       )
@@ -158,8 +160,8 @@ describe('a write whose response is lost', () => {
       fits -= 1;
     const { relay, store } = await relayed(t, servers, { auth: APP });
     relay.loseNext();
-    await write(store, fits);
-    await assert.rejects(write(store, fits + 1), { code: 'request-too-large' });
+    await putLargest(store, fits);
+    await assert.rejects(putLargest(store, fits + 1), { code: 'request-too-large' });
     assert.equal(await versionOf('app/largest'), 2);
   });
 });

@@ -192,7 +192,7 @@ export class NumberedWrite {
         this.#numbering.unsupported();
         this.#join(undefined);
         return 'resend';
-      default:
+      case 'session-lost':
         if (this.isInDoubt) return 'unknown';
         if (session === undefined) return 'fail';
         this.#renewals += 1;
