@@ -75,6 +75,8 @@ it('a backup of 0.6.0 restores to moments before, during and after an upgrade', 
   };
 
   const [one, two, three] = cluster.members as [ProcessMember, ProcessMember, ProcessMember];
+  // A later leader recognises the log files by a write, so the first write must not be part of the first full backup.
+  await cluster.waitFor(async () => ((await one.status())?.backup?.uploadedIndex ?? 0) > 0, 'the first upload');
   await writeUnder(one);
   await upgrade(one);
   // Each release continues the other's files.
