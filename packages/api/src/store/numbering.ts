@@ -193,12 +193,13 @@ export class NumberedWrite {
         this.#join(undefined);
         return 'resend';
       case 'session-lost':
-        if (this.isInDoubt) return 'unknown';
-        if (session === undefined) return 'fail';
-        this.#renewals += 1;
-        this.#join(this.#renewals > RENEWALS_MAX ? undefined : this.#numbering.renew(session, setback.openingMs));
-        return 'resend';
+        break;
     }
+    if (this.isInDoubt) return 'unknown';
+    if (session === undefined) return 'fail';
+    this.#renewals += 1;
+    this.#join(this.#renewals > RENEWALS_MAX ? undefined : this.#numbering.renew(session, setback.openingMs));
+    return 'resend';
   }
 
   /** Lets the store drop the result, and refuse any late attempt. */
