@@ -192,13 +192,14 @@ export class NumberedWrite {
         this.#numbering.unsupported();
         this.#join(undefined);
         return 'resend';
-      default:
-        if (this.isInDoubt) return 'unknown';
-        if (session === undefined) return 'fail';
-        this.#renewals += 1;
-        this.#join(this.#renewals > RENEWALS_MAX ? undefined : this.#numbering.renew(session, setback.openingMs));
-        return 'resend';
+      case 'session-lost':
+        break;
     }
+    if (this.isInDoubt) return 'unknown';
+    if (session === undefined) return 'fail';
+    this.#renewals += 1;
+    this.#join(this.#renewals > RENEWALS_MAX ? undefined : this.#numbering.renew(session, setback.openingMs));
+    return 'resend';
   }
 
   /** Lets the store drop the result, and refuse any late attempt. */
