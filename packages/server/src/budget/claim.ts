@@ -23,6 +23,8 @@ export interface ClaimTerms {
   readonly who: Who;
   /** Identifies a stranger again. */
   readonly identify?: (() => Who) | undefined;
+  /** Whether `identify` holds credentials that are too long to be kept beyond their request. */
+  readonly isBulky?: boolean | undefined;
   /** Whether a request may be evicted even while the member works on it. */
   readonly isExpendable?: boolean | undefined;
   readonly isForWatch?: boolean | undefined;
@@ -102,7 +104,16 @@ export class Claim implements Holder, Reader {
     return !this.#isOver;
   }
 
-  /** Adds the bytes that a handler derives from its request, until the claim ends. Returns the reason if there is no room. */
+  /**
+   * Whether a stream should take room that merely makes it faster: its caller has less than half of the pool, or a quarter is free. What
+   * others hold must not decide alone, because slow renewals cost leases.
+   */
+  get hasSpareRoom(): boolean {
+    const { used, limit } = this.#terms.pool;
+    return 2 * (this.#memory.account?.used ?? 0) < limit || 4 * used < 3 * limit;
+  }
+
+  /** Adds the bytes that a handler derives from its requests, or takes them back. Returns the reason if there is no room. */
   add(bytes: number): string | undefined {
     const refusal = this.#terms.pool.resize(this.#memory, this.#memory.amount + bytes);
     if (refusal === undefined) this.#baseBytes += bytes;
