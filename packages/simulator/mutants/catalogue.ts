@@ -9,6 +9,7 @@ import { operators } from './operators.js';
 import { reads } from './reads.js';
 import { backups } from './recovery/backups.js';
 import { checks } from './recovery/checks.js';
+import { sessions } from './recovery/sessions.js';
 import { suspicion } from './recovery/suspicion.js';
 import { replication } from './replication.js';
 import { requests } from './requests.js';
@@ -32,6 +33,7 @@ export const mutants: readonly Mutant[] = [
   ...backups,
   ...checks,
   ...suspicion,
+  ...sessions,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

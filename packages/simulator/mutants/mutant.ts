@@ -50,6 +50,7 @@ function testsOf(folder: string): TestPath {
   return (name) => `packages/${folder}/dist/test/${name}.test.js`;
 }
 
+export const inApi: Editor = editorOf('api');
 export const inArchive: Editor = editorOf('archive');
 export const inRaft: Editor = editorOf('raft');
 export const inStore: Editor = editorOf('store');

@@ -8,3 +8,6 @@ declare class TextDecoder {
   constructor(label?: string, options?: { readonly fatal?: boolean });
   decode(bytes: Uint8Array): string;
 }
+
+/** The declarations of the client's clock name this type. The simulator has no such value. */
+type AbortSignal = unknown;

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Command, encodeCommand, putOf, type Store } from '@quorate/store';
 import type { Guests } from '../src/swarm/clients/guests.js';
-import { runInSteps, scenarioOf } from '../src/swarm/run.js';
+import { plainScenarioOf, runInSteps } from '../src/swarm/run.js';
 import type { Member } from '../src/world/member.js';
 import type { World } from '../src/world/world.js';
 
@@ -72,7 +72,7 @@ function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boole
 function runWith(
   invite: (world: World) => Guests,
 ): ReturnType<typeof runInSteps> extends Generator<void, infer R> ? R : never {
-  const drawn = scenarioOf(SEED);
+  const drawn = plainScenarioOf(SEED);
   const electionMs = drawn.electionTicks * drawn.tickMs;
   const calm = {
     founding: 'alone',

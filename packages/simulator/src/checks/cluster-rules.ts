@@ -267,12 +267,13 @@ export class ClusterRules {
 
   /**
    * Checks that no put or transaction commits twice. Each of these commands carries a unique value, so a repeat is a bug. Deletes and
-   * compactions are not checked, because clients may send identical ones.
+   * compactions are not checked, because clients may send identical ones. A command with a ticket may commit twice: see applied-once.ts.
    */
   #noteWrite({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !containsCommand(data)) return;
-    const { kind } = decodeCommand(this.#platform, data).operation;
-    if (kind !== 'put' && kind !== 'txn') return;
+    const { operation, ticket } = decodeCommand(this.#platform, data);
+    const { kind } = operation;
+    if ((kind !== 'put' && kind !== 'txn') || ticket !== undefined) return;
     const beginning = this.#platform.latin1(data, 0, Math.min(data.length, FINGERPRINT_BYTES));
     this.claims.decided(index, `${kind} of ${data.length} bytes, ${checksum}, ${beginning}`);
   }

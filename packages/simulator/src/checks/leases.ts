@@ -24,6 +24,8 @@ export interface LeaseRulesOptions {
   readonly clockSkew: number;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
+  /** Milliseconds by which the dates of all machines have jumped together. A leader may report them as an outage. */
+  readonly jumpedMs?: () => number;
 }
 
 /** An applied store command, with the reference model's response. */
@@ -89,7 +91,8 @@ export class LeaseRules {
     }
     if (operation.kind !== 'lease-expire' || operation.date === undefined) return;
     this.#skippedMs += operation.date.skippedMs;
-    const excessMs = operation.timeMs + this.#skippedMs - nowMs - this.#leastKeyLead;
+    const excessMs =
+      operation.timeMs + this.#skippedMs - nowMs - (this.#options.jumpedMs?.() ?? 0) - this.#leastKeyLead;
     require(excessMs <= ROUNDING_MS, 'key time', () => {
       return `an outage that is reported at ${nowMs.toFixed(3)} ends keys ${excessMs.toFixed(3)} ms early`;
     });

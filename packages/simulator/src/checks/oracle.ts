@@ -6,7 +6,7 @@
  * - Each member's revision, compaction, time and leases must match the model's at the same log index.
  * - A request that ended before another began must come first in the log.
  *
- * Lease timing is checked separately, in leases.ts.
+ * Lease timing is checked separately, in leases.ts. In runs with sessions, applied-once.ts says which entries the model runs.
  */
 import type { Entry, MemberId } from '@quorate/raft';
 import { containsCommand, raisedTo, type StateMachine } from '@quorate/replica/internal';
@@ -19,10 +19,12 @@ import {
   type RangeOperation,
   type RangeResponse,
   type Response,
+  type Store,
   TXN_OPERATIONS_MAX,
 } from '@quorate/store';
 import { comparable, type ModelEvent } from '@quorate/store/reference/model-format';
 import { StoreModel } from '@quorate/store/reference/store-model';
+import { AppliedOnce } from './applied-once.js';
 import { inOrderOfBeginnings, inOrderOfEnds } from './history.js';
 import { LeaseRules, type LeaseRulesOptions } from './leases.js';
 import { describe, type Question, Questions, tell } from './questions.js';
@@ -55,11 +57,14 @@ export interface RangeRead {
 export interface OracleOptions extends LeaseRulesOptions {
   readonly platform: Platform;
   readonly nowMs: () => number;
+  readonly hasSessions?: boolean;
 }
 
 export class Oracle {
   readonly model: StoreModel = new StoreModel(TXN_OPERATIONS_MAX);
   readonly questions: Questions = new Questions();
+  /** Undefined in runs without sessions. */
+  readonly once: AppliedOnce | undefined;
   readonly #options: OracleOptions;
   readonly #leases: LeaseRules;
   /** All watch events that the model has produced, in order. */
@@ -68,11 +73,13 @@ export class Oracle {
   readonly #marks: (Mark | undefined)[] = [];
   readonly #waiting = new Map<number, Entry>();
   readonly #reads: RangeRead[] = [];
+  readonly #firstIndexes = new WeakMap<Store, number>();
   #index = 0;
 
   constructor(options: OracleOptions) {
     this.#options = options;
     this.#leases = new LeaseRules(options);
+    this.once = options.hasSessions === true ? new AppliedOnce(options.platform) : undefined;
   }
 
   /** Log index of the last entry that the model has applied. */
@@ -91,25 +98,39 @@ export class Oracle {
   }
 
   #apply(entry: Entry): void {
-    const { index, term, type, data } = entry;
+    const { index, type, data } = entry;
     this.model.clusterVersion = (type === 'normal' && raisedTo(data)) || this.model.clusterVersion;
-    if (type === 'normal' && containsCommand(data)) {
-      const command = decodeCommand(this.#options.platform, data);
-      const question = this.questions.find(command, index);
-      const { response, events } = this.model.apply(command);
-      for (const event of events) this.#events.push(event);
-      if (question !== undefined) {
-        question.index = index;
-        question.expected = response;
-      }
-      this.#leases.applied({ command, question, response, term, nowMs: this.#options.nowMs() });
-    }
+    this.once?.witness(entry);
+    if (type === 'normal' && containsCommand(data)) this.#run(decodeCommand(this.#options.platform, data), entry);
     const { revision, compactRevision, timeMs, leases } = this.model;
     this.#marks[index] = { revision, compactRevision, timeMs, leases: leases.size };
   }
 
+  #run(command: Command, { index, term }: Entry): void {
+    const { model } = this;
+    const { operation, timeMs = 0 } = command;
+    if (operation.kind === 'auth' || this.once?.isNew(command, index) === false) {
+      model.timeMs = Math.max(model.timeMs, 'timeMs' in operation ? operation.timeMs : timeMs);
+      return;
+    }
+    const question = this.questions.find(command, index);
+    const { response, events } = model.apply(command);
+    for (const event of events) this.#events.push(event);
+    if (question !== undefined) {
+      question.index = index;
+      question.expected = response;
+    }
+    this.#leases.applied({ command, question, response, term, nowMs: this.#options.nowMs() });
+  }
+
+  /** The index at which a member's store was first seen, in a run with sessions. */
+  firstIndexOf(store: Store): number {
+    return this.#firstIndexes.get(store) ?? 0;
+  }
+
   /** Compares a member's state summary with the model's summary at the same log index. */
   position(id: MemberId, { position, store }: StateMachine): void {
+    if (this.once !== undefined && !this.#firstIndexes.has(store)) this.#firstIndexes.set(store, position.index);
     const mark = this.#marks[position.index];
     if (mark === undefined) return;
     const { revision, compactRevision, timeMs, leaseCount: leases } = store;

@@ -1,5 +1,5 @@
 /**
- * Records the requests of the simulated clients (StoreClients) and matches them to log entries. Each command may appear in the log only
+ * Records the requests of the simulated clients (StoreClients) and matches them to log entries. Each command may be run only
  * once.
  *
  * A put, delete, transaction or compaction is matched by a unique request number. Commands have no field for such a number, so it is stored
@@ -31,6 +31,8 @@ export interface Question {
   expected: unknown;
   /** Set if the request reached a paused leader: see leases.ts. */
   arrival?: Arrival;
+  /** True if the client also records the request in its history (history.ts). */
+  readonly isCopy?: boolean;
 }
 
 /** The arrival of a request at a paused member. */

@@ -19,6 +19,8 @@ export interface Summary {
   readonly crashes: number;
   /** Number of faults by kind. */
   readonly faults: Readonly<Record<string, number>>;
+  /** Number of times that each situation of client sessions has occurred. */
+  readonly sessions: Readonly<Record<string, number>>;
   /** Current and peak resident memory of the process. */
   readonly residentBytes: number;
   readonly residentBytesMax: number;
@@ -28,6 +30,7 @@ export class Totals {
   readonly #beganMs = performance.now();
   readonly #operations = { ok: 0, rejected: 0, unknown: 0 };
   readonly #faults = new Map<string, number>();
+  readonly #sessions = new Map<string, number>();
   readonly #failed: { readonly seed: number; readonly rule: string }[] = [];
   #runs = 0;
   #failures = 0;
@@ -47,13 +50,14 @@ export class Totals {
     return performance.now() - this.#beganMs;
   }
 
-  count({ seed, failure, virtualMs, events, operations, crashes, faults }: RunResult): void {
+  count({ seed, failure, virtualMs, events, operations, crashes, faults, sessions }: RunResult): void {
     this.#runs += 1;
     this.#virtualMs += virtualMs;
     this.#events += events;
     this.#crashes += crashes;
     for (const outcome of ['ok', 'rejected', 'unknown'] as const) this.#operations[outcome] += operations[outcome];
-    for (const [name, times] of Object.entries(faults)) this.#faults.set(name, (this.#faults.get(name) ?? 0) + times);
+    add(this.#faults, faults);
+    add(this.#sessions, sessions);
     if (failure === undefined) return;
     this.#failures += 1;
     if (this.#failed.length < NAMED_MAX) this.#failed.push({ seed, rule: failure.rule });
@@ -71,11 +75,28 @@ export class Totals {
       events: this.#events,
       operations: { ...this.#operations },
       crashes: this.#crashes,
-      faults: Object.fromEntries([...this.#faults].toSorted(([a], [b]) => (a < b ? -1 : 1))),
+      faults: sorted(this.#faults),
+      sessions: sorted(this.#sessions),
       residentBytes: process.memoryUsage.rss(),
       residentBytesMax: process.resourceUsage().maxRSS * KIBIBYTE,
     };
   }
+}
+
+type Counts = Readonly<Record<string, number>>;
+
+function add(sums: Map<string, number>, counts: Counts): void {
+  for (const [name, times] of Object.entries(counts)) sums.set(name, (sums.get(name) ?? 0) + times);
+}
+
+function sorted(sums: ReadonlyMap<string, number>): Counts {
+  return Object.fromEntries([...sums].toSorted(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+function listed(counts: Counts): string {
+  return Object.entries(counts)
+    .map(([name, count]) => `${count} ${name}`)
+    .join(', ');
 }
 
 /** Formats the summary as one line. */
@@ -91,12 +112,12 @@ export function describeSummary(summary: Summary): string {
 
 /** Formats the figures that describeSummary() omits. */
 export function describeDetails(summary: Summary): string {
-  const { operations, faults, failures, failed, residentBytesMax } = summary;
+  const { operations, faults, sessions, failures, failed, residentBytesMax } = summary;
   const { ok, rejected, unknown } = operations;
-  const times = Object.entries(faults).map(([name, count]) => `${count} ${name}`);
   const lines = [
     `operations: ${ok} answered, ${rejected} refused, ${unknown} of unknown outcome`,
-    `faults: ${times.length === 0 ? 'none' : times.join(', ')}`,
+    `faults: ${listed(faults) || 'none'}`,
+    ...(Object.keys(sessions).length === 0 ? [] : [`sessions: ${listed(sessions)}`]),
     `memory: ${describeBytes(residentBytesMax)} at most`,
   ];
   if (failures > 0) {

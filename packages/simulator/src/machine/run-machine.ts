@@ -21,7 +21,7 @@ export interface MachineRunOptions<M extends Machine = Machine> extends MachineU
   readonly linesMax?: number;
 }
 
-export interface MachineRun extends Omit<RunResult, 'scenario'> {
+export interface MachineRun extends Omit<RunResult, 'scenario' | 'sessions'> {
   readonly scenario: MachineScenario;
 }
 

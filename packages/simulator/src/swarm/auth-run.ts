@@ -9,7 +9,7 @@ import { World } from '../world/world.js';
 import { Administrator, Writer } from './clients/auth-people.js';
 import { Reader } from './clients/auth-reader.js';
 import { Nemesis } from './faults/nemesis.js';
-import { failureOf, type RunResult, scenarioOf } from './run.js';
+import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   /** How many user commands in the log were permitted, and how many were refused. */
@@ -24,7 +24,7 @@ const RECOVERY_ELECTIONS = 1_000;
 const FOUNDING_MS_MAX = 600_000;
 
 export function runWithUsers(seed: number, linesMax: number = 0): AuthRunResult {
-  const drawn = scenarioOf(seed);
+  const drawn = plainScenarioOf(seed);
   const scenario: Scenario = {
     ...drawn,
     founding: 'alone',

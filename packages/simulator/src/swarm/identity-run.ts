@@ -27,7 +27,7 @@ import { type Deployment, type History, Pod } from '../world/pod.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import type { Scenario } from '../world/scenario.js';
 import { Schedule } from '../world/schedule.js';
-import { failureOf, type RunResult, scenarioOf } from './run.js';
+import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
 const FOUNDERS = 3;
 /** Rounds that a single bootstrap member waits for the other members. */
@@ -76,7 +76,7 @@ class IdentityRun implements Deployment {
 
   constructor(seed: number, episode: Episode, linesMax: number) {
     const times = { tickMs: 20, heartbeatTicks: 1, electionTicks: 5, requestTimeoutTicks: 25, reads: 'safe' } as const;
-    this.scenario = { ...scenarioOf(seed), ...times };
+    this.scenario = { ...plainScenarioOf(seed), ...times };
     this.random = new SeededRandom(seed);
     this.log = new EventLog({ linesMax, nowMs: () => this.schedule.nowMs });
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });

@@ -16,7 +16,7 @@ import type { Stream } from '../world/random.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
 import { Nemesis } from './faults/nemesis.js';
-import { failureOf, type RunResult, scenarioOf } from './run.js';
+import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
 export interface MemoryRunResult extends Pick<RunResult, 'seed' | 'failure'> {
   /** Bytes of the values that the cluster has stored. */
@@ -46,7 +46,7 @@ const BURST_CHANCE = 0.01;
 const RESUME_CHANCE = 0.05;
 
 export function runWithQuota(seed: number, hasBursts = false): MemoryRunResult {
-  const drawn = scenarioOf(seed);
+  const drawn = plainScenarioOf(seed);
   const scenario: Scenario & { readonly quotaBytes: number } = {
     ...drawn,
     members: Math.min(drawn.members, 3),

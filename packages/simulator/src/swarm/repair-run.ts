@@ -17,7 +17,7 @@ import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
 import { Membership } from './faults/membership.js';
 import { Nemesis } from './faults/nemesis.js';
-import { failureOf, type RunResult, scenarioOf } from './run.js';
+import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
 export interface RepairRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   /** Number of snapshots that passed the damage on, of members that were repaired, and of alarms that the operator ended. */
@@ -35,7 +35,7 @@ const PATIENCE_ELECTIONS = 12;
 type Steps = Generator<void, void, void>;
 
 function repairScenarioOf(seed: number): Scenario & { readonly checkIntervalMs: number } {
-  const drawn = scenarioOf(seed);
+  const drawn = plainScenarioOf(seed);
   const random = new SeededRandom(seed).stream('repair scenario');
   const electionMs = drawn.electionTicks * drawn.tickMs;
   return {

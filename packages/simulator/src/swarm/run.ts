@@ -11,13 +11,14 @@ import { PastReads } from '../checks/past.js';
 import { require, Violation } from '../checks/violation.js';
 import type { Member } from '../world/member.js';
 import { SeededRandom } from '../world/random.js';
-import { drawScenario, type Scenario } from '../world/scenario.js';
+import { drawScenario, type Scenario, withSessionsByChance } from '../world/scenario.js';
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
 import { Client } from './clients/client.js';
 import type { Guests } from './clients/guests.js';
 import { Lister } from './clients/lister.js';
 import { Prober } from './clients/prober.js';
+import { SessionWork } from './clients/session-work.js';
 import { StoreWork } from './clients/store-work.js';
 import { Nemesis } from './faults/nemesis.js';
 
@@ -41,6 +42,8 @@ export interface RunResult {
   readonly events: number;
   readonly crashes: number;
   readonly faults: Readonly<Record<string, number>>;
+  /** How often each situation of client sessions has occurred (checks/applied-once.ts). */
+  readonly sessions: Readonly<Record<string, number>>;
   readonly operations: { readonly ok: number; readonly rejected: number; readonly unknown: number };
   readonly lines: readonly string[];
 }
@@ -88,6 +91,11 @@ export function runInSteps(
 
 /** Generates the scenario for a seed. */
 export function scenarioOf(seed: number): Scenario {
+  return withSessionsByChance(new SeededRandom(seed).stream('scenario of sessions'), plainScenarioOf(seed));
+}
+
+/** Like scenarioOf(), without sessions, for the simulations that have clients of their own. */
+export function plainScenarioOf(seed: number): Scenario {
   return drawScenario(new SeededRandom(seed).stream('scenario'));
 }
 
@@ -121,6 +129,7 @@ class Run {
   readonly #clients: Client[] = [];
   readonly #past: PastReads;
   readonly #work: StoreWork | undefined;
+  readonly #sessions: SessionWork | undefined;
   readonly #guests: Guests | undefined;
 
   constructor(options: RunOptions, scenario: Scenario, invite?: (world: World) => Guests) {
@@ -135,7 +144,8 @@ class Run {
     this.#past = new PastReads(this.#world.values);
     this.#nemesis = new Nemesis(this.#world);
     const { oracle } = this.#world;
-    this.#work = oracle && new StoreWork(this.#world, oracle);
+    this.#sessions = oracle?.once && new SessionWork(this.#world, oracle.once);
+    this.#work = oracle && scenario.storeClients > 0 ? new StoreWork(this.#world, oracle, this.#sessions) : undefined;
     this.#world.onEnd = (member) => this.#nemesis.restartLater(member);
     this.#guests = invite?.(this.#world);
   }
@@ -150,6 +160,7 @@ class Run {
       failure = failureOf(error);
     }
     const { log, schedule, crashes } = this.#world;
+    this.#sessions?.end();
     this.#world.end();
     return {
       seed: this.#seed,
@@ -160,6 +171,7 @@ class Run {
       events: schedule.happened,
       crashes,
       faults: this.#nemesis.counts,
+      sessions: { ...this.#world.oracle?.once?.counts },
       operations: {
         ok: this.#count('ok'),
         rejected: this.#count('rejected'),
@@ -199,11 +211,12 @@ class Run {
     const world = this.#world;
     world.begin();
     for (let i = 1; i <= this.#scenario.clients; i += 1) {
-      const client = new Client(world, i, this.#history, this.#past);
+      const client = new Client(world, i, this.#history, this.#past, this.#sessions?.draw());
       this.#clients.push(client);
       client.start();
     }
     this.#work?.start();
+    this.#sessions?.start();
     this.#nemesis.start();
     new Prober(world).start();
     new Lister(world).start();
@@ -264,7 +277,8 @@ class Run {
     // Give the clients a long timeout. Their retries would otherwise overload a slow network that replicates one entry at a time.
     const timeoutMs = this.#recoveryMs;
     const clients = members.map(
-      (member, i) => new Client(world, 100 + i, this.#history, this.#past, { member, timeoutMs }),
+      (member, i) =>
+        new Client(world, 100 + i, this.#history, this.#past, this.#sessions?.plain, { member, timeoutMs }),
     );
     for (const client of clients) client.start();
     // Ignore removed members. A removal that was requested during fault injection may take effect only now.

@@ -441,7 +441,7 @@ export class Member implements Resident {
       scenario.tickMs * this.#random.stream('clock').between(1 - scenario.clockSkew, 1 + scenario.clockSkew);
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
-      calendar: wrongCalendar(schedule, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
+      calendar: wrongCalendar(this.#world, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
       disk: this.#gatedDisk(life),
       loop: this.#loop(life, tickMs / scenario.tickMs),
       random: this.#random.within(`life ${life.number}`),

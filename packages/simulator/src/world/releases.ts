@@ -12,10 +12,12 @@ interface Named {
 
 export class Releases {
   readonly #first: number;
+  readonly #oldest: Versions;
   readonly #changed = new Map<string, number>();
 
-  /** If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. */
-  constructor(isUpgraded: boolean) {
+  /** If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. `oldestVersion` replaces 0.1.0 by a later release. */
+  constructor(isUpgraded: boolean, oldestVersion: number = FIRST_VERSION.highest) {
+    this.#oldest = { ...FIRST_VERSION, highest: oldestVersion };
     this.#first = isUpgraded ? 0 : PRESENT;
   }
 
@@ -25,7 +27,8 @@ export class Releases {
   }
 
   versionsOf(member: Named): Versions {
-    return RELEASES[this.of(member)] as Versions;
+    const release = this.of(member);
+    return release === 0 ? this.#oldest : (RELEASES[release] as Versions);
   }
 
   change({ name }: Named, release: number): void {

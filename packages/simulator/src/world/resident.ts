@@ -85,6 +85,8 @@ export interface Surroundings {
   readonly releases: Releases;
   /** True while faults are being injected. This phase of a run is called the storm. */
   readonly isStorm: boolean;
+  /** Milliseconds by which the dates of all machines have jumped. */
+  readonly jumpedMs?: number;
   /** Starts the companion of a process. Undefined in runs without backups. */
   readonly accompany: ((process: StartedProcess) => Companion) | undefined;
   isOn(fault: FaultName): boolean;

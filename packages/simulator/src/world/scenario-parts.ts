@@ -1,5 +1,5 @@
 /** Validates user-supplied scenario settings. Otherwise a mistyped name would be ignored, and an invalid value would fail every run. */
-import { REPLICA_LIMITS } from '@quorate/replica/internal';
+import { REPLICA_LIMITS, VERSIONS } from '@quorate/replica/internal';
 import { FAULT_NAMES, PLAN_NAMES, type Scenario, STORE_ASKS } from './scenario.js';
 
 interface Kind {
@@ -44,6 +44,7 @@ function allOf(names: readonly string[], kind: Kind): Kind {
   };
 }
 
+const BOOLEAN: Kind = { allowed: 'true or false', accepts: (value) => typeof value === 'boolean' };
 const CHANCE = number(0, 1);
 const DURATION_MS = number(0, DAY_MS);
 /** Validator for intervals, which must be positive. */
@@ -69,7 +70,7 @@ const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
   electionTicks: TICKS,
   requestTimeoutTicks: TICKS,
   reads: oneOf('safe', 'lease'),
-  isLeaseAlone: { allowed: 'true or false', accepts: (value) => typeof value === 'boolean' },
+  isLeaseAlone: BOOLEAN,
   clockSkew: number(0, 0.9),
   turnDelayMs: DURATION_MS,
   latencyMinMs: DURATION_MS,
@@ -103,6 +104,13 @@ const PARTS: { readonly [K in keyof Scenario]-?: Kind } = {
   watchers: integer(0, COUNT_MAX),
   slowWatching: CHANCE,
   watchMoves: CHANCE,
+  numbering: CHANCE,
+  lostResponses: CHANCE,
+  clientClockErrorMs: DURATION_MS,
+  dateJumps: integer(0, COUNT_MAX),
+  authChanges: integer(0, COUNT_MAX),
+  isFlooded: BOOLEAN,
+  upgradeFrom: integer(1, VERSIONS.highest - 1),
 };
 
 /** Throws a RangeError that names the invalid setting and its allowed values. */
@@ -122,6 +130,7 @@ export function contradictionIn(scenario: Scenario): string | undefined {
   const { gets, puts, deletes, swaps, storeClients, storeKeys } = scenario;
   if (gets + puts + deletes + swaps === 0) return 'gets, puts, deletes and swaps are all 0: clients have nothing to do';
   if (storeClients > 0 && storeKeys === 0) return 'storeClients without storeKeys: give both';
+  if ((scenario.authChanges ?? 0) > 0 && scenario.leaseSecondsMax > 0) return 'authChanges with leases: set one to 0';
   return undefined;
 }
 

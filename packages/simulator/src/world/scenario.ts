@@ -244,6 +244,21 @@ export interface Scenario {
   readonly slowWatching: number;
   /** Probability, at each periodic check, that a watcher switches to another member. */
   readonly watchMoves: number;
+
+  /** Share of the clients that number and repeat their writes (swarm/clients/caller.ts). If 0, the default, the next five have no effect. */
+  readonly numbering?: number;
+  /** Probability that a client's connection breaks during an attempt at a write. */
+  readonly lostResponses?: number;
+  /** Milliseconds by which the date of a client may be ahead or behind. */
+  readonly clientClockErrorMs?: number;
+  /** Mean number of times that the dates of all machines jump ahead, by minutes or hours. */
+  readonly dateJumps?: number;
+  /** Mean number of times that authentication is enabled or disabled. Needs a run without leases. */
+  readonly authChanges?: number;
+  /** Whether short-lived programs open more sessions than the store has room for. */
+  readonly isFlooded?: boolean;
+  /** The cluster version at which the plan `rolling-upgrade` starts. Default: 1. */
+  readonly upgradeFrom?: number;
 }
 
 export const STORE_ASKS = ['put', 'delete', 'txn', 'range', 'lease', 'compact'] as const;
@@ -281,6 +296,11 @@ const SHARED_CHANCE = 0.04;
 const RESTORED_CHANCE = 0.04;
 /** Share of runs that are turned into the fault plan `false-signs`. */
 const FALSE_SIGNS_CHANCE = 0.06;
+/** Share of runs in which clients have sessions. */
+const SESSIONS_CHANCE = 0.3;
+/** Shares of the runs with sessions and no plan: those that upgrade to the first version with tickets, and those with a flood, which is slow. */
+const TICKETS_UPGRADE_CHANCE = 0.3;
+const FLOOD_CHANCE = 0.15;
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -307,6 +327,30 @@ export function drawScenario(random: Stream): Scenario {
   const scenario = drawScenarioWithoutSigns(random);
   const signs = { signChance: random.pick([0, 0.7, 1, 1]), falseSignChance: random.pick([0, 0, 0.5, 1]) };
   return random.chance(FALSE_SIGNS_CHANCE) ? withFalseSigns(random) : { ...scenario, ...signs };
+}
+
+/** Gives a share of the scenarios clients with sessions. The model of the store cannot follow a restored cluster. */
+export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario {
+  if (!random.chance(SESSIONS_CHANCE) || drawn.founding === 'restored' || drawn.plan === 'torn-write') return drawn;
+  const isUpgraded = drawn.plan === 'none' ? random.chance(TICKETS_UPGRADE_CHANCE) : drawn.plan === 'rolling-upgrade';
+  const planned = isUpgraded ? { ...withOperators(random, drawn, 'rolling-upgrade'), upgradeFrom: 6 } : drawn;
+  const scenario = {
+    ...planned,
+    numbering: random.pick([0.6, 0.8, 1]),
+    lostResponses: random.pick([0.02, 0.1, 0.3]),
+    clientClockErrorMs: random.pick([0, 180_000, 1_200_000]),
+    dateJumps: random.pick([0, 0, 2, 6]),
+    authChanges: planned.leaseSecondsMax === 0 ? random.pick([0, 0, 3, 10]) : 0,
+  };
+  if (planned.plan !== 'none' || !random.chance(FLOOD_CHANCE)) return scenario;
+  const large = { snapshotLogBytesMin: 256 * KiB, snapshotBytesPerSecondMax: 1024 * MiB };
+  const limits = {
+    ...scenario.limits,
+    snapshotChunkBytes: 256 * KiB,
+    inflightMessagesMax: 256,
+    appendBytesMax: 64 * KiB,
+  };
+  return { ...scenario, ...NO_STORE_WORK, ...large, limits, dateJumps: 0, authChanges: 0, isFlooded: true };
 }
 
 /** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term stays. */
@@ -346,8 +390,7 @@ function drawOrdinaryScenario(random: Stream): Scenario {
  * Adds a fault plan that simulates operator actions. Faults that remove or wipe members are disabled, because the plan relies on the
  * members' addresses, names and disks.
  */
-function withOperators(random: Stream, scenario: Scenario): Scenario {
-  const plan = random.pick(OPERATORS_PLANS);
+function withOperators(random: Stream, scenario: Scenario, plan: PlanName = random.pick(OPERATORS_PLANS)): Scenario {
   const { crash, partition, flap, transfer } = scenario.faults;
   const faults = Object.fromEntries(
     Object.entries({ crash, partition, flap, transfer }).filter(([, weight]) => weight !== undefined),

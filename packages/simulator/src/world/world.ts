@@ -47,7 +47,7 @@ export class World implements Surroundings {
   readonly log: EventLog;
   readonly network: MemoryNetwork;
   readonly rules: ClusterRules;
-  /** Reference model of the store; undefined in runs without store clients. */
+  /** Reference model of the store; undefined in runs without store clients or sessions. */
   readonly oracle: Oracle | undefined;
   readonly platform: Platform = nodePlatform;
   readonly values: Values = new Values();
@@ -64,6 +64,7 @@ export class World implements Surroundings {
   /** While true, clients send only reads. */
   isQuiet = false;
   crashes = 0;
+  jumpedMs = 0;
   /** Called when a member's process ends. */
   onEnd: (member: Member) => void = () => {};
   /** Called after onEnd, with the id that the process had. */
@@ -85,7 +86,7 @@ export class World implements Surroundings {
     this.oracle = this.#makeOracle();
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
     this.setNetworkFaults(true);
-    this.releases = new Releases(this.scenario.plan === 'rolling-upgrade');
+    this.releases = new Releases(this.scenario.plan === 'rolling-upgrade', this.scenario.upgradeFrom);
     for (let i = 1; i <= this.scenario.members; i += 1) this.addMember();
     this.founding = this.#makeFounding();
   }
@@ -103,8 +104,10 @@ export class World implements Surroundings {
 
   #makeOracle(): Oracle | undefined {
     const { scenario, platform, schedule, rules } = this;
-    if (scenario.storeClients === 0) return undefined;
-    const oracle = new Oracle({ ...scenario, platform, nowMs: () => schedule.nowMs });
+    const hasSessions = (scenario.numbering ?? 0) > 0;
+    if (scenario.storeClients === 0 && !hasSessions) return undefined;
+    const times = { nowMs: () => schedule.nowMs, jumpedMs: () => this.jumpedMs };
+    const oracle = new Oracle({ ...scenario, ...times, platform, hasSessions });
     rules.onDecided = (entry) => oracle.decided(entry);
     rules.onPosition = (id, state) => oracle.position(id, state);
     return oracle;

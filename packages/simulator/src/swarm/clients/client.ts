@@ -2,6 +2,7 @@
  * A simulated client. It sends one operation at a time to any member, using a few keys and unique values, and records each request with
  * its timing and response.
  */
+import type { Result } from '@quorate/replica/internal';
 import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/store';
 import { describeOperation, type Operation, type OperationKind } from '../../checks/history.js';
 import type { PastReads } from '../../checks/past.js';
@@ -10,6 +11,7 @@ import { Violation } from '../../checks/violation.js';
 import type { Member } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
+import type { Caller } from './caller.js';
 import { Looker } from './looker.js';
 import { TimeLimit } from './time-limit.js';
 
@@ -44,6 +46,10 @@ export class Client {
   readonly #past: PastReads;
   readonly #looker: Looker;
   readonly #limit: TimeLimit;
+  /** Undefined in runs without sessions. */
+  readonly #caller: Caller | undefined;
+  /** Makes the caller give up the current write. */
+  #abandon: (() => void) | undefined;
   /** Highest revision seen in a response. */
   #revision = 0;
   /** If the current put also reads its key, this is the revision at which it reads. 0 for a plain put. */
@@ -66,10 +72,12 @@ export class Client {
     number: number,
     history: Operation[],
     past: PastReads,
+    caller: Caller | undefined,
     seat?: { readonly member: Member; readonly timeoutMs: number },
   ) {
     this.#world = world;
     this.#past = past;
+    this.#caller = caller;
     this.#number = number;
     this.#history = history;
     this.#random = world.random.stream(`client ${number}`);
@@ -117,6 +125,7 @@ export class Client {
       if (isOver) return;
       isOver = true;
       this.#limit.over();
+      this.#abandon?.();
       this.#ended(operation, outcome);
     };
     this.#end = end;
@@ -194,18 +203,19 @@ export class Client {
       });
     }
     const lookBack = this.#lookBack;
-    return this.#member.execute(
-      encodeCommand(platform, commandOf(operation, lookBack, this.#world.values)),
-      (result) => {
-        if (isOver()) return;
-        if (result.ok && lookBack > 0 && !this.#seesPast(operation, lookBack, result.value)) {
-          answer('rejected');
-          return;
-        }
-        if (result.ok) this.#learn(operation, result.value);
-        answer(result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected');
-      },
-    );
+    const command = commandOf(operation, lookBack, this.#world.values);
+    const done = (result: Result<Response>): void => {
+      if (isOver()) return;
+      if (result.ok && lookBack > 0 && !this.#seesPast(operation, lookBack, result.value)) {
+        answer('rejected');
+        return;
+      }
+      if (result.ok) this.#learn(operation, result.value);
+      answer(result.ok ? 'ok' : result.outcome === 'unknown' ? 'unknown' : 'rejected');
+    };
+    if (this.#caller === undefined) return this.#member.execute(encodeCommand(platform, command), done);
+    if (!isOver()) this.#abandon = this.#caller.ask(this.#member, this.#number, command.operation, done);
+    return true;
   }
 
   /**

@@ -12,6 +12,7 @@ import type { Member } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { STORE_ASKS, type StoreAsk } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
+import type { Caller } from './caller.js';
 import { LeaseHolder } from './lease-holder.js';
 import { QuestionDrawer } from './store-questions.js';
 import { TimeLimit } from './time-limit.js';
@@ -31,6 +32,8 @@ export class StoreClient {
   readonly #drawer: QuestionDrawer;
   readonly #leases: LeaseHolder;
   readonly #limit: TimeLimit;
+  /** Undefined in runs without sessions. */
+  readonly #caller: Caller | undefined;
   #member: Member;
   #stopped = false;
   #sequence = 0;
@@ -43,7 +46,8 @@ export class StoreClient {
    */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
-  constructor(world: World, oracle: Oracle, number: number) {
+  constructor(world: World, oracle: Oracle, number: number, caller: Caller | undefined) {
+    this.#caller = caller;
     this.#world = world;
     this.#oracle = oracle;
     this.#number = number;
@@ -141,16 +145,21 @@ export class StoreClient {
       index: undefined,
       expected: undefined,
     };
-    const data = encodeCommand(platform, this.#oracle.questions.add(question));
-    const end = this.#ending((outcome) => this.#ended(question, outcome));
+    const command = this.#oracle.questions.add(question);
+    let abandon: (() => void) | undefined;
+    const end = this.#ending((outcome) => {
+      abandon?.();
+      this.#ended(question, outcome);
+    });
     schedule.after(this.#random.between(0, CALL_MS_MAX), () => {
       this.#noteArrival(question, member);
-      const isThere = member.execute(data, (result) => {
+      const done = (result: Result<Response>): void => {
         // Copy the response, because its values are views into memory that may change.
         if (result.ok && question.outcome === 'pending') question.answer = comparable(result.value);
         this.#answerLater(end, outcomeOf(result));
-      });
-      if (!isThere) this.#answerLater(end, 'rejected');
+      };
+      if (this.#caller !== undefined) abandon = this.#caller.send(member, question, command, done);
+      else if (!member.execute(encodeCommand(platform, command), done)) this.#answerLater(end, 'rejected');
     });
   }
 

@@ -3,23 +3,27 @@ import type { Operation } from '../../checks/history.js';
 import type { Oracle } from '../../checks/oracle.js';
 import type { World } from '../../world/world.js';
 import { LeaseFinale } from './lease-finale.js';
+import type { SessionWork } from './session-work.js';
 import { StoreClient } from './store-client.js';
 import { WatchClient } from './watcher.js';
 
 export class StoreWork {
   readonly #world: World;
   readonly #oracle: Oracle;
+  readonly #callers: SessionWork | undefined;
   readonly #clients: StoreClient[] = [];
   readonly #sessions: WatchClient[] = [];
 
-  constructor(world: World, oracle: Oracle) {
+  constructor(world: World, oracle: Oracle, callers: SessionWork | undefined) {
+    this.#callers = callers;
     this.#world = world;
     this.#oracle = oracle;
   }
 
   start(): void {
     const { storeClients, watchers } = this.#world.scenario;
-    for (let i = 1; i <= storeClients; i += 1) this.#clients.push(new StoreClient(this.#world, this.#oracle, i));
+    for (let i = 1; i <= storeClients; i += 1)
+      this.#clients.push(new StoreClient(this.#world, this.#oracle, i, this.#callers?.draw()));
     for (let i = 1; i <= watchers; i += 1) this.#sessions.push(new WatchClient(this.#world, this.#oracle, i));
     for (const client of this.#clients) client.start();
     for (const session of this.#sessions) session.start();
@@ -51,7 +55,8 @@ export class StoreWork {
 
   count(outcome: Operation['outcome']): number {
     let count = 0;
-    for (const question of this.#oracle.questions.all) if (question.outcome === outcome) count += 1;
+    for (const question of this.#oracle.questions.all)
+      if (question.outcome === outcome && question.isCopy !== true) count += 1;
     if (outcome !== 'pending') for (const client of this.#clients) count += client.reads[outcome];
     return count;
   }

@@ -1,5 +1,5 @@
 /**
- * Fault plan: members start on release 0.1.0 and are upgraded one at a time, first to the current release and then to a future one. Some
+ * Fault plan: members start on an old release and are upgraded one at a time, first to the current release and then to a future one. Some
  * upgrades are rolled back. A rollback is allowed as long as at least one member has not been upgraded.
  */
 import { require } from '../../checks/violation.js';

@@ -6,20 +6,26 @@ import type { Calendar } from '@quorate/replica/internal';
 import type { Schedule } from '../schedule.js';
 
 /** The first moment of 2030. */
-const START_DATE_MS = 1_893_456_000_000;
+export const START_DATE_MS = 1_893_456_000_000;
 /** Direction of the error of the second and the third member. */
 const ERROR_SIGNS: Readonly<Record<string, number>> = { 2: 1, 3: -1 };
 const ERRORS_MS: readonly number[] = [700, 86_400_000, 0, 3_000];
 /** Milliseconds between two jumps of a wrong date. */
 const JUMP_EVERY_MS = 3_700;
 
+interface Times {
+  readonly schedule: Schedule;
+  readonly jumpedMs?: number;
+}
+
 /** `voters` returns the number of voters that the member knows. A sole voter has the right date, because nobody could contradict it. */
-export function wrongCalendar(schedule: Schedule, name: string, voters: () => number): Calendar {
+export function wrongCalendar(world: Times, name: string, voters: () => number): Calendar {
+  const { schedule } = world;
   const sign = ERROR_SIGNS[name.replace(/\D/g, '')] ?? 0;
   return {
     dateMs: () => {
       const errorMs = ERRORS_MS[Math.floor(schedule.nowMs / JUMP_EVERY_MS) % ERRORS_MS.length] ?? 0;
-      return Math.floor(START_DATE_MS + schedule.nowMs + (voters() > 1 ? sign * errorMs : 0));
+      return Math.floor(START_DATE_MS + schedule.nowMs + (world.jumpedMs ?? 0) + (voters() > 1 ? sign * errorMs : 0));
     },
     uptimeMs: () => 0,
   };

@@ -1,0 +1,91 @@
+/** Mutants that break client sessions, by which a client recovers from a lost response. */
+import { type Edit, inApi, inStore, type Mutant } from '../mutant.js';
+
+function mutant(name: string, planted: string, ...edits: readonly Edit[]): Mutant {
+  return { bug: 'own', kind: 'safety', name, planted, edits };
+}
+
+const inSessions = (find: string, replace: string): Edit => inStore('write/sessions', find, replace);
+const inNumbering = (find: string, replace: string): Edit => inApi('store/numbering', find, replace);
+
+export const sessions: readonly Mutant[] = [
+  mutant(
+    'results-not-in-snapshots',
+    'sessions: a snapshot has the sessions without their results',
+    inSessions('usedMs, lowest, results }) => {', 'usedMs, lowest }) => { const results = new Map();'),
+  ),
+  mutant(
+    'forgotten-not-in-snapshots',
+    'sessions: a snapshot lacks the latest start of the forgotten sessions',
+    inSessions('writer.varint(this.#forgottenMs);', 'writer.varint(0);'),
+    inSessions('writer.varint(forgottenMs);', 'writer.varint(0);'),
+  ),
+  mutant(
+    'forgotten-session-reopens',
+    'sessions: an unknown session is opened, however early it started',
+    inSessions('sinceMs <= this.#forgottenOf(user) || ', ''),
+  ),
+  mutant(
+    'evicted-session-reopens',
+    'sessions: a session that is dropped for room does not count as forgotten',
+    inSessions(
+      'this.#forget(first(this.#heaviest(session.owner).sessions.values()));',
+      '{ const owner = this.#heaviest(session.owner), { forgottenMs } = owner; this.#forget(first(owner.sessions.values())); owner.forgottenMs = forgottenMs; }',
+    ),
+  ),
+  mutant(
+    'idle-user-is-forgotten',
+    'sessions: a user without sessions leaves the table, and takes the latest forgotten start along',
+    inSessions('this.#forgottenMs = Math.max(this.#forgottenMs, forgottenMs);', ''),
+  ),
+  mutant(
+    'number-below-lowest-applies',
+    'sessions: a number whose result has been dropped is applied',
+    inSessions(' || ticket.number < session.lowest', ''),
+    inSessions('number < session.lowest || session.results.has(number)', 'session.results.has(number)'),
+  ),
+  mutant(
+    'errors-not-recorded',
+    'sessions: an error is marked as final, and not kept',
+    inStore('write/numbered', 'this.sessions.keep(', "if (response.kind !== 'error') this.sessions.keep("),
+  ),
+  mutant(
+    'repetition-has-no-time',
+    'sessions: the timestamp of a repeated lease command does not advance cluster time',
+    inStore('write/numbered', 'this.#control.advance(operation);', ';'),
+  ),
+  mutant(
+    'sessions-survive-enabling',
+    'sessions: enabling or disabling authentication ends no session',
+    inStore('write/control', 'this.sessions.clear();', ';'),
+  ),
+  mutant(
+    'follower-keeps-another-result',
+    'sessions: a member at which no caller waits skips the reads of a numbered command',
+    inStore(
+      'write/writer',
+      'const kept = this.#demand.kept?.read(',
+      'const kept = this.#demand.resultsMax <= 0 ? undefined : this.#demand.kept?.read(',
+    ),
+  ),
+  mutant(
+    'refused-repetition-is-certain',
+    'numbering: the refusal of a repetition is told as a certain failure',
+    inNumbering("return this.isInDoubt ? 'unknown' : 'fail';", "return 'fail';"),
+  ),
+  mutant(
+    'repeats-without-ticket',
+    'numbering: a write without a ticket is repeated after a lost response',
+    inNumbering('session !== undefined && setback.isPassing', 'setback.isPassing'),
+  ),
+  mutant(
+    'renumbers-in-doubt',
+    'numbering: a write that may have been applied moves to a new session',
+    inNumbering("if (this.isInDoubt)\n                    return 'unknown';", ''),
+  ),
+  mutant(
+    'drops-ticket-in-doubt',
+    'numbering: a write that may have been applied goes without its ticket to a member that takes none',
+    inNumbering("return this.isRecognised ? 'retry' : 'unknown';", ';'),
+  ),
+];
