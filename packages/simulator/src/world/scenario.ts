@@ -344,13 +344,7 @@ export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario 
   };
   if (planned.plan !== 'none' || !random.chance(FLOOD_CHANCE)) return scenario;
   const large = { snapshotLogBytesMin: 256 * KiB, snapshotBytesPerSecondMax: 1024 * MiB };
-  const limits = {
-    ...scenario.limits,
-    snapshotChunkBytes: 256 * KiB,
-    inflightMessagesMax: 256,
-    appendBytesMax: 64 * KiB,
-  };
-  return { ...scenario, ...NO_STORE_WORK, ...large, limits, dateJumps: 0, authChanges: 0, isFlooded: true };
+  return { ...scenario, ...NO_STORE_WORK, ...large, limits: {}, dateJumps: 0, authChanges: 0, isFlooded: true };
 }
 
 /** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term stays. */

@@ -22,7 +22,7 @@ const JUMPS_MS: readonly number[] = [240_000, 660_000, 660_000, 7_200_000];
 /** A late duplicate is often one of this many latest attempts, whose results the store may still have. */
 const RECENT = 4;
 /** The flood's writes have results of about 50 KB each, and together exceed the room for sessions. */
-const FLOOD = { writers: 12, writesEach: 20, valueBytes: 1_000, reads: 50, firstClient: 200 } as const;
+const FLOOD = { writers: 40, writesEach: 7, valueBytes: 1_000, reads: 50, firstClient: 200 } as const;
 const ROOT_CHANGES: readonly AuthChange[] = [
   { change: 'add-user', user: ROOT, passwordHash: 'x' },
   { change: 'grant-role', user: ROOT, role: ROOT },
