@@ -31,7 +31,7 @@ test('a number of runs from a seed ends with a line of totals', async () => {
   assert.doesNotMatch(err, /FAILED/);
   assert.match(
     out,
-    /^2 runs, 0 failed; \d+ s of virtual time in \d+\.\d s \(\d+ times real time\); \d+ operations, \d+ faults, \d+ crashes, \d+ events\noperations: \d+ answered, \d+ refused, \d+ of unknown outcome\nfaults: \d+ [a-z-]+, .*\nmemory: \d+ MiB at most\n$/,
+    /^2 runs, 0 failed; \d+ s of virtual time in \d+\.\d s \(\d+ times real time\); \d+ operations, \d+ faults, \d+ crashes, \d+ events\noperations: \d+ answered, \d+ refused, \d+ of unknown outcome\nfaults: \d+ [a-z-]+, .*\nsessions: \d+ [a-z ]+, .*\nmemory: \d+ MiB at most\n$/,
   );
 });
 

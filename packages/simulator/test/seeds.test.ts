@@ -29,6 +29,15 @@ test(`seeds 1 to ${SEEDS} run without a violation, and are different runs`, () =
   assert.equal(new Set(results.map(({ hash }) => hash)).size, SEEDS);
 });
 
+test('in those runs, clients repeat writes, duplicates come late, and sessions end', () => {
+  const occurred = new Set(results.flatMap(({ sessions }) => Object.keys(sessions)));
+  const wanted = ['repetitions recognised', 'duplicates after the session', 'sessions expired', 'tickets unsupported'];
+  assert.deepEqual(
+    wanted.filter((situation) => !occurred.has(situation)),
+    [],
+  );
+});
+
 test('no member is forced while a learner that is being promoted still takes that member for the only voter', () => {
   const { scenario, failure } = run({ seed: 1_798_231_190 });
   assert.deepEqual([scenario.plan, failure], ['forced-member', undefined]);
