@@ -192,6 +192,7 @@ export class NumberedWrite {
         this.#numbering.unsupported();
         this.#join(undefined);
         return 'resend';
+      case 'session-lost':
       default:
         if (this.isInDoubt) return 'unknown';
         if (session === undefined) return 'fail';
