@@ -63,10 +63,10 @@ async function measure(system: System, role: string, signal: 'SIGKILL' | 'SIGSTO
   const hosts = [victim, ...system.members.filter((member) => member !== victim)].map(({ origin }) => origin);
   const client = await clientOf(system.name, hosts);
   const round = { longestMs: 0, rejected: 0, doubled: 0 };
-  let isOver = false;
+  const over = new AbortController();
   const callers = Array.from({ length: CALLERS }, (_, at) => ({ key: `${prefix}/${at}`, calls: 0, servedMs: 0 }));
   const running = callers.map(async (caller) => {
-    for (caller.servedMs = performance.now(); !isOver; caller.calls += 1) {
+    for (caller.servedMs = performance.now(); !over.signal.aborted; caller.calls += 1) {
       try {
         await client.put(caller.key);
         round.longestMs = Math.max(round.longestMs, performance.now() - caller.servedMs);
@@ -84,7 +84,7 @@ async function measure(system: System, role: string, signal: 'SIGKILL' | 'SIGSTO
   // A response that was already on its way says nothing about the fault.
   const hasRecovered = (): boolean => callers.every(({ servedMs }) => servedMs > faultMs + WARM_UP_MS);
   while (!hasRecovered() && performance.now() < faultMs + FAULT_MS_MAX) await sleep(POLL_MS);
-  isOver = true;
+  over.abort();
   if (signal === 'SIGSTOP') process.kill(pid, 'SIGCONT');
   await Promise.all(running);
   if (signal === 'SIGKILL') {

@@ -273,7 +273,7 @@ export interface Command {
   readonly author?: Author | undefined;
   /** Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL. */
   readonly timeMs?: number | undefined;
-  /** Makes the store apply the command only once (write/sessions.ts). */
+  /** Makes the store apply the command only once (write/sessions.ts). @internal */
   readonly ticket?: Ticket | undefined;
 }
 
@@ -358,7 +358,7 @@ export interface LeaseInfo {
 export interface ErrorResponse {
   readonly kind: 'error';
   readonly code: StoreErrorCode;
-  /** Set if the error is recorded under the command's ticket, so that no other attempt at this write is ever applied. */
+  /** Set if the error is recorded under the command's ticket, so that no other attempt at this write is ever applied. @internal */
   readonly isFinal?: true;
 }
 
