@@ -2,7 +2,7 @@
  * Measures what a Node.js program notices when one of three members is killed or frozen: Quorate with connect(), beside etcd with the
  * client `etcd3`. Both clients have their default options and all three endpoints, the failing member first.
  *
- *     node bench/dist/etcd/member-loss.js [--rounds 3]
+ *     node bench/dist/member-loss.js [--rounds 3]
  *
  * Sixteen callers each put their own key, one put after another. A wait lasts from one success to the next, so quick rejections do not
  * shorten it. A key's version counts its puts, which shows any put that was applied twice. Both clusters have an election timeout of 500 ms.
@@ -12,11 +12,11 @@ import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Store } from '@quorate/api';
 import { Etcd3 } from 'etcd3';
-import { programOf } from '../jobs/quorate.js';
-import { leaderMember, machine, requireTools, versionOf, withCluster } from './cluster.js';
-import { positive } from './options.js';
-import { median } from './statistics.js';
-import { ETCD, ROOT, SYSTEMS, type System, type SystemName } from './systems.js';
+import { leaderMember, machine, requireTools, versionOf, withCluster } from './etcd/cluster.js';
+import { positive } from './etcd/options.js';
+import { median } from './etcd/statistics.js';
+import { ETCD, ROOT, SYSTEMS, type System, type SystemName } from './etcd/systems.js';
+import { programOf } from './jobs/quorate.js';
 
 const CALLERS = 16;
 const WARM_UP_MS = 1_500;
