@@ -148,14 +148,16 @@ export class Standalone implements BareMember {
     else long?.({ response, walks }, Number.POSITIVE_INFINITY);
   }
 
-  #applyAndPublish({ operation, limits, author }: Command, mayPostpone: boolean): Applied {
+  #applyAndPublish(given: Command, mayPostpone: boolean): Applied {
+    const { operation } = given;
     this.#applied += 1;
     // Permissions depend on the cluster version, which no leader raises here.
     if (operation.kind === 'auth') this.#store.raiseClusterVersion(VERSIONS.highest);
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
-    const command = { operation: timed, limits, author, timeMs };
+    const command = { ...given, operation: timed, timeMs };
     this.#store.dates.note(Math.floor(Date.now() / 1000), this.#store);
+    this.#store.numbered.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
     const { response, events, isPartial, deferred, walks } = applied;
     // Watchers and the sweep change the store before the caller gets the walks.

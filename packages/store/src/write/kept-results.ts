@@ -37,8 +37,8 @@ export class KeptReads {
 
 function keysVisitedBy({ root, record }: ReadView, operation: RangeOperation): number {
   if (operation.rangeEnd === undefined) return 0;
-  // Nothing bounds the keys that a range had at an earlier revision.
-  if (operation.revision > 0) return Number.POSITIVE_INFINITY;
+  // Nothing bounds the keys that a range had at an earlier revision, or the bytes that a sort by value compares.
+  if (operation.revision > 0 || operation.sortTarget === 'value') return Number.POSITIVE_INFINITY;
   return operation.countOnly ? 0 : countLatest(root, record.versions, operation);
 }
 

@@ -116,12 +116,16 @@ test('a result that is too large is not kept, and its write is still applied onc
   const store = newStore();
   for (let at = 0; at <= KEPT_KEYS_MAX; at++) apply(store, put(`many/${at}`, ''));
   apply(store, put('large', 'x'.repeat(KEPT_BYTES_MAX)));
-  for (const [number, read] of [range('many/', 'many0'), range('large')].entries()) {
+  for (const [number, read] of [
+    range('many/', 'many0'),
+    range('large'),
+    range('a', 'd', { sortTarget: 'value' }),
+  ].entries()) {
     const write = txn([], [INCREMENT, read]);
     assert.equal(send(store, write, { number }).kind, 'txn');
     assert.deepEqual(send(store, write, { number }), { kind: 'error', code: 'result-not-kept' });
   }
-  assert.equal(countOf(store), '2');
+  assert.equal(countOf(store), '3');
 });
 
 test('a client that never acknowledges loses its oldest results', () => {
