@@ -5,16 +5,19 @@ export type { Demand, OtherDemand } from './auth/judge.js';
 export { StoreCodecError, StoreVersionError } from './bytes/bytes.js';
 export {
   authChangeIn,
+  bytesWithoutTicket,
   commandIn,
   decodeCommand,
   encodeCommand,
   withAuthor,
+  withTicket,
 } from './codec/command.js';
 export {
   carriesTime,
   FIFTH_VERSION,
   isRenewal,
   putsWithTtl,
+  SEVENTH_VERSION,
   SIXTH_VERSION,
   stampTime,
   TIME_MS_MAX,

@@ -172,7 +172,7 @@ export class Member implements Resident {
     if (!this.#isStray) this.#world.rules.forget(life.memberId, life.entered);
     this.#disk = kind === 'kill' ? this.#disk.kill() : this.#disk.crash(kind === 'torn');
     this.#world.log.note('member', this.name, `${kind === 'kill' ? 'is killed' : 'loses power'}: ${why}`);
-    this.#world.ended(this);
+    this.#world.ended(this, life.memberId);
   }
 
   /** Replaces the disk with an empty one. The process then restarts as a new member with the same name. */
@@ -441,7 +441,7 @@ export class Member implements Resident {
       scenario.tickMs * this.#random.stream('clock').between(1 - scenario.clockSkew, 1 + scenario.clockSkew);
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
-      calendar: wrongCalendar(schedule, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
+      calendar: wrongCalendar(this.#world, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
       disk: this.#gatedDisk(life),
       loop: this.#loop(life, tickMs / scenario.tickMs),
       random: this.#random.within(`life ${life.number}`),

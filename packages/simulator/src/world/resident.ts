@@ -85,13 +85,15 @@ export interface Surroundings {
   readonly releases: Releases;
   /** True while faults are being injected. This phase of a run is called the storm. */
   readonly isStorm: boolean;
+  /** Milliseconds by which the dates of all machines have jumped. */
+  readonly jumpedMs?: number;
   /** Starts the companion of a process. Undefined in runs without backups. */
   readonly accompany: ((process: StartedProcess) => Companion) | undefined;
   isOn(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;
   newDisk(random: SeededRandom): MemoryDisk;
   belongs(member: Resident, clusterId: number): void;
-  ended(member: Resident): void;
+  ended(member: Resident, id: number): void;
   /**
    * Returns the peer addresses that the peers in `reached` know. Also includes the addresses known to one more running member, which
    * simulates a contact address supplied by an operator.

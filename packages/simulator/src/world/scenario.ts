@@ -108,7 +108,8 @@ export type PlanName =
   | 'two-joins'
   | 'rolling-upgrade'
   | 'torn-write'
-  | 'second-machine';
+  | 'second-machine'
+  | 'false-signs';
 
 export const PLAN_NAMES: readonly PlanName[] = [
   'lonely-leader',
@@ -136,13 +137,21 @@ export const PLAN_NAMES: readonly PlanName[] = [
   'rolling-upgrade',
   'torn-write',
   'second-machine',
+  'false-signs',
 ];
 /** Fault plans that simulate operator actions, mostly from swarm/faults/operators.ts. */
 const OPERATORS_PLANS = ['forced-member', 'lost-volume', 'moving-day', 'two-joins', 'rolling-upgrade'] as const;
 /** Fault plans that work with any scenario. Other plans need a dedicated scenario. */
 const PLANS_BY_CHANCE = PLAN_NAMES.filter(
   (name) =>
-    !['forgotten-founder', 'forgetful-founder', 'torn-write', 'second-machine', ...OPERATORS_PLANS].includes(name),
+    ![
+      'forgotten-founder',
+      'forgetful-founder',
+      'torn-write',
+      'second-machine',
+      'false-signs',
+      ...OPERATORS_PLANS,
+    ].includes(name),
 );
 /** Share of runs that follow a fault plan (a scripted sequence of faults). */
 const PLAN_CHANCE = 0.5;
@@ -170,12 +179,18 @@ export interface Scenario {
   readonly powerLoss: number;
   /** Probability of a crash at each disk or network operation. */
   readonly crashPointChance: number;
+  /** Probability that a follower gets the sign that its leader's process has ended (swarm/faults/signs.ts). Default: 1. */
+  readonly signChance?: number;
+  /** Probability that a cut link gives that sign falsely. Default: 0. */
+  readonly falseSignChance?: number;
 
   readonly tickMs: number;
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
   readonly requestTimeoutTicks: number;
   readonly reads: 'safe' | 'lease';
+  /** True if only the first member has lease reads. */
+  readonly isLeaseAlone?: boolean;
   /** A member's tick takes between (1 - clockSkew) and (1 + clockSkew) times tickMs. */
   readonly clockSkew: number;
   readonly turnDelayMs: number;
@@ -229,6 +244,21 @@ export interface Scenario {
   readonly slowWatching: number;
   /** Probability, at each periodic check, that a watcher switches to another member. */
   readonly watchMoves: number;
+
+  /** Share of the clients that number and repeat their writes (swarm/clients/caller.ts). If 0, the default, the next five have no effect. */
+  readonly numbering?: number;
+  /** Probability that a client's connection breaks during an attempt at a write. */
+  readonly lostResponses?: number;
+  /** Milliseconds by which the date of a client may be ahead or behind. */
+  readonly clientClockErrorMs?: number;
+  /** Mean number of times that the dates of all machines jump ahead, by minutes or hours. */
+  readonly dateJumps?: number;
+  /** Mean number of times that authentication is enabled or disabled. Needs a run without leases. */
+  readonly authChanges?: number;
+  /** Whether short-lived programs open more sessions than the store has room for. */
+  readonly isFlooded?: boolean;
+  /** The cluster version at which the plan `rolling-upgrade` starts. Default: 1. */
+  readonly upgradeFrom?: number;
 }
 
 export const STORE_ASKS = ['put', 'delete', 'txn', 'range', 'lease', 'compact'] as const;
@@ -264,6 +294,13 @@ const SHARED_CHANCE = 0.04;
  * directories or the fault plan `torn-write`.
  */
 const RESTORED_CHANCE = 0.04;
+/** Share of runs that are turned into the fault plan `false-signs`. */
+const FALSE_SIGNS_CHANCE = 0.06;
+/** Share of runs in which clients have sessions. */
+const SESSIONS_CHANCE = 0.3;
+/** Shares of the runs with sessions and no plan: those that upgrade to the first version with tickets, and those with a flood, which is slow. */
+const TICKETS_UPGRADE_CHANCE = 0.3;
+const FLOOD_CHANCE = 0.15;
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -287,6 +324,44 @@ const NO_STORE_WORK = {
 } as const;
 
 export function drawScenario(random: Stream): Scenario {
+  const scenario = drawScenarioWithoutSigns(random);
+  const signs = { signChance: random.pick([0, 0.7, 1, 1]), falseSignChance: random.pick([0, 0, 0.5, 1]) };
+  return random.chance(FALSE_SIGNS_CHANCE) ? withFalseSigns(random) : { ...scenario, ...signs };
+}
+
+/** Gives a share of the scenarios clients with sessions. The model of the store cannot follow a restored cluster. */
+export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario {
+  if (!random.chance(SESSIONS_CHANCE) || drawn.founding === 'restored' || drawn.plan === 'torn-write') return drawn;
+  const isUpgraded = drawn.plan === 'none' ? random.chance(TICKETS_UPGRADE_CHANCE) : drawn.plan === 'rolling-upgrade';
+  const planned = isUpgraded ? { ...withOperators(random, drawn, 'rolling-upgrade'), upgradeFrom: 6 } : drawn;
+  const scenario = {
+    ...planned,
+    numbering: random.pick([0.6, 0.8, 1]),
+    lostResponses: random.pick([0.02, 0.1, 0.3]),
+    clientClockErrorMs: random.pick([0, 180_000, 1_200_000]),
+    dateJumps: random.pick([0, 0, 2, 6]),
+    authChanges: planned.leaseSecondsMax === 0 ? random.pick([0, 0, 3, 10]) : 0,
+  };
+  if (planned.plan !== 'none' || !random.chance(FLOOD_CHANCE)) return scenario;
+  const large = { snapshotLogBytesMin: 256 * KiB, snapshotBytesPerSecondMax: 1024 * MiB };
+  return { ...scenario, ...NO_STORE_WORK, ...large, limits: {}, dateJumps: 0, authChanges: 0, isFlooded: true };
+}
+
+/** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term stays. */
+function withFalseSigns(random: Stream): Scenario {
+  const planned = withPlan(random, drawChanceScenario(random), 'false-signs');
+  const reads = random.pick(['safe', 'safe', 'lease'] as const);
+  return {
+    ...planned,
+    ...drawNetwork(random, true, planned.heartbeatTicks * planned.tickMs),
+    faults: {},
+    clockSkew: 0,
+    reads,
+    isLeaseAlone: reads === 'safe' && random.chance(0.5),
+  };
+}
+
+function drawScenarioWithoutSigns(random: Stream): Scenario {
   const scenario = drawOrdinaryScenario(random);
   if (random.chance(OPERATORS_CHANCE)) return withOperators(random, scenario);
   if (random.chance(TORN_CHANCE)) return withLongWrites(random, scenario);
@@ -309,8 +384,7 @@ function drawOrdinaryScenario(random: Stream): Scenario {
  * Adds a fault plan that simulates operator actions. Faults that remove or wipe members are disabled, because the plan relies on the
  * members' addresses, names and disks.
  */
-function withOperators(random: Stream, scenario: Scenario): Scenario {
-  const plan = random.pick(OPERATORS_PLANS);
+function withOperators(random: Stream, scenario: Scenario, plan: PlanName = random.pick(OPERATORS_PLANS)): Scenario {
   const { crash, partition, flap, transfer } = scenario.faults;
   const faults = Object.fromEntries(
     Object.entries({ crash, partition, flap, transfer }).filter(([, weight]) => weight !== undefined),

@@ -47,13 +47,15 @@ export class World implements Surroundings {
   readonly log: EventLog;
   readonly network: MemoryNetwork;
   readonly rules: ClusterRules;
-  /** Reference model of the store; undefined in runs without store clients. */
+  /** Reference model of the store; undefined in runs without store clients or sessions. */
   readonly oracle: Oracle | undefined;
   readonly platform: Platform = nodePlatform;
   readonly values: Values = new Values();
   readonly members: Member[] = [];
   readonly founding: Founding;
   readonly releases: Releases;
+  /** Random choices about the signs that a process is gone. */
+  readonly signs: Stream;
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;
   readonly #choices: Stream;
@@ -62,8 +64,11 @@ export class World implements Surroundings {
   /** While true, clients send only reads. */
   isQuiet = false;
   crashes = 0;
+  jumpedMs = 0;
   /** Called when a member's process ends. */
   onEnd: (member: Member) => void = () => {};
+  /** Called after onEnd, with the id that the process had. */
+  onGone: (member: Member, id: number) => void = () => {};
   /** Called when a member learns its id, which may differ from its id before the restart. */
   onIdentified: () => void = () => {};
   accompany: Surroundings['accompany'];
@@ -76,11 +81,12 @@ export class World implements Surroundings {
     this.log = new EventLog({ linesMax: options.linesMax, nowMs: () => this.schedule.nowMs });
     this.#latency = this.random.stream('disk latency');
     this.#choices = this.random.stream('world');
+    this.signs = this.random.stream('signs');
     this.rules = new ClusterRules(this.platform);
     this.oracle = this.#makeOracle();
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
     this.setNetworkFaults(true);
-    this.releases = new Releases(this.scenario.plan === 'rolling-upgrade');
+    this.releases = new Releases(this.scenario.plan === 'rolling-upgrade', this.scenario.upgradeFrom);
     for (let i = 1; i <= this.scenario.members; i += 1) this.addMember();
     this.founding = this.#makeFounding();
   }
@@ -98,8 +104,10 @@ export class World implements Surroundings {
 
   #makeOracle(): Oracle | undefined {
     const { scenario, platform, schedule, rules } = this;
-    if (scenario.storeClients === 0) return undefined;
-    const oracle = new Oracle({ ...scenario, platform, nowMs: () => schedule.nowMs });
+    const hasSessions = (scenario.numbering ?? 0) > 0;
+    if (scenario.storeClients === 0 && !hasSessions) return undefined;
+    const times = { nowMs: () => schedule.nowMs, jumpedMs: () => this.jumpedMs };
+    const oracle = new Oracle({ ...scenario, ...times, platform, hasSessions });
     rules.onDecided = (entry) => oracle.decided(entry);
     rules.onPosition = (id, state) => oracle.position(id, state);
     return oracle;
@@ -162,10 +170,12 @@ export class World implements Surroundings {
     this.onIdentified();
   }
 
-  ended(member: Resident): void {
+  ended(member: Resident, id: number): void {
     this.crashes += 1;
     const ended = this.members.find((one) => one === member);
-    if (ended !== undefined) this.onEnd(ended);
+    if (ended === undefined) return;
+    this.onEnd(ended);
+    this.onGone(ended, id);
   }
 
   addressesFor(asking: Resident, reached: readonly PeerAddress[]): readonly PeerAddress[] {

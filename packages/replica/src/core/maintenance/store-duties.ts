@@ -7,10 +7,13 @@
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import {
   authChangeIn,
+  bytesWithoutTicket,
   type Command,
+  commandIn,
   encodeCommand,
   putsWithTtl,
   type Response,
+  SEVENTH_VERSION,
   type Store,
   SYSTEM,
 } from '@quorate/store';
@@ -209,7 +212,9 @@ export class StoreDuties {
 
   /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
   refusalOf(data: Uint8Array): Failure | undefined {
-    if (data.length > COMMAND_BYTES_MAX) return commandTooLarge(data.length, COMMAND_BYTES_MAX);
+    // A ticket does not count: its length varies, and the caller has not asked for it.
+    const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutTicket(this.#owner.platform, data) : data.length;
+    if (bytes > COMMAND_BYTES_MAX) return commandTooLarge(bytes, COMMAND_BYTES_MAX);
     const change = authChangeIn(this.#owner.platform, data);
     return this.#version.refusalOf(data) ?? (change && this.#authLimits.refusalOf(this.#owner.store().auth, change));
   }
@@ -242,6 +247,14 @@ export class StoreDuties {
    * before that command (see quota.ts).
    */
   checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
+    const refusal = this.#checkQuota(data);
+    if (refusal === undefined || data[0] !== SEVENTH_VERSION) return refusal;
+    // A repeated write adds nothing, and its caller needs the first result.
+    const command = commandIn(this.#owner.platform, data);
+    return command !== undefined && this.#owner.store().numbered.isRepeated(command) ? undefined : refusal;
+  }
+
+  #checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
     const { raft } = this.#owner;
     const store = this.#owner.store();
     const change = authChangeIn(this.#owner.platform, data);
