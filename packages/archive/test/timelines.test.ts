@@ -350,3 +350,9 @@ test("a full is in doubt beside another copy's full, and also if release 0.6.0 w
   const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
   assert.deepEqual([await strays(rivals), await strays(overtaken), await strays(image)], [[20, 30], [30], [30]]);
 });
+
+test("moments before a stray warn too, and a chosen writer's stray is not passed over", async () => {
+  const { archive } = await withStray();
+  assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);
+  assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
+});

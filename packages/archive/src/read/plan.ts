@@ -112,7 +112,12 @@ export function withoutFull(problem: ArchiveError, spare: UsableFull | undefined
   return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(spare.record) });
 }
 
-function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, name: string | undefined): UsableFull {
+function fullFor(
+  timeline: Timeline,
+  fulls: readonly Full[],
+  target: Target,
+  { full: name, writers = [] }: ReadOptions,
+): UsableFull {
   const candidates = fulls.filter((full) => name === undefined || full.name === name);
   if (name !== undefined && !candidates.some(isFinished)) {
     const names = fulls.filter(isUsable).map((full) => full.name);
@@ -131,7 +136,9 @@ function fullFor(timeline: Timeline, fulls: readonly Full[], target: Target, nam
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
-  if (!isDoubted(full)) return full;
+  // The log before a chosen writer's stray is its opponent's.
+  const isChosen = writers.includes(full.record.leadership?.writer ?? full.writer) && !isContradicted(full);
+  if (!isDoubted(full) || isChosen) return full;
   // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
   const older = usable.findLast((one) => one.index < full.index && !isDoubted(one));
   const isJoined =
@@ -215,6 +222,10 @@ function* suspicionsOf(
   if (doubted !== undefined) yield `${doubtOf(doubted)}, so the restored data may be wrong`;
   else if (newest !== undefined && isDoubted(newest))
     yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
+  // The log before a stray is not its leader's, and either of the two may have run on the copy.
+  const later = fulls.find(({ isStray, index }) => isStray === true && index > start.index);
+  if (later !== undefined)
+    yield `${doubtOf(later)}; if the disks were copied, this state may be that of the other copy`;
 }
 
 /** A leader compares the bucket with its own log when it takes over, and notes if it cannot. At release 0.6.0, only a gap shows that. */
@@ -268,7 +279,7 @@ export async function planRead(
   const fork = side.fork && forkError(side.fork);
   const forkIndex = side.fork?.index ?? Infinity;
   const fulls = timeline.fulls.filter(({ index, writer }) => index <= side.limitOf(writer));
-  const full = fullFor(timeline, fulls, target, options.full);
+  const full = fullFor(timeline, fulls, target, options);
   const usable = fulls.filter(isUsable);
   if (fork !== undefined && (target.kind === 'latest' || full.index >= forkIndex)) {
     const common = usable.findLast(({ index }) => index < forkIndex);
