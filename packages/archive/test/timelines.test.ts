@@ -329,26 +329,34 @@ test('retention that has not seen the whole log does not make a stray the oldest
   await assert.rejects(proveRetention(archive, id('1'), plan), /in doubt/);
 });
 
+const straysAfter = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
+  const { archive } = inMemory();
+  const live = new Writer(archive, 'a');
+  await live.full(0, true, { writer: id('a'), foundIndex: 0 });
+  await live.log(1, 10);
+  await write(archive);
+  const { fulls = [] } = (await readCatalog(archive)).timelines[0] ?? {};
+
+  return fulls.filter(({ isStray }) => isStray).map(({ index }) => index);
+};
+
+const rivals = async (archive: Archive): Promise<void> => {
+  await new Writer(archive, 'c').full(20, true, { writer: id('c'), foundIndex: 10 });
+  await new Writer(archive, 'b').full(30, true, OF_COPY);
+};
+
+const overtaken = async (archive: Archive): Promise<void> => {
+  await new Writer(archive, 'a').full(30);
+  await new Writer(archive, 'b').log(11, 20);
+};
+
+const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
+
 test("a full is in doubt beside another copy's full, and also if release 0.6.0 wrote it", async () => {
-  const strays = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
-    const { archive } = inMemory();
-    const live = new Writer(archive, 'a');
-    await live.full(0, true, { writer: id('a'), foundIndex: 0 });
-    await live.log(1, 10);
-    await write(archive);
-    const { fulls = [] } = (await readCatalog(archive)).timelines[0] ?? {};
-    return fulls.filter(({ isStray }) => isStray).map(({ index }) => index);
-  };
-  const rivals = async (archive: Archive): Promise<void> => {
-    await new Writer(archive, 'c').full(20, true, { writer: id('c'), foundIndex: 10 });
-    await new Writer(archive, 'b').full(30, true, OF_COPY);
-  };
-  const overtaken = async (archive: Archive): Promise<void> => {
-    await new Writer(archive, 'a').full(30);
-    await new Writer(archive, 'b').log(11, 20);
-  };
-  const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
-  assert.deepEqual([await strays(rivals), await strays(overtaken), await strays(image)], [[20, 30], [30], [30]]);
+  assert.deepEqual(
+    [await straysAfter(rivals), await straysAfter(overtaken), await straysAfter(image)],
+    [[20, 30], [30], [30]],
+  );
 });
 
 test("moments before a stray warn too, and a chosen writer's stray is not passed over", async () => {

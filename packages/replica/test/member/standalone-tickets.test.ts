@@ -11,6 +11,9 @@ test('a standalone store applies a repeated write once', async (t) => {
   await store.auth.addRole('any');
   const ticket = { session: 1, sinceMs: Date.now(), number: 0, lowest: 0, nonce: 1 };
   const command = { operation: put('key', 'value'), limits: undefined, ticket };
-  for (const _ of [1, 2]) await new Promise((resolve) => void ownerDoor(store.door).execute(command, resolve));
+  for (const _ of [1, 2])
+    await new Promise((resolve) => {
+      ownerDoor(store.door).execute(command, resolve);
+    });
   assert.equal((await store.kv.get('key'))?.version, 1);
 });
