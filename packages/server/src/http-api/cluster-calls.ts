@@ -15,6 +15,8 @@ import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import { BODY_LIMITS, decodeStringFields, excessIn } from './json-body.js';
 import { readOptions } from './key-calls.js';
 
+const NAME_CHARS_SHOWN = 256;
+
 const REGISTRATION_FIELDS = ['follower_id', 'follower_addr', 'client_addr', 'instance', 'former_id'] as const;
 /** The store's errors for a caller who lacks the role `root`. */
 const DENIALS: ReadonlySet<string> = new Set(['user-empty', 'user-not-found', 'auth-old', 'permission-denied']);
@@ -212,7 +214,7 @@ export class ClusterCalls {
     const member = findMember(members, idOrName);
     if (member !== undefined) return { member };
     const names = members.map((one) => `${one.name} (${memberIdText(one.id)})`).join(', ');
-    const message = `there is no member ${JSON.stringify(idOrName)}; the members are ${names}`;
+    const message = `there is no member ${JSON.stringify(idOrName.slice(0, NAME_CHARS_SHOWN))}; the members are ${names}`;
     return { refusal: answers.jsonError(404, 'member-not-found', message) };
   }
 

@@ -154,7 +154,15 @@ export class KeyCalls {
       ...(user !== undefined && { user: textOf(user) }),
       dateMs,
     }));
-    return { status: 200, contentType: JSON_TYPE, body: JSON.stringify({ key: bytes.toString(), changes }) };
+    // Each change names its user, so the whole text may be too long for the heap.
+    const pieces = changes.map((change, at) => Buffer.from(`${at > 0 ? ',' : ''}${JSON.stringify(change)}`));
+    const head = Buffer.from(`{"key":${JSON.stringify(bytes.toString())},"changes":[`);
+    return {
+      status: 200,
+      contentType: JSON_TYPE,
+      body: '',
+      bytes: Buffer.concat([head, ...pieces, Buffer.from(']}')]),
+    };
   }
 
   /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */

@@ -147,7 +147,7 @@ export class NodeExchange implements Exchange {
     // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its body, and the server
     // could not tell the body from a new request.
     const cutOff = isCutOff || this.#awaitsContinue;
-    const body = response.bytes ?? response.body;
+    const body = answers.bodyOf(response);
     const headers: Record<string, string | number> = {
       'content-type': response.contentType,
       'content-length': Buffer.byteLength(body),

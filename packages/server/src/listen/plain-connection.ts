@@ -231,13 +231,14 @@ class PlainExchange implements Exchange {
 let reasons: Readonly<Record<number, string | undefined>> | undefined;
 
 function encodeAnswer(response: HttpResponse, isLast: boolean, keepAliveMs: number): string | Buffer {
-  const { status, contentType, body, bytes, headers } = response;
-  let text = `HTTP/1.1 ${status} ${(reasons ??= onDemand.http().STATUS_CODES)[status]}\r\ncontent-type: ${contentType}\r\ncontent-length: ${Buffer.byteLength(bytes ?? body)}\r\nx-content-type-options: nosniff\r\n`;
+  const { status, contentType, headers } = response;
+  const body = answers.bodyOf(response);
+  let text = `HTTP/1.1 ${status} ${(reasons ??= onDemand.http().STATUS_CODES)[status]}\r\ncontent-type: ${contentType}\r\ncontent-length: ${Buffer.byteLength(body)}\r\nx-content-type-options: nosniff\r\n`;
   for (const name in headers) text += `${name}: ${headers[name]}\r\n`;
   const end = isLast
     ? `connection: close\r\nDate: ${httpDate()}\r\n\r\n`
     : `Date: ${httpDate()}\r\nConnection: keep-alive\r\nKeep-Alive: timeout=${Math.floor(keepAliveMs / 1000)}\r\n\r\n`;
-  return bytes === undefined ? text + end + body : Buffer.concat([Buffer.from(text + end), bytes]);
+  return typeof body === 'string' ? text + end + body : Buffer.concat([Buffer.from(text + end), body]);
 }
 
 let dateSecond = 0;

@@ -24,6 +24,11 @@ export function json(status: number, value: unknown, headers?: Readonly<Record<s
     : { status, contentType: JSON_TYPE, body, headers };
 }
 
+/** Returns the body to send. A long text becomes bytes, or it would stay on the heap for as long as its client takes to read it. */
+export function bodyOf({ body, bytes }: HttpResponse): string | Buffer {
+  return bytes ?? (body.length > SMALL_BYTES ? Buffer.from(body) : body);
+}
+
 /** A response that is built once its caller has room for it. */
 export function later(build: () => HttpResponse): HttpResponse {
   return { ...text(200, ''), later: build };
