@@ -81,7 +81,7 @@ export const sessions: readonly Mutant[] = [
   mutant(
     'renumbers-in-doubt',
     'numbering: a write that may have been applied moves to a new session',
-    inNumbering("if (this.isInDoubt)\n                    return 'unknown';", ''),
+    inNumbering("if (this.isInDoubt)\n            return 'unknown';", ''),
   ),
   mutant(
     'drops-ticket-in-doubt',
