@@ -359,6 +359,12 @@ test("a full is in doubt beside another copy's full, and also if release 0.6.0 w
   );
 });
 
+test('a later full of the other writer does not hide a stray', async () => {
+  const { archive } = await withStray();
+  await new Writer(archive, 'a').full(40, true, { writer: id('a'), foundIndex: 0 });
+  assert.match((await restore(archive)).reading.warnings.join(), /may be that of the other copy/);
+});
+
 test("moments before a stray warn too, and a chosen writer's stray is not passed over", async () => {
   const { archive } = await withStray();
   assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);

@@ -204,7 +204,7 @@ function doubtOf(full: Full): string {
 
 function* suspicionsOf(
   catalog: Catalog,
-  { fulls, runs, record: own }: Timeline,
+  { fulls, record: own }: Timeline,
   target: Target,
   start: Full,
 ): Generator<string> {
@@ -213,19 +213,13 @@ function* suspicionsOf(
   const dispute = disputeWarning(disputed, 'the restored data');
   if (dispute !== undefined) yield dispute;
   const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
-  // The fulls that follow a stray may continue its state, unless a log leads past the stray and can be compared with theirs.
-  const stray = fulls.find(
-    ({ isStray, index }) =>
-      isStray === true && index <= start.index && !runs.some(({ first, last }) => first <= index && index < last),
-  );
-  const doubted = isDoubted(start) ? start : stray;
-  if (doubted !== undefined) yield `${doubtOf(doubted)}, so the restored data may be wrong`;
+  if (isDoubted(start)) yield `${doubtOf(start)}, so the restored data may be wrong`;
   else if (newest !== undefined && isDoubted(newest))
     yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
-  // The log before a stray is not its leader's, and either of the two may have run on the copy.
-  const later = fulls.find(({ isStray, index }) => isStray === true && index > start.index);
-  if (later !== undefined)
-    yield `${doubtOf(later)}; if the disks were copied, this state may be that of the other copy`;
+  // Either side of a stray may be the copy, and nothing has compared the two. So a stray concerns every moment of its timeline.
+  const stray = fulls.findLast(({ isStray }) => isStray === true);
+  if (stray !== undefined && stray !== start)
+    yield `${doubtOf(stray)}; if the disks were copied, this state may be that of the other copy`;
 }
 
 /** A leader compares the bucket with its own log when it takes over, and notes if it cannot. At release 0.6.0, only a gap shows that. */
