@@ -45,6 +45,11 @@ export function releaseHead(socket: Socket): void {
   heads.get(socket)?.release();
 }
 
+/** Makes node:http forget the connection's further requests. It parses the rest of a read even if the socket has been destroyed. */
+export function dropLaterRequests(socket: Socket): void {
+  Object.assign(parserOf(socket) ?? {}, { onIncoming: () => 0 });
+}
+
 function parserOf(socket: Socket): Parser | undefined {
   return (socket as { parser?: Parser | null }).parser ?? undefined;
 }

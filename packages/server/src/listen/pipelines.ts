@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Claim } from '../budget/claim.js';
 import { type Claims, headBytesOf, unreadBodyBytesMax } from './claims.js';
+import { dropLaterRequests } from './heads.js';
 
 /** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
 export const PIPELINED_MAX = 128;
@@ -19,8 +20,10 @@ interface Waiting {
 interface Pipeline {
   isBusy: boolean;
   readonly waiting: Waiting[];
-  /** The claim for the headers and bodies of the requests that wait or were dropped, which node:http keeps too. */
+  /** The claim for the headers and bodies of the requests that wait, which node:http keeps too. */
   claim: Claim | undefined;
+  /** Ends the claim. An eviction does not, because the requests stay until the socket has closed. */
+  release: () => void;
   bytes: number;
 }
 
@@ -41,11 +44,11 @@ export class Pipelines {
       return;
     }
     const bytes = headBytesOf(incoming) + unreadBodyBytesMax(incoming);
-    if (!this.#charge(incoming, pipeline, bytes)) return;
-    if (pipeline.waiting.length < PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin, bytes });
-    else if (pipeline.waiting.length === PIPELINED_MAX) pipeline.waiting.push({ outgoing, begin: refuse, bytes });
-    // Otherwise the queue is over its limit, and its last request is already marked for rejection. Drop the new request, because the
-    // connection closes once that rejection is sent.
+    const isCharged = this.#charge(incoming, pipeline, bytes);
+    const isOverLimit = pipeline.waiting.length >= PIPELINED_MAX;
+    if (isCharged) pipeline.waiting.push({ outgoing, begin: isOverLimit ? refuse : begin, bytes });
+    // The connection closes once the rejection is sent, so no later request needs to be kept.
+    if (!isCharged || isOverLimit) dropLaterRequests(socket);
   }
 
   isBusy(socket: Socket): boolean {
@@ -57,8 +60,15 @@ export class Pipelines {
     const { socket } = incoming;
     if (socket.destroyed) return false;
     if (pipeline.claim === undefined) {
-      pipeline.claim = Claim.empty(this.#claims.termsOf(socket, incoming), { evict: () => socket.destroy() });
-      pipeline.claim.enter('standing');
+      const claim = Claim.empty(this.#claims.termsOf(socket, incoming), { evict: () => socket.destroy() });
+      const unpin = claim.pin();
+      claim.enter('standing');
+      pipeline.claim = claim;
+      pipeline.release = () => {
+        unpin();
+        claim.release();
+        pipeline.claim = undefined;
+      };
     }
     pipeline.bytes += bytes;
     return pipeline.claim.keep(pipeline.bytes);
@@ -67,8 +77,8 @@ export class Pipelines {
   #of(socket: Socket): Pipeline {
     const known = this.#bySocket.get(socket);
     if (known !== undefined) return known;
-    const pipeline: Pipeline = { isBusy: false, waiting: [], claim: undefined, bytes: 0 };
-    socket.once('close', () => pipeline.claim?.release());
+    const pipeline: Pipeline = { isBusy: false, waiting: [], claim: undefined, release: () => {}, bytes: 0 };
+    socket.once('close', () => pipeline.release());
     this.#bySocket.set(socket, pipeline);
     return pipeline;
   }
@@ -80,10 +90,7 @@ export class Pipelines {
       const next = pipeline.waiting.shift();
       pipeline.bytes -= next?.bytes ?? 0;
       if (pipeline.bytes > 0) pipeline.claim?.keep(pipeline.bytes);
-      else {
-        pipeline.claim?.release();
-        pipeline.claim = undefined;
-      }
+      else pipeline.release();
       // Drop the queued requests if the connection has closed.
       if (next !== undefined && !socket.destroyed) this.#run(socket, pipeline, next);
     });

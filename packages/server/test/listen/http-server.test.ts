@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { run } from '@quorate/testkit/servers/http-servers';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';
 import { formatAddress } from '../../src/config/address.js';
-import { PIPELINED_MAX } from '../../src/listen/pipelines.js';
+import { PIPELINED_MAX, Pipelines } from '../../src/listen/pipelines.js';
 
 const post = (body: string, more = ''): string =>
   `POST /key HTTP/1.1\r\nHost: x\r\nContent-Length: ${Buffer.byteLength(body)}\r\n${more}\r\n${body}`;
@@ -57,12 +57,15 @@ test('requests that wait behind another are bounded: one more is refused, and th
   const { address, member } = await run(t);
   member.trouble = 'slow';
   const connection = await RawConnection.open(address);
+  const entered = t.mock.method(Pipelines.prototype, 'enter');
   connection.write(post('{"key":"a","value":"b"}') + get('/hello').repeat(PIPELINED_MAX + 10));
   await waitFor(() => member.waiting === 1);
   member.release();
   await connection.ended;
   const statuses = connection.received.match(/HTTP\/1\.1 \d+/g) ?? [];
   assert.equal(statuses.length, PIPELINED_MAX + 2);
+  // node:http would keep the later requests until the socket has closed.
+  assert.equal(entered.mock.callCount(), PIPELINED_MAX + 2);
   assert.deepEqual([statuses.at(0), statuses.at(1), statuses.at(-1)], ['HTTP/1.1 201', 'HTTP/1.1 200', 'HTTP/1.1 503']);
   assert.match(connection.received, /too many requests wait on this connection\n$/);
 });
