@@ -44,7 +44,7 @@ let member: Member;
 let alone: Member;
 
 before(async () => {
-  member = await open({ dir: folder(), heartbeatMs: 10, electionMs: 50 });
+  member = await open({ dir: folder() });
   alone = openStandalone();
   await member.ready();
 });
