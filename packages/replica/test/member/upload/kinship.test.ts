@@ -1,0 +1,136 @@
+/** Tests how a new leader decides whether the bucket's last files are its cluster's own. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Archive, BucketError, readCatalog } from '@quorate/archive';
+import { rebuild } from '../../../src/rebuild/rebuild.js';
+import { BackedUpCluster } from './support.js';
+
+const OTHER = 'f'.repeat(16);
+
+test("a leader finds another copy's writes behind a file that has only an election", async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_000);
+  await backed.uploaded();
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const written = await archive.readLog(backed.logs.at(-1) ?? assert.fail());
+  const restart = async (): Promise<void> => {
+    leader.kill();
+    leader.start();
+    await backed.run(3_000);
+    await backed.uploaded();
+  };
+  await restart();
+  assert.equal(backed.status().timeline, timeline);
+  const entries = written.entries.map((entry) => ({ ...entry, data: entry.data.toReversed() }));
+  backed.bucket.files.delete(written.name);
+  await archive.put(await archive.sealLog(timeline, written.writer, { ...written, entries }));
+  await restart();
+  assert.notEqual(backed.status().timeline, timeline);
+});
+
+test('a leader takes a full if no write vouches for the bucket, and leaves a full that is older than its own writes', async (t) => {
+  const backed = await BackedUpCluster.started();
+  const { leader } = backed;
+  const { timeline } = backed.status();
+  const restart = async (): Promise<void> => {
+    leader.kill();
+    leader.start();
+    await backed.run(3_000);
+    await backed.uploaded();
+  };
+  await restart();
+  assert.deepEqual([backed.fulls, backed.status().timeline], [2, timeline]);
+  await backed.write(2, 1_000);
+  await backed.uploaded();
+  await restart();
+  assert.equal(backed.fulls, 2);
+  backed.bucket.files.clear();
+  await backed.until(() => backed.fulls === 1, 120_000);
+  await backed.run(3_000);
+  const { readDone } = Archive.prototype as {
+    readDone: (this: Archive, ...given: Parameters<Archive['readDone']>) => ReturnType<Archive['readDone']>;
+  };
+  t.mock.method(
+    Archive.prototype,
+    'readDone',
+    async function (this: Archive, ...given: Parameters<Archive['readDone']>) {
+      const record = await readDone.apply(this, given);
+      return { ...record, timeMs: record.timeMs - 3_600_000 };
+    },
+  );
+  await restart();
+  assert.notEqual(backed.status().timeline, timeline);
+});
+
+for (const isReadable of [true, false])
+  test(`the cluster's own last log file does not vouch for another writer's later full, ${isReadable ? 'readable' : 'archived'}`, async () => {
+    const backed = await BackedUpCluster.started();
+    await backed.write(2, 1_000);
+    await backed.uploaded();
+    const { archive, bucket, leader } = backed;
+    const { timeline = '' } = backed.status();
+    const { intercept } = bucket;
+    bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
+    await backed.write(3, 1_000);
+    const index = (leader.replica?.state.appliedIndex ?? 0) - 1;
+    leader.kill();
+    bucket.intercept = intercept;
+    const { record } = (await readCatalog(archive)).timelines[0]?.fulls[0] ?? assert.fail();
+    assert.ok(record);
+    const part = await archive.sealPart({ timeline, writer: OTHER, index }, 0, Uint8Array.of(1));
+    await archive.put(part);
+    const parts = [{ contentBytes: part.contentBytes, sha256: part.sha256 }];
+    await archive.put(await archive.sealDone({ ...record, writer: OTHER, index, parts }));
+    bucket.intercept = async (operation, name, perform) =>
+      !isReadable && operation === 'get' && name.includes(OTHER)
+        ? Promise.reject(new BucketError('denied', 'archived'))
+        : perform();
+    leader.start();
+    await backed.run(3_000);
+    await backed.uploaded();
+    if (isReadable) assert.notEqual(backed.status().timeline, timeline);
+    else assert.equal(backed.names(`/unproven-${index}`).length, 1);
+  });
+
+test('a leader that cannot compare the bucket leaves its debt of a full to the next, and earlier moments warn', async () => {
+  const backed = await BackedUpCluster.started();
+  const { archive, bucket, leader } = backed;
+  const { intercept } = bucket;
+  const warningsAt = async (target: Parameters<typeof rebuild>[1]): Promise<string> =>
+    (await rebuild(archive, target)).warnings.join();
+  bucket.intercept = async (operation, name, perform) =>
+    operation === 'put' && name.includes('/full/') ? Promise.reject(new BucketError('unavailable', 'down')) : perform();
+  leader.kill();
+  leader.start();
+  await backed.run(3_000);
+  await backed.write(2, 1_000);
+  await backed.run(3_000);
+  const { revision = 0 } = leader.replica?.state.store ?? {};
+  assert.notEqual(backed.status().state, 'ok');
+  assert.match(await warningsAt({ kind: 'latest' }), /may be that of the other copy/);
+  leader.kill();
+  bucket.intercept = intercept;
+  leader.start();
+  await backed.run(3_000);
+  await backed.uploaded();
+  assert.equal(backed.fulls, 2);
+  assert.equal(await warningsAt({ kind: 'latest' }), '');
+  assert.match(await warningsAt({ kind: 'revision', revision: revision - 1 }), /may be that of the other copy/);
+});
+
+test('a last log file that is archived does not stop a new leader', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_000);
+  await backed.uploaded();
+  const { bucket, leader } = backed;
+  const archived = [...bucket.files.keys()].filter((name) => name.includes('/log/'));
+  bucket.intercept = async (operation, name, perform) =>
+    operation === 'get' && archived.includes(name) ? Promise.reject(new BucketError('denied', 'archived')) : perform();
+  leader.kill();
+  leader.start();
+  await backed.run(3_000);
+  await backed.write(1, 1_000);
+  await backed.uploaded();
+  await backed.assertRestores();
+});
