@@ -34,7 +34,7 @@ export interface Ticket {
   readonly number: number;
   /** The lowest number whose result the client still awaits. */
   readonly lowest: number;
-  /** The same in all attempts at one write. It tells apart the writes of two copies of a process, which share a session. */
+  /** All attempts at one write share this number. It tells apart the writes of two copies of a process, which share a session. */
   readonly nonce: number;
 }
 

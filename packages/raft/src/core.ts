@@ -23,7 +23,7 @@ import { RaftLog } from './log/log.js';
 import type { Progress } from './tracking/progress.js';
 import { ReadQueue } from './tracking/read-queue.js';
 
-/** What orders the members that ask for pre-votes while they suspect the leader: the log, then the lower rank. */
+/** Members that ask for pre-votes while they suspect the leader are ordered by their logs, then by the lower rank. */
 export interface Claim {
   readonly lastTerm: number;
   readonly lastIndex: number;

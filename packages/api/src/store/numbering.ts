@@ -14,7 +14,7 @@ const PROBE_MS_MAX = 60_000;
 /** A store that refuses more new sessions than this is short of room for them, and the write goes without a ticket. */
 const RENEWALS_MAX = 2;
 
-/** What the failure of one attempt says. */
+/** A setback is the failure of one attempt, as far as it bears on the next. */
 export type Setback =
   /** The attempt may have been applied, or may yet be. `isPassing` says that another could get a response. */
   | { readonly kind: 'unknown'; readonly isPassing: boolean }
@@ -28,7 +28,7 @@ export type Setback =
   | { readonly kind: 'session-lost'; readonly openingMs: number };
 
 /**
- * What follows a setback:
+ * A verdict says what follows a setback:
  * - `resend`: the next attempt may go at once to the same member.
  * - `retry`: the next attempt needs a pause, or another member.
  * - `fail`: the attempt's own error is the write's.

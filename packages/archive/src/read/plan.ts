@@ -26,6 +26,7 @@ import {
   requireSuccession,
 } from './lineage.js';
 import { gapsIn } from './runs.js';
+import { leaderOf } from './strays.js';
 
 export type Target =
   | { readonly kind: 'latest' }
@@ -73,6 +74,10 @@ export interface Plan {
 export function isAfter(moment: Pick<Moment, 'timeMs' | 'revision'>, target: Target): boolean {
   if (target.kind === 'latest') return false;
   return target.kind === 'time' ? moment.timeMs > target.timeMs : moment.revision > target.revision;
+}
+
+function newestAt(fulls: readonly Full[], target: Target): UsableFull | undefined {
+  return fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
 }
 
 function describeTarget(target: Target): string {
@@ -126,7 +131,7 @@ function fullFor(
   const usable = candidates.filter(isUsable);
   const [oldest] = usable;
   if (oldest === undefined) throw noFullError({ ...timeline, fulls: candidates });
-  const full = usable.findLast(({ record }) => !isAfter(record, target));
+  const full = newestAt(usable, target);
   if (full === undefined) {
     const problem = candidates.findLast((one) => one.index < oldest.index && one.problem)?.problem;
     const earliest = `the earliest moment is ${describeMoment(oldest.record)}`;
@@ -137,7 +142,7 @@ function fullFor(
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
   // The log before a chosen writer's stray is its opponent's.
-  const isChosen = writers.includes(full.record.leadership?.writer ?? full.writer) && !isContradicted(full);
+  const isChosen = writers.includes(leaderOf(full)) && !isContradicted(full);
   if (!isDoubted(full) || isChosen) return full;
   // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
   const older = usable.findLast((one) => one.index < full.index && !isDoubted(one));
@@ -212,7 +217,7 @@ function* suspicionsOf(
   const disputed = [...inheritedDisputes(catalog, own), ...fulls.filter(isDisputed)];
   const dispute = disputeWarning(disputed, 'the restored data');
   if (dispute !== undefined) yield dispute;
-  const newest = fulls.filter(isUsable).findLast(({ record }) => !isAfter(record, target));
+  const newest = newestAt(fulls, target);
   if (isDoubted(start)) yield `${doubtOf(start)}, so the restored data may be wrong`;
   else if (newest !== undefined && isDoubted(newest))
     yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
@@ -279,7 +284,7 @@ export async function planRead(
     const common = usable.findLast(({ index }) => index < forkIndex);
     throw fork.after(common && momentOf(common.record));
   }
-  const newest = options.full === undefined ? usable.findLast(({ record }) => !isAfter(record, target)) : full;
+  const newest = options.full === undefined ? newestAt(usable, target) : full;
   const isAtFull = target.kind === 'revision' && full.record.revision === target.revision;
   return {
     timeline,

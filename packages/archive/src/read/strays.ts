@@ -26,6 +26,7 @@ function knownTo(full: Full, runs: readonly Run[]): number | undefined {
   return indexes.length === 0 ? undefined : Math.max(...indexes);
 }
 
-function leaderOf({ writer, record }: Full): string {
+/** The writer of the log files of the full's leader. */
+export function leaderOf({ writer, record }: Full): string {
   return record?.leadership?.writer ?? writer;
 }

@@ -36,7 +36,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
   const tls = (name: string) => ({ ca: file('ca.crt'), cert: file(`${name}.crt`), key: file(`${name}.key`) });
   const stores: ClientStore[] = [];
   const writers: SteadyWriter[] = [];
-  /** Those of the previous release's client, then those of today's. */
+  /** The previous release's client comes first, then the present one. */
   const counters: Counters[] = [];
   let cluster: ProcessCluster;
   let agent: Agent;

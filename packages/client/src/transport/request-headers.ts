@@ -60,7 +60,7 @@ export class RequestEncoder {
   #mustEmptyTable = false;
   /** The last block of each path. A change of the dynamic table invalidates all blocks. */
   readonly #blocks = new Map<string, CachedBlock>();
-  /** The same for calls with a ticket. */
+  /** The last block of each path for calls with a ticket. */
   readonly #ticketBlocks = new Map<string, CachedBlock>();
 
   constructor(isSecure: boolean, authority: string) {

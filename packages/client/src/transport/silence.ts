@@ -45,7 +45,7 @@ export class Silence {
   #reportAtMs = 0;
   /** Whether a request or a response has travelled since the last ping. A request that is merely slow causes only one ping. */
   #hasNews = false;
-  /** What the server's limit on pings has counted, at worst. */
+  /** The worst count that the server's limit on pings may have reached. */
   #strikes = 0;
   #isNextPingFree = true;
 

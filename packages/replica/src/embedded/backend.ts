@@ -31,7 +31,6 @@ import {
   type RangeOperation,
   type Response,
   rangeOf,
-  type Store,
   StoreCodecError,
   type TxnOperation,
 } from '@quorate/store';
@@ -42,6 +41,7 @@ import { memoryThere, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
 import { expected, storeError, toKey } from '../member/key-value.js';
+import { ownStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
 import { FairShare } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
@@ -213,8 +213,7 @@ export class MemberBackend implements Backend {
   /** Returns undefined if the cluster cannot give a key a time to live yet. */
   #putOf(key: Bytes, value: Bytes, options: PutOptions, returnPrevious: boolean): PutOperation | undefined {
     const { lease = NO_LEASE, ttlMs } = options;
-    // The store behind rights() is the member's own, whichever door this is.
-    if (ttlMs !== undefined && (this.#door.rights() as Store).clusterVersion < TTL_VERSION) return undefined;
+    if (ttlMs !== undefined && ownStoreOf(this.#door).clusterVersion < TTL_VERSION) return undefined;
     const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
     const bytes = typeof value === 'string' ? Buffer.from(value) : value;
     return putOf(toKey('key', key), bytes, { lease, returnPrevious, ...update });

@@ -1,10 +1,11 @@
 /** Numbers the writes of an embedded member, and repeats those whose outcome the loss of a leader has left unknown. */
 import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
-import { type Command, encodeCommand, type Response, SEVENTH_VERSION, type Store, withTicket } from '@quorate/store';
+import { type Command, encodeCommand, type Response, SEVENTH_VERSION, withTicket } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { type FailureCode, outcomeUnknown, type Result } from '../core/common/failure.js';
 import type { LongListener } from '../core/requests/requests.js';
 import { storeError } from '../member/key-value.js';
+import { ownStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
 
 /** Milliseconds before the second repetition. The pause doubles. */
@@ -33,7 +34,7 @@ export class RepeatedWrites {
 
   execute(door: ServedDoor, command: Command, call: CallOptions, done: Done, long: LongListener | undefined): void {
     const { clock, timeoutMs } = this.#options;
-    if (storeOf(door).clusterVersion < SEVENTH_VERSION || !this.#options.hasPeers()) {
+    if (ownStoreOf(door).clusterVersion < SEVENTH_VERSION || !this.#options.hasPeers()) {
       door.execute(command, done, long);
       return;
     }
@@ -52,7 +53,8 @@ export class RepeatedWrites {
     };
     const giveUp = (): void => end(() => done(outcomeUnknown));
     const answered: Done = (result) => {
-      const setback = isOver ? undefined : setbackOf(door, result, write);
+      if (isOver) return;
+      const setback = setbackOf(door, result, write);
       if (setback === undefined) write.succeeded();
       const verdict = setback === undefined ? 'fail' : write.failed(setback);
       if (verdict === 'resend') send();
@@ -76,11 +78,6 @@ export class RepeatedWrites {
   }
 }
 
-/** The store behind rights() is the member's own, whichever door this is. */
-function storeOf(door: ServedDoor): Store {
-  return door.rights() as Store;
-}
-
 /** Returns undefined for a success. */
 function setbackOf(door: ServedDoor, result: Result<Response>, { isInDoubt }: NumberedWrite): Setback | undefined {
   if (!result.ok) {
@@ -94,7 +91,7 @@ function setbackOf(door: ServedDoor, result: Result<Response>, { isInDoubt }: Nu
   if (response.kind !== 'error') return undefined;
   if (response.isFinal === true) return { kind: 'final' };
   if (response.code === 'session-lost')
-    return { kind: 'session-lost', openingMs: storeOf(door).numbered.openingMs(door.user) };
+    return { kind: 'session-lost', openingMs: ownStoreOf(door).numbered.openingMs(door.user) };
   return { kind: response.code === 'result-not-kept' ? 'unknown' : 'refused', isPassing: false };
 }
 

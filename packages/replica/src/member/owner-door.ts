@@ -1,6 +1,6 @@
 /** The process that owns a member is a caller like any other, with every permission. All its calls pass through this door. */
 
-import { SYSTEM } from '@quorate/store';
+import { type Store, SYSTEM } from '@quorate/store';
 import { directDoor } from './arguments/door.js';
 import type { MemberDoor } from './interface/api.js';
 import { type ServedDoor, UserDoor } from './user-door.js';
@@ -8,4 +8,9 @@ import { type ServedDoor, UserDoor } from './user-door.js';
 /** Returns the door of the member's owner. Like directDoor(), this door neither validates arguments nor copies bytes. */
 export function ownerDoor(door: MemberDoor): ServedDoor {
   return new UserDoor(directDoor(door) as ServedDoor, SYSTEM);
+}
+
+/** Returns the member's own store, whichever door this is. That store checks no permission. */
+export function ownStoreOf(door: Pick<MemberDoor, 'rights'>): Store {
+  return door.rights() as Store;
 }

@@ -1,3 +1,4 @@
+/** Bounds the objects that unread input costs. */
 import type { Readable } from 'node:stream';
 import { GatheredBytes } from './gathered-bytes.js';
 

@@ -2,7 +2,8 @@
 import { GRPC_CODES } from '@quorate/proto';
 import { sessionLostMessage } from '@quorate/proto/tickets';
 import type { LongListener } from '@quorate/replica/core/requests/requests';
-import { type Command, type Response, SEVENTH_VERSION, type Store } from '@quorate/store';
+import { ownStoreOf } from '@quorate/replica/member/owner-door';
+import { type Command, type Response, SEVENTH_VERSION } from '@quorate/store';
 import { storeFailure, writeFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
 import type { CallContext, Reply, RpcFailure } from './service.js';
@@ -22,15 +23,13 @@ export function executeWrite(
   applied: (response: Exclude<Response, { kind: 'error' }>) => void,
   long?: LongListener,
 ): void {
-  // The store behind rights() is the member's own, whichever door this is.
-  const storeOf = (): Store => door.rights() as Store;
   const lost = (): RpcFailure => ({
     ...storeFailure('session-lost'),
-    message: sessionLostMessage(storeOf().numbered.openingMs(door.user)),
+    message: sessionLostMessage(ownStoreOf(door).numbered.openingMs(door.user)),
   });
   if (ticket !== undefined) {
     if (ticket.clusterId !== 0n && ticket.clusterId !== headers.clusterId) return reply.fail(lost());
-    if (storeOf().clusterVersion < SEVENTH_VERSION) return reply.fail(TOO_EARLY);
+    if (ownStoreOf(door).clusterVersion < SEVENTH_VERSION) return reply.fail(TOO_EARLY);
   }
   door.execute(
     { operation, limits: undefined, ticket },
