@@ -54,8 +54,11 @@ function baseOf(
 /** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A doubted full does not count. */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
+  // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
+  const replacesLater = (full: UsableFull): boolean =>
+    usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
   const base = baseOf(
-    usable.filter((full) => !isDoubted(full)),
+    usable.filter((full) => !isDoubted(full) && !replacesLater(full)),
     window,
   );
   const isAbandoned = (full: Full): boolean =>

@@ -370,3 +370,29 @@ test("moments before a stray warn too, and a chosen writer's stray is not passed
   assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
 });
+
+test("retention keeps the original's later full, although a copy of the disks is further in its log", async () => {
+  const { archive } = inMemory();
+  const copy = new Writer(archive, 'a');
+  await copy.full(0);
+  await copy.log(1, 30);
+  await copy.full(30);
+  await copy.log(31, 40);
+  await copy.full(40);
+  const original = new Writer(archive, 'b');
+  original.momentAt = (index) => ({ ...momentAt(index), timeMs: 45_000 });
+  await original.full(20, true, OF_COPY);
+  const deletedAt = async (nowMs: number): Promise<number[]> =>
+    planRetention(await listFulls(archive, id('1')), { nowMs, keepMs: 10_000 }).fulls.map(({ index }) => index);
+  assert.deepEqual(await deletedAt(50_000), []);
+  await copy.log(41, 60);
+  await copy.full(50);
+  await copy.full(60);
+  assert.deepEqual(await deletedAt(60_000), [0, 20, 30, 40]);
+});
+
+test("a restored cluster's timeline inherits the doubt about a copy of the disks", async () => {
+  const { archive } = await withStray();
+  await fill(archive, childOf('1', '2', 50, 40, 40));
+  assert.match((await restore(archive)).reading.doubts.join(), /restored from timeline 1{16}, where .*other copy/);
+});

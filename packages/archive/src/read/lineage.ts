@@ -44,17 +44,25 @@ function ancestorsOfRecord(catalog: Catalog, record: TimelineRecord | undefined)
   return parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
 }
 
-/** Returns the suspect fulls of earlier timelines from which the timeline's first state descends. */
-export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
+/** Returns the earlier timelines from which the timeline's first state descends, each with the last index that it may have given. */
+export function originsOf(
+  catalog: Catalog,
+  record: TimelineRecord | undefined,
+): { readonly timeline: Timeline; readonly index: number }[] {
   const line = ancestorsOfRecord(catalog, record);
   const records = [record, ...line.map((one) => one.record)];
-  return line.flatMap(({ fulls }, at) => {
+  return line.map((timeline, at) => {
     // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
     const isUnknown = records.slice(0, at).some((one) => one?.parent?.index === 0);
-    const index = isUnknown ? Infinity : (records[at]?.parent?.index ?? 0);
-    // No record says from which full a restore began, and an operator may choose any.
-    return fulls.filter((full) => full.index <= index && (isDisputed(full) || isContradicted(full)));
+    return { timeline, index: isUnknown ? Infinity : (records[at]?.parent?.index ?? 0) };
   });
+}
+
+/** Returns the suspect fulls of the timeline's origins. No record says from which full a restore began, and an operator may choose any. */
+export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
+  return originsOf(catalog, record).flatMap(({ timeline, index }) =>
+    timeline.fulls.filter((full) => full.index <= index && (isDisputed(full) || isContradicted(full))),
+  );
 }
 
 /** False for a timeline whose cluster stopped before it had uploaded a full or a log file. */

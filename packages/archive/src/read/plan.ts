@@ -4,22 +4,13 @@ import { describeMoment, describeTime, type Moment, momentOf } from '../common/m
 import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
+import { doubtsOf } from './doubts.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import {
-  disputeWarning,
-  type Full,
-  isContradicted,
-  isDisputed,
-  isDoubted,
-  isFinished,
-  isUsable,
-  type UsableFull,
-} from './fulls.js';
+import { type Full, isContradicted, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
   hasData,
-  inheritedDisputes,
   leftEntries,
   noFullError,
   requireSoleClaim,
@@ -68,6 +59,8 @@ export interface Plan {
   /** The error of an open fork that ends `files`. */
   readonly fork: ArchiveError | undefined;
   readonly proofs: readonly Proof[];
+  /** Reasons why the state may not be the cluster's. */
+  readonly doubts: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -200,55 +193,13 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
   return proofs;
 }
 
-function doubtOf(full: Full): string {
-  const { name } = full;
-  return isContradicted(full)
-    ? `${name} is in doubt after a check of the members`
-    : `${name} is in doubt, because another leader wrote the log before it: its own leader was killed just then, was rolled back to release 0.6.0, or ran on a copy of the cluster's disks`;
-}
-
-function* suspicionsOf(
-  catalog: Catalog,
-  { fulls, record: own }: Timeline,
-  target: Target,
-  start: Full,
-): Generator<string> {
-  // Earlier fulls may have the same wrong state.
-  const disputed = [...inheritedDisputes(catalog, own), ...fulls.filter(isDisputed)];
-  const dispute = disputeWarning(disputed, 'the restored data');
-  if (dispute !== undefined) yield dispute;
-  const newest = newestAt(fulls, target);
-  if (isDoubted(start)) yield `${doubtOf(start)}, so the restored data may be wrong`;
-  else if (newest !== undefined && isDoubted(newest))
-    yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
-  // Either side of a stray may be the copy, and nothing has compared the two. So a stray concerns every moment of its timeline.
-  const stray = fulls.findLast(({ isStray }) => isStray === true);
-  if (stray !== undefined && stray !== start)
-    yield `${doubtOf(stray)}; if the disks were copied, this state may be that of the other copy`;
-}
-
-/** A leader compares the bucket with its own log when it takes over, and notes if it cannot. At release 0.6.0, only a gap shows that. */
-function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Generator<string> {
-  const gap = gaps.find(({ first, last }) => {
-    const before = runs.find((run) => run.last === first - 1) ?? fulls.findLast((full) => full.index < first);
-    const after = runs.find((run) => run.first > last) ?? fulls.find((full) => full.index >= last);
-    return first > start.index && after !== undefined && after.writer !== before?.writer;
-  });
-  const { unprovenIndex } = notes;
-  const index = start.index <= unprovenIndex ? unprovenIndex : gap && gap.first - 1;
-  if (index === undefined) return;
-  yield `the leader that went on after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy`;
-}
-
-function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target, start: Full): Generator<string> {
-  yield* suspicionsOf(catalog, timeline, target, start);
+function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target): Generator<string> {
   for (const { message } of timeline.problems) yield message;
   for (const { writer, first, last } of timeline.runs) {
     const from = Math.max(first, side.limitOf(writer) + 1);
     if (from <= last)
       yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
   }
-  yield* uncomparedOf(timeline, start);
   if (target.kind !== 'latest') return;
   for (const { problem } of leftEntries(catalog, timeline)) yield problem;
   for (const full of timeline.fulls) {
@@ -293,6 +244,7 @@ export async function planRead(
     ...(isAtFull ? { files: [], afterGap: undefined } : await filesFor(archive, full, side, signal)),
     fork,
     proofs: proofsOf(catalog, timeline, fulls),
-    warnings: [...warningsOf(catalog, timeline, side, target, full)],
+    doubts: [...doubtsOf(catalog, timeline, full, newestAt(timeline.fulls, target))],
+    warnings: [...warningsOf(catalog, timeline, side, target)],
   };
 }

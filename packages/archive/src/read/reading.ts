@@ -21,8 +21,10 @@ export class Reading {
   readonly full: StoredFullRecord & { readonly name: string };
   /** Stored bytes of the full and of the log files after it. A target before the end needs fewer. */
   readonly bytes: number;
-  /** Findings that do not change the result. Show them to the operator. */
+  /** Findings that do not stop a restore. Show them to the operator. */
   readonly warnings: readonly string[];
+  /** The warnings which say that the state may not be the cluster's. */
+  readonly doubts: readonly string[];
   bytesRead = 0;
   /** The moment of the last batch, or of the full. */
   reached: Moment;
@@ -43,7 +45,8 @@ export class Reading {
     this.timeline = plan.timeline;
     this.full = { ...plan.full.record, name: plan.full.name };
     this.bytes = plan.files.reduce((sum, { bytes }) => sum + bytes, plan.full.bytes);
-    this.warnings = plan.warnings;
+    this.warnings = [...plan.doubts, ...plan.warnings];
+    this.doubts = plan.doubts;
     this.reached = momentOf(this.full);
   }
 

@@ -71,6 +71,8 @@ export interface Rebuilt {
   readonly newestTimeMs: number;
   /** True if the requested time is later than the backup's last write. */
   readonly isPastEnd: boolean;
+  /** True if a warning says that the state may not be the cluster's. */
+  readonly isInDoubt: boolean;
   readonly warnings: readonly string[];
 }
 
@@ -114,6 +116,7 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     highestRevision,
     newestTimeMs,
     isPastEnd,
+    isInDoubt: reading.doubts.length > 0,
     warnings,
   };
 }
