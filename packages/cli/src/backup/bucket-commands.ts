@@ -46,7 +46,8 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
     const timelines = catalog.timelines.map((timeline) => described(timeline, timeline === current));
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
-    const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
+    const { problem, reading } = await restorable(archive, catalog, { evidence: 'listed' });
+    warn(io, reading?.doubts ?? []);
     if (problem !== undefined) throw problem;
   });
 }

@@ -25,11 +25,19 @@ export interface BackupRequest {
   readonly shortfall: string;
 }
 
+export interface PastState {
+  readonly revision: number;
+  readonly keys: Keys;
+  readonly isEarlierTimeline: boolean;
+  /** True if a warning has said that the state may not be this cluster's. */
+  readonly isInDoubt: boolean;
+}
+
 export async function readBackup(
   context: Context,
   { flags, target, prefix, shortfall }: BackupRequest,
   progress: Progress,
-): Promise<{ readonly revision: number; readonly keys: Keys; readonly isEarlierTimeline: boolean }> {
+): Promise<PastState> {
   const { io } = context;
   const live = await statusOf(context);
   const timeline = live?.backup?.timeline;
@@ -49,6 +57,7 @@ export async function readBackup(
     state,
     moment,
     isPastEnd,
+    isInDoubt,
     warnings,
     timeline: read,
   } = await withBucket(io, config, async (archive) => {
@@ -67,7 +76,8 @@ export async function readBackup(
     if (target.kind === 'time') requireSoundDates(catalog, rebuilt);
     return rebuilt;
   });
-  warn(io, warnings);
+  const isUncompared = (live.backup?.uploadedIndex ?? 0) === 0;
+  warn(io, isUncompared ? [UNCOMPARED, ...warnings] : warnings);
   if (isPastEnd) {
     // The backup may lack writes from before that time, which the undo would then take back too.
     const end = `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
@@ -77,7 +87,12 @@ export async function readBackup(
     );
   }
   if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
-  return { revision: moment.revision, keys: keysOf(state.store, prefix), isEarlierTimeline: read !== timeline };
+  return {
+    revision: moment.revision,
+    keys: keysOf(state.store, prefix),
+    isEarlierTimeline: read !== timeline,
+    isInDoubt: isInDoubt || isUncompared,
+  };
 }
 
 const UNCOMPARED =
@@ -109,7 +124,6 @@ async function requireNoCopy(
     throw new CliFailure(EXIT.failed, writes === undefined ? problem : `${problem}; ${writes}`);
   }
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);
-  if (uploadedIndex === 0) warn(context.io, [UNCOMPARED]);
 }
 
 /** Returns undefined for a server that is not Quorate. */

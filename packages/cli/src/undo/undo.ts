@@ -31,6 +31,8 @@ const RETRY_MS = 500;
 /** Milliseconds for which the command waits to learn whether the past is still there. */
 const PROBE_MS = 3000;
 const FULL = 'the store has reached its quota: raise QUORATE_QUOTA_BYTES';
+const IN_DOUBT =
+  "nothing was changed: the backup's state is in doubt, as the warning says. To use it anyway, check the keys, and confirm in a terminal, without --yes";
 
 interface Run {
   readonly context: Context;
@@ -48,6 +50,8 @@ interface Comparison {
   readonly again: string;
   /** The revision with which the past was compared. */
   readonly presentRevision: number;
+  /** True if the past may not be this cluster's. */
+  readonly isInDoubt?: boolean;
 }
 
 export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
@@ -59,14 +63,15 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
     );
-    const { plan, again: _, ...revisions } = comparison;
+    const { plan, source, revision, presentRevision, isInDoubt = false } = comparison;
     await show(run, comparison);
     if (options.dryRun === true || plan.writes === 0) {
       const text = plan.writes === 0 ? 'nothing to undo\n' : 'nothing was changed (--dry-run)\n';
-      print(io, options, { ...revisions, ...plan.counts, written: 0, conflicts: 0 }, text);
+      print(io, options, { source, revision, presentRevision, ...plan.counts, written: 0, conflicts: 0 }, text);
       return;
     }
     await warnOfQueues(run, plan);
+    if (isInDoubt && (options.yes === true || io.ask === undefined)) throw new CliFailure(EXIT.failed, IN_DOUBT);
     if (options.yes !== true) await confirm(io, plan);
     await carryOut(run, comparison);
   });
@@ -132,7 +137,7 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
-  return await against('backup', past.revision, past.keys, byTime);
+  return { ...(await against('backup', past.revision, past.keys, byTime)), isInDoubt: past.isInDoubt };
 }
 
 async function show(
@@ -240,8 +245,7 @@ function failureOf(cause: StoreError, rest: string): CliFailure {
 async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const { context, options, store } = run;
   const { io } = context;
-  const { plan, again, ...revisions } = comparison;
-  const { source, revision } = revisions;
+  const { plan, again, source, revision, presentRevision } = comparison;
   const unwritten = new Unwritten(plan);
   const [conflicts, tooLarge]: [Difference[], Difference[]] = [[], []];
   let [written, isStopped] = [0, false];
@@ -288,8 +292,8 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const rest = `${written} of ${plan.writes} keys were put back; ${adviceOf(past, isSaved, comparison)}`;
   if (failure !== undefined) throw failure.cause instanceof StoreError ? failureOf(failure.cause, rest) : failure.cause;
   if (isUnfinished) throw new CliFailure(EXIT.failed, `interrupted. ${rest}`);
-  const text = `put back ${written} keys; the state before this undo is revision ${revisions.presentRevision}\n`;
-  print(io, options, { ...revisions, ...plan.counts, written, conflicts: conflicts.length }, text);
+  const text = `put back ${written} keys; the state before this undo is revision ${presentRevision}\n`;
+  print(io, options, { source, revision, presentRevision, ...plan.counts, written, conflicts: conflicts.length }, text);
   if (tooLarge.length > 0) {
     const values = isSaved
       ? `their values of --revision ${revision} were saved above`

@@ -1,6 +1,6 @@
 /** Tests an undo that goes further back than the history, with members that back up into directories. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -85,6 +85,12 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
   twin.mock.restore();
   const linked = await run(at('-link'), ...undo.slice(0, -1), '--dry-run');
   assert.deepEqual([linked.code, linked.err.includes('is the same place')], [0, true]);
+  const note = path.join(bucket, real.backup?.timeline ?? '', '_notes', 'unproven-999');
+  mkdirSync(path.dirname(note), { recursive: true });
+  writeFileSync(note, '\n');
+  assert.match((await run(backup, ...undo)).err, /of the other copy.*nothing was changed: .* in doubt/s);
+  assert.match((await quorate(['backup', 'list'], backup)).err, /may be that of the other copy/);
+  rmSync(note);
   assert.equal((await run({}, 'ls')).out, 'b\n');
   const { code, out, err } = await run(backup, ...undo);
   assert.equal(code, 0, err);
