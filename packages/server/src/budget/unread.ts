@@ -28,13 +28,19 @@ interface Backlog {
 
 interface Account {
   bytes: number;
+  /** The part of `bytes` in backlogs below LARGE_BYTES. */
+  lesserBytes: number;
   readonly backlogs: Map<Reader, Backlog>;
   /** The lines that exist are not empty. */
   readonly waiting: Map<Weight, Map<Reader, () => void>>;
 }
 
-/** A response below this size is never dropped on arrival. */
+/** A response below this size is never dropped on arrival. Its request is charged about as much, which bounds their number. */
+const TINY_BYTES = 2 * 1024;
+/** A response below this size is dropped on arrival only for a pile of its like, so that one long list costs no write its response. */
 const LARGE_BYTES = 64 * 1024;
+
+const lesserOf = (bytes: number): number => (bytes < LARGE_BYTES ? bytes : 0);
 
 export class Unread {
   readonly limit: number;
@@ -82,13 +88,17 @@ export class Unread {
   }
 
   set(name: string, reader: Reader, bytes: number): void {
-    const account = this.#accounts.get(name) ?? { bytes: 0, backlogs: new Map(), waiting: new Map() };
+    const account = this.#accounts.get(name) ?? { bytes: 0, lesserBytes: 0, backlogs: new Map(), waiting: new Map() };
     const backlog = account.backlogs.get(reader) ?? { bytes: 0, movedMs: performance.now() };
     const more = bytes - backlog.bytes;
     // The responses of writes do not wait for room, so they need a bound of their own.
-    if (backlog.bytes < LARGE_BYTES && bytes >= LARGE_BYTES && account.bytes > 2 * this.limit) {
-      process.nextTick(() => backlog.bytes >= LARGE_BYTES && this.#drop(reader));
+    if (this.used > 2 * this.limit) {
+      const [floor, held] = bytes < LARGE_BYTES ? [TINY_BYTES, account.lesserBytes] : [LARGE_BYTES, account.bytes];
+      if (backlog.bytes < floor && bytes >= floor && held > 2 * this.#share) {
+        process.nextTick(() => backlog.bytes >= floor && this.#drop(reader));
+      }
     }
+    account.lesserBytes += lesserOf(bytes) - lesserOf(backlog.bytes);
     if (more <= 0) backlog.movedMs = performance.now();
     backlog.bytes = bytes;
     account.bytes += more;
