@@ -4,6 +4,7 @@ import type { Socket } from 'node:net';
 import { type Budget, COSTS } from '../budget/budget.js';
 import { type Cause, Claim, type Claimant, type ClaimTerms } from '../budget/claim.js';
 import type { Seat } from '../budget/seat.js';
+import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import { Peer } from './peer.js';
 import type { HttpRequest } from './types.js';
 
@@ -40,6 +41,23 @@ export function onEviction(incoming: IncomingMessage, listener: Claimant['evict'
 export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
   const bytes = queuedBytes + outgoing.writableLength;
   claimOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
+}
+
+/** Ends a response with its body, and charges it until the client has read it. `moved` learns of the client's progress. */
+export function endCharged(outgoing: ServerResponse, body: string | Uint8Array, moved?: () => void): void {
+  const finish = (last: string | Uint8Array): void => {
+    outgoing.end(last);
+    chargeUnread(outgoing);
+  };
+  if (typeof body === 'string' || body.length <= SLICE_BYTES) {
+    finish(body);
+    return;
+  }
+  const charge = (): void => {
+    claimOf(outgoing.req)?.setUnread(body.length);
+    moved?.();
+  };
+  writeInSlices(outgoing, body, charge, finish);
 }
 
 export function fieldBytesOf(fields: readonly string[]): number {

@@ -3,7 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { turns } from '@quorate/grpc';
 import type { Claim } from '../budget/claim.js';
-import { chargeUnread, claimOf, onEviction } from './claims.js';
+import { claimOf, endCharged, onEviction } from './claims.js';
 import type { Deadline } from './deadlines.js';
 import { GatheredBytes } from './gathered-bytes.js';
 import { Peer } from './peer.js';
@@ -15,7 +15,7 @@ import type { HttpRequest, HttpResponse } from './types.js';
  * Time and size limits for draining the body of a rejected request. Without draining, closing the socket would reset the connection, and
  * the client would lose the response.
  */
-const LINGER_MS = 1000;
+export const LINGER_MS = 1000;
 const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ExchangeOwner {
@@ -158,8 +158,7 @@ export class NodeExchange implements Exchange {
     outgoing.writeHead(response.status, headers);
     if (cutOff) this.#linger(body);
     else {
-      outgoing.end(body);
-      chargeUnread(outgoing);
+      endCharged(outgoing, body);
       if (!this.#incoming.complete && this.#hasBody()) this.#limitRest();
     }
     this.#owner.onEnd(this, response.status, response);

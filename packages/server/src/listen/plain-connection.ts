@@ -7,6 +7,7 @@
 import type { Socket } from 'node:net';
 import { COSTS } from '../budget/budget.js';
 import type { Claim } from '../budget/claim.js';
+import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import onDemand from '../common/on-demand.cjs';
 import { type Claims, seatOf } from './claims.js';
 import type { Deadline } from './deadlines.js';
@@ -40,6 +41,8 @@ export class PlainConnection {
   /** Whether data arrived while a request was under way. */
   #isPipelined = false;
   #isHalfClosed = false;
+  /** Whether the request under way only waits for its client to read. */
+  #isSending = false;
 
   /**
    * The callback runs once, when this class is done with the socket. Its argument is true if node:http must take over the socket, and
@@ -122,22 +125,37 @@ export class PlainConnection {
   };
 
   readonly #onIdle = (): void => {
-    if (this.#underWay === undefined) this.#socket.destroy();
+    if (this.#underWay === undefined || this.#isSending) this.#socket.destroy();
   };
 
   answer(response: HttpResponse): void {
+    const encoded = encodeAnswer(response, this.#isLast, this.#owner.keepAliveMs);
+    if (typeof encoded === 'string' || encoded.length <= SLICE_BYTES) {
+      this.#finish(encoded);
+      return;
+    }
+    this.#isSending = true;
+    const charge = (): void => this.#claim?.setUnread(encoded.length);
+    writeInSlices(this.#socket.pause(), encoded, charge, (last) => this.#finish(last));
+  }
+
+  get #isLast(): boolean {
+    return this.#owner.closing || this.#isHalfClosed;
+  }
+
+  #finish(last: string | Uint8Array): void {
     const socket = this.#socket;
     this.#underWay = undefined;
-    const isLast = this.#owner.closing || this.#isHalfClosed;
-    const isTaken = socket.write(encodeAnswer(response, isLast, this.#owner.keepAliveMs));
+    this.#isSending = false;
+    const isTaken = socket.write(last);
     this.#settle(isTaken);
-    if (isLast) socket.destroySoon();
+    if (this.#isLast) socket.destroySoon();
     else if (this.#isPipelined) this.#handOver();
     else if (!isTaken) {
       // Apply backpressure: stop reading requests until the client has read the pending responses.
       socket.pause();
       socket.once('drain', () => socket.resume());
-    }
+    } else if (socket.isPaused()) socket.resume();
   }
 
   /** Releases the request's claim once the socket has taken the response. */

@@ -10,7 +10,7 @@ import type { Socket } from 'node:net';
 import { GRPC_CODES, httpStatusOf } from '@quorate/proto';
 import type { Cause, Claim } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
-import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
+import { claimOf, endCharged, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { onInputEnd } from '../../listen/input-end.js';
 import { Peer } from '../../listen/peer.js';
@@ -188,8 +188,7 @@ export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isL
 
 export function answer(outgoing: ServerResponse, status: number, body: Uint8Array, isLast: boolean): void {
   writeHead(outgoing, status, body.length, isLast);
-  outgoing.end(body);
-  chargeUnread(outgoing);
+  endCharged(outgoing, body);
 }
 
 /** Writes the response headers. `bodyBytes` is undefined if the body length is not known yet. */

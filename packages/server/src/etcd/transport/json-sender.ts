@@ -9,7 +9,7 @@ import type { JsonPart } from '@quorate/proto';
 import type { Claim } from '../../budget/claim.js';
 import { chargeUnread, claimOf } from '../../listen/claims.js';
 
-/** Chunk size for base64 encoding. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
+/** Most bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
 const SLICE_BYTES = 49_152;
 
 export class JsonSender {
@@ -77,7 +77,7 @@ export class JsonSender {
   #moved(): void {
     this.#movedAtMs = performance.now();
     // The budget takes a backlog that has not grown for progress.
-    chargeUnread(this.#outgoing);
+    chargeUnread(this.#outgoing, this.#queuedBytes);
     this.#write();
     if (!this.#isEnding && !this.isFull) this.#drained();
   }
@@ -107,11 +107,11 @@ export class JsonSender {
 
   #writeNext(): void {
     const { bytes, isBase64 } = this.#parts[this.#at] as JsonPart;
-    const end = isBase64 ? Math.min(bytes.length, this.#offset + SLICE_BYTES) : bytes.length;
+    const end = Math.min(bytes.length, this.#offset + SLICE_BYTES);
     if (isBase64) {
       const slice = Buffer.from(bytes.buffer, bytes.byteOffset + this.#offset, end - this.#offset);
       this.#outgoing.write(slice.toString('base64'), 'latin1');
-    } else this.#outgoing.write(bytes);
+    } else this.#outgoing.write(bytes.subarray(this.#offset, end));
     this.#offset = end;
     if (end < bytes.length) return;
     this.#offset = 0;

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
-import { chargeUnread, claimOf, onEviction } from '../../listen/claims.js';
+import { chargeUnread, claimOf, endCharged, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { onInputEnd } from '../../listen/input-end.js';
 import { CallError, callErrorOf } from '../common/errors.js';
@@ -203,11 +203,10 @@ export class Exchange {
   }
 
   #end(body: string | Buffer): void {
-    // A text would stay on the heap until the visitor has read it.
-    this.#outgoing.end(typeof body === 'string' ? Buffer.from(body) : body);
-    chargeUnread(this.#outgoing);
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();
+    // A text would stay on the heap until the visitor has read it.
+    endCharged(this.#outgoing, typeof body === 'string' ? Buffer.from(body) : body, () => this.#deadline?.refresh());
     this.#over.abort(this.error ?? OVER);
   }
 }
