@@ -2,7 +2,7 @@
  * Charges the heads that node:http has begun to parse. No request exists yet, and a thousand short headers take 60 KiB of the heap.
  *
  * node:http has no event for this. Its parser keeps up to 31 headers outside the heap, and passes each full batch to a callback, which
- * this file wraps. An ordinary request therefore costs nothing here, and sockets keep their direct path into the parser.
+ * this file wraps. An ordinary request therefore costs nothing here.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -47,7 +47,13 @@ export function releaseHead(socket: Socket): void {
 
 /** Makes node:http forget the connection's further requests. It parses the rest of a read even if the socket has been destroyed. */
 export function dropLaterRequests(socket: Socket): void {
-  Object.assign(parserOf(socket) ?? {}, { onIncoming: () => 0 });
+  const onIncoming = (incoming: IncomingMessage): number => {
+    releaseHead(socket);
+    // node:http would abandon the socket for an upgrade, and stop reading it for an unread body.
+    Object.assign(incoming, { upgrade: false }).resume();
+    return 0;
+  };
+  Object.assign(parserOf(socket) ?? {}, { onIncoming });
 }
 
 function parserOf(socket: Socket): Parser | undefined {

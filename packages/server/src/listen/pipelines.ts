@@ -6,6 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Claim } from '../budget/claim.js';
 import { type Claims, headBytesOf, unreadBodyBytesMax } from './claims.js';
+import { LINGER_MS } from './exchange.js';
 import { dropLaterRequests } from './heads.js';
 
 /** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
@@ -39,10 +40,16 @@ export class Pipelines {
   enter(incoming: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
     const { socket } = incoming;
     const pipeline = this.#of(socket);
+    if (!socket.writable) {
+      incoming.resume();
+      dropLaterRequests(socket);
+      return;
+    }
     if (!pipeline.isBusy) {
       this.#run(socket, pipeline, { outgoing, begin, bytes: 0 });
       return;
     }
+    socket.destroySoon = closeGently;
     const bytes = headBytesOf(incoming) + unreadBodyBytesMax(incoming);
     const isCharged = this.#charge(incoming, pipeline, bytes);
     const isOverLimit = pipeline.waiting.length >= PIPELINED_MAX;
@@ -87,13 +94,22 @@ export class Pipelines {
     pipeline.isBusy = true;
     outgoing.once('close', () => {
       pipeline.isBusy = false;
+      // A request that can get no response must not be carried out. Its charge stays until the socket has closed.
+      if (!socket.writable) return;
       const next = pipeline.waiting.shift();
       pipeline.bytes -= next?.bytes ?? 0;
       if (pipeline.bytes > 0) pipeline.claim?.keep(pipeline.bytes);
       else pipeline.release();
-      // Drop the queued requests if the connection has closed.
-      if (next !== undefined && !socket.destroyed) this.#run(socket, pipeline, next);
+      if (next !== undefined) this.#run(socket, pipeline, next);
     });
     begin();
   }
+}
+
+/**
+ * Replaces the way in which node:http closes after its last response. A client that pipelines may still be sending, which would reset a
+ * closed socket and lose the responses that are on their way.
+ */
+function closeGently(this: Socket): void {
+  this.end(() => setTimeout(() => this.destroy(), LINGER_MS).unref());
 }
