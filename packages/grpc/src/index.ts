@@ -5,7 +5,7 @@ export type { Accountant, ClaimedHead } from './common/claims.js';
 export type { GrpcServerOptions } from './common/options.js';
 export { GrpcStatus } from './common/status.js';
 /** @internal */
-export { COSTLY_BYTES, turns } from './common/turns.js';
+export { COSTLY_BYTES, Turns, turns } from './common/turns.js';
 export type { GrpcServerStats } from './connections.js';
 export type {
   CancelReason,

@@ -11,7 +11,7 @@ import { unreadBodyBytesMax } from './claims.js';
 import { detectProtocol } from './first-bytes.js';
 import { chargeHeads, releaseHead } from './heads.js';
 import { Http2Requests } from './http2-requests.js';
-import { mergePieces } from './merged-pieces.js';
+import { mergePieces, parseInTurns } from './merged-pieces.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
 
@@ -56,12 +56,15 @@ export class Connections {
       // appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
       keepAliveTimeout: owner.idleMs,
       noDelay: true,
+      // node:http would queue its own refusals without a bound, so they go through the pipeline.
+      requireHostHeader: false,
     });
     answerHalfClosed(this.server);
     const [serve] = this.server.listeners('connection') as ((this: Server, socket: Socket) => void)[];
     const serveWhole = (socket: Socket): void => serve?.call(this.server, socket);
     this.#serveByNode = (socket) => {
       serveWhole(socket);
+      parseInTurns(socket);
       chargeHeads(socket, owner.claims, () => this.#pipelines.isBusy(socket));
     };
     this.#http2Requests = new Http2Requests({
@@ -72,6 +75,7 @@ export class Connections {
     this.server.on('request', (incoming, outgoing) => this.#enter(incoming, outgoing));
     // Defer `100 Continue` until the exchange starts reading the body.
     this.server.on('checkContinue', (incoming, outgoing) => this.#enter(incoming, outgoing));
+    this.server.on('checkExpectation', (incoming, outgoing) => this.#enter(incoming, outgoing, false));
   }
 
   /**
@@ -132,14 +136,16 @@ export class Connections {
     connection.begin(head);
   }
 
-  #enter(incoming: IncomingMessage, outgoing: ServerResponse): void {
+  #enter(incoming: IncomingMessage, outgoing: ServerResponse, isExpectationKnown = true): void {
     releaseHead(incoming.socket);
     // The parser finishes its chunk after an eviction, which has dropped some of the headers.
     if (incoming.socket.destroyed) return;
     if (unreadBodyBytesMax(incoming) > 0) mergePieces(incoming);
     const begin = (): void => {
       this.#fresh.delete(incoming.socket);
-      this.#owner.onRequest(incoming, outgoing);
+      const lacksHost = incoming.httpVersion === '1.1' && incoming.headers.host === undefined;
+      if (lacksHost || !isExpectationKnown) outgoing.writeHead(lacksHost ? 400 : 417, { connection: 'close' }).end();
+      else this.#owner.onRequest(incoming, outgoing);
     };
     this.#pipelines.enter(incoming, outgoing, begin, () => this.#owner.onOverflow(incoming, outgoing));
   }

@@ -1,6 +1,36 @@
-/** Bounds the objects that unread input costs. */
+/** Bounds the objects and the time that input in tiny pieces costs. */
+import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
+import { COSTLY_BYTES, Turns } from '@quorate/grpc';
 import { GatheredBytes } from './gathered-bytes.js';
+
+/** Parsing has a line of its own, so that a flood of chunks does not hold up the costly requests of gRPC. */
+const parsing = new Turns();
+
+/**
+ * Spreads the parsing of long reads over turns of the event loop. One read can hold ten thousand chunks, and node:http would parse the
+ * reads of all connections in one turn. A short read, such as a probe, never waits. Call this once node:http serves the socket.
+ */
+export function parseInTurns(socket: Socket): void {
+  const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
+  let isWaiting = false;
+  const proceed = (): void => {
+    isWaiting = false;
+    // The read parses at once, so that the line sees what it has cost.
+    socket.resume().read();
+  };
+  // A listener for data makes node:http give up its direct path from the socket to the parser.
+  socket.off('data', parse).on('data', (bytes: Buffer) => {
+    if (socket.destroyed) return;
+    if (!isWaiting && bytes.length < COSTLY_BYTES) parse(bytes);
+    else if (!isWaiting && !parsing.isSpent) parsing.run(() => parse(bytes));
+    else {
+      socket.pause().unshift(bytes);
+      if (!isWaiting) parsing.wait(proceed);
+      isWaiting = true;
+    }
+  });
+}
 
 /**
  * Makes a stream of bytes merge the pieces that arrive while it has unread ones. A stream bounds its buffer in bytes, but keeps an object
