@@ -136,6 +136,8 @@ export class Control {
     const denied = this.rights.change(change, revision);
     // A repeated write would now come under another user's name, and would not be recognised.
     if (this.rights.state.isEnabled !== isEnabled) this.sessions.clear();
+    // A later user of the same name must not get this user's results.
+    if (denied === undefined && change.change === 'delete-user') this.sessions.endAllOf(change.user);
     return denied;
   }
 

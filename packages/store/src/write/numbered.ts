@@ -30,10 +30,10 @@ export class NumberedCommands {
     const result = session.results.get(ticket.number);
     if (result !== undefined)
       return { response: repeatedResponse(this.#platform, result, ticket, command), events: NO_EVENTS };
-    const [reads, wasEnabled] = [new KeptReads(), this.#hasUsers];
+    const reads = new KeptReads();
     const applied = apply(reads);
-    // The command itself has ended all sessions.
-    if (this.#hasUsers !== wasEnabled) return applied;
+    // The command itself has ended the session, by a change of users.
+    if (!this.sessions.isOpen(session)) return applied;
     const response =
       applied.response.kind === 'error' ? { ...applied.response, isFinal: true as const } : applied.response;
     this.sessions.keep(session, ticket.number, keptResultOf(this.#platform, ticket, response, reads));

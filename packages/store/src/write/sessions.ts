@@ -165,10 +165,19 @@ export class Sessions {
     }
   }
 
+  /** Whether the session has not ended since enter() returned it. */
+  isOpen(session: Session): boolean {
+    return session.owner.sessions.get(session.id) === session;
+  }
+
+  endAllOf(user: string): void {
+    for (const session of this.#owners.get(user)?.sessions.values() ?? []) this.#forget(session);
+  }
+
   /** Ends all sessions, under every user's name. */
   clear(): void {
     for (const owner of this.#owners.values()) {
-      for (const session of owner.sessions.values()) this.#forget(session);
+      this.endAllOf(owner.user);
       this.#leave(owner);
     }
   }

@@ -157,6 +157,32 @@ test('a write is not applied again under the name that its caller gets when auth
   assert.deepEqual([send(store, INCREMENT, {}, 'root'), countOf(store)], [LOST, '1']);
 });
 
+test('a user who is deleted and created again gets no result of the old user, and other users keep theirs', () => {
+  const store = newStore();
+  enableAuth(store);
+  const asRoot = (operation: Command['operation']): Response =>
+    store.apply({ operation, limits: undefined, author: { user: 'root', revision: store.auth.revision } }).response;
+  const first = send(store, INCREMENT, {}, 'root');
+  send(store, INCREMENT, {}, 'other');
+  assert.equal(asRoot({ kind: 'auth', change: 'delete-user', user: 'root' }).kind, 'error');
+  asRoot({ kind: 'auth', change: 'delete-user', user: 'other' });
+  asRoot({ kind: 'auth', change: 'add-user', user: 'other', passwordHash: '' });
+  asRoot({ kind: 'auth', change: 'grant-role', user: 'other', role: 'root' });
+  for (const member of [copyOf(store), store]) {
+    assert.deepEqual([send(member, INCREMENT, {}, 'other'), countOf(member)], [LOST, '2']);
+    assert.deepEqual(encoded(send(member, INCREMENT, {}, 'root')), encoded(first));
+    send(member, INCREMENT, { sinceMs: member.numbered.openingMs('other') }, 'other');
+    assert.equal(countOf(member), '3');
+  }
+});
+
+test('a numbered command that deletes its own user keeps no result', () => {
+  const store = newStore();
+  enableAuth(store);
+  assert.equal(send(store, { kind: 'auth', change: 'delete-user', user: 'other' }, {}, 'other').kind, 'auth');
+  assert.deepEqual([store.numbered.sessions.count, store.numbered.sessions.bytes], [0, 0]);
+});
+
 test('a numbered deletion works in a full store', () => {
   const store = newStore();
   apply(store, put('key', 'value'));
