@@ -1,9 +1,10 @@
 /**
  * Sends calls to an endpoint, and retries them when that is safe.
  *
- * retries.ts decides that. For all other failures, the error's `outcome` says whether the request may have been applied.
+ * api/store/retries.ts decides that. For all other failures, the error's `outcome` says whether the request may have been applied.
  */
 import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
+import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
 import {
   etcdErrorNameOf,
   GRPC_CODES,
@@ -18,7 +19,6 @@ import { TICKET_PATHS } from '@quorate/proto/tickets';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
-import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '../common/retries.js';
 import { Backoff } from '../transport/backoff.js';
 import type { Connection } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
@@ -244,11 +244,11 @@ export class Calls {
     if (isRenewed) call.tokenRenewals += 1;
     const { verdict, failure: whole } = isRenewed
       ? { verdict: 'resend', failure: inDoubtIf(facts.write, failure) }
-      : decide(failure, own, facts);
+      : decide(failure, facts);
     const clientFailure = whole === failure ? own : tracedError(whole, false, connection?.origin);
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-    if ((timedOut || isMemberUnfit(own, facts)) && connection !== undefined) this.avoid(connection.origin);
+    if ((timedOut || isMemberUnfit(failure, facts)) && connection !== undefined) this.avoid(connection.origin);
     // A deadline that passes before the next attempt is sent says less than the attempt before, as it does during a pause.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;

@@ -1,9 +1,11 @@
 /** The client's error class. Each error's `outcome` says whether the request may have been applied. */
 
 import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/api';
-import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCode, type GrpcCodeName } from '@quorate/proto';
+import { type CallFailure, outcomeOf, TOO_LARGE } from '@quorate/api/common/call-failures';
+import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCodeName } from '@quorate/proto';
 
 export type { Outcome } from '@quorate/api';
+export type { CallFailure };
 
 export interface ClientErrorDetails extends ErrorOptions {
   readonly endpoint?: string | undefined;
@@ -74,8 +76,6 @@ const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
   UNAUTHENTICATED: 'denied',
 };
 
-/** Matches a server's or a proxy's "request too large" error. */
-const TOO_LARGE = /^grpc: received message .*larger than max|^HTTP status \d+: the request is larger/;
 /** Matches Quorate's error for a write that was applied, but whose response is too large. */
 const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
 
@@ -89,66 +89,12 @@ const GRPC_NAMES: ReadonlyMap<number, GrpcCodeName> = new Map(
   Object.entries(GRPC_CODES).map(([name, code]) => [code, name as GrpcCodeName]),
 );
 
-/** The failure of a call. */
-export interface CallFailure {
-  readonly grpcCode: number;
-  readonly message: string;
-  /**
-   * How far the request got:
-   * - `unsent`: no server accepted the request.
-   * - `sent`: a server may have accepted the request.
-   * - `answered`: a server responded with this error.
-   */
-  readonly stage: 'unsent' | 'sent' | 'answered';
-  readonly cause?: unknown;
-  /** Whether the store has recorded this error under the write's ticket, so that no attempt at the write is applied. */
-  readonly isFinal?: boolean;
-}
-
-/** Status codes that guarantee the server did not apply the request. */
-const REFUSALS: ReadonlySet<number> = new Set<GrpcCode>([
-  GRPC_CODES.NOT_FOUND,
-  GRPC_CODES.ALREADY_EXISTS,
-  GRPC_CODES.PERMISSION_DENIED,
-  GRPC_CODES.FAILED_PRECONDITION,
-  GRPC_CODES.UNAUTHENTICATED,
-  GRPC_CODES.DATA_LOSS,
-]);
-
-/** Status codes that indicate an invalid request. */
-const MISTAKES: ReadonlySet<number> = new Set<GrpcCode>([
-  GRPC_CODES.INVALID_ARGUMENT,
-  GRPC_CODES.OUT_OF_RANGE,
-  GRPC_CODES.UNIMPLEMENTED,
-]);
-
-/** Additional etcd errors that guarantee that the request was not applied. They are matched by name, as their gRPC codes are ambiguous. */
-const REFUSALS_BY_NAME: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>([
-  'NoSpace',
-  'TooManyRequests',
-  'NoLeader',
-  'Unhealthy',
-  'MemberNotEnoughStarted',
-  'NoPasswordUser',
-  'ElectionNotLeader',
-  'ElectionNoLeader',
-  'MissingElectionLeader',
-]);
-
 /**
  * Creates the error for a failed call. If the call only reads, its outcome is never 'unknown', because it cannot have changed anything.
  */
 export function clientError(failure: CallFailure, isRead: boolean, endpoint?: string): ClientError {
   const { grpcCode, message, cause } = failure;
   return new ClientError(grpcCode, outcomeOf(failure, isRead), message, { endpoint, cause });
-}
-
-function outcomeOf({ grpcCode, message, stage }: CallFailure, isRead: boolean): Outcome {
-  if (stage === 'answered' && (MISTAKES.has(grpcCode) || TOO_LARGE.test(message))) return 'invalid';
-  if (isRead || stage === 'unsent') return 'rejected';
-  if (stage === 'sent') return 'unknown';
-  const name = etcdErrorNameOf(message);
-  return REFUSALS.has(grpcCode) || (name !== undefined && REFUSALS_BY_NAME.has(name)) ? 'rejected' : 'unknown';
 }
 
 /** Returns whether the error is transient, so that a retry may succeed. Same rule as in etcd's client. */

@@ -7,6 +7,7 @@ function mutant(name: string, planted: string, ...edits: readonly Edit[]): Mutan
 
 const inSessions = (find: string, replace: string): Edit => inStore('write/sessions', find, replace);
 const inNumbering = (find: string, replace: string): Edit => inApi('store/numbering', find, replace);
+const inRetries = (find: string, replace: string): Edit => inApi('store/retries', find, replace);
 
 export const sessions: readonly Mutant[] = [
   mutant(
@@ -87,5 +88,15 @@ export const sessions: readonly Mutant[] = [
     'drops-ticket-in-doubt',
     'numbering: a write that may have been applied goes without its ticket to a member that takes none',
     inNumbering("return this.isRecognised ? 'retry' : 'unknown';", ';'),
+  ),
+  mutant(
+    'lost-response-is-a-refusal',
+    'retries: an attempt whose connection has closed leaves its write in no doubt',
+    inRetries("return { kind: 'unknown', isPassing: isUnfit };", "return { kind: 'refused', isPassing: isUnfit };"),
+  ),
+  mutant(
+    'refusal-hides-the-doubt',
+    'retries: the caller gets the refusal of a repetition in place of an unknown outcome',
+    inRetries('isWhole ? failure : inDoubtIf(write, failure)', 'failure'),
   ),
 ];

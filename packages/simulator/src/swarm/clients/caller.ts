@@ -1,9 +1,18 @@
 /**
- * Carries the writes of one client process to the members, in runs with sessions. The product's Numbering decides whether and with which
- * ticket a write is sent again. This file only plays the network and the server around it: it loses responses, leaves silent members,
- * refuses attempts, and names each failure as a Setback.
+ * Carries the writes of one client process to the members, in runs with sessions. The client's own code (retries.ts and Numbering)
+ * decides whether and with which ticket a write is sent again, and what its caller is told. This file only plays the network and the server
+ * around that code: it loses responses, leaves silent members, refuses attempts, and gives each failure its gRPC status.
  */
+import {
+  type CallFailure,
+  ETCD_ERRORS,
+  type EtcdErrorName,
+  GRPC_CODES,
+  outcomeOf,
+  sessionLostMessage,
+} from '@quorate/api/common/call-failures';
 import { type NumberedWrite, Numbering, type Setback } from '@quorate/api/store/numbering';
+import { type CallFacts, decide, mayLeave, setbackOf } from '@quorate/api/store/retries';
 import type { Failure, Result } from '@quorate/replica/internal';
 import { type Command, encodeCommand, type Response, ROOT, SEVENTH_VERSION, type Store } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
@@ -24,13 +33,17 @@ const DELAY_CHANCE = 0.3;
 const SESSION_ID_BOUND = 2 ** 52;
 const AUTH_REFUSALS: ReadonlySet<string> = new Set(['user-empty', 'auth-old', 'permission-denied']);
 
-const BROKEN: Setback = { kind: 'unknown', isPassing: true };
+const BROKEN: CallFailure = { grpcCode: GRPC_CODES.UNAVAILABLE, message: 'the connection has closed', stage: 'sent' };
+const UNREACHABLE: CallFailure = { grpcCode: GRPC_CODES.UNAVAILABLE, message: 'no connection', stage: 'unsent' };
+const TOO_EARLY: CallFailure = answered(GRPC_CODES.UNIMPLEMENTED, 'the cluster takes no tickets');
 const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown', message: 'may have been applied' };
 const REJECTED: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'was not applied' };
 
+const A_WRITE: CallFacts = { isRepeatable: false, isRepeatedByCaller: false, hasOtherEndpoints: true };
+
 type Done = (result: Result<Response>) => void;
 
-interface Call {
+interface Call extends CallFacts {
   readonly question: Question;
   readonly command: Command;
   readonly write: NumberedWrite | undefined;
@@ -106,7 +119,7 @@ export class Caller {
   /** Sends a write, at first to `member`. Returns the function that the client calls at its deadline. */
   send(member: Member, question: Question, command: Command, done: Done): () => void {
     const write = command.operation.kind === 'lease-renew' ? undefined : this.#numbering?.begin();
-    const call: Call = { question, command, write, done, attempt: 0, isOver: false };
+    const call: Call = { ...A_WRITE, question, command, write, done, attempt: 0, isOver: false };
     this.#attempt(call, member);
     return () => this.#end(call, undefined);
   }
@@ -125,17 +138,17 @@ export class Caller {
     const command = { ...call.command, ticket: write?.ticket };
     if (command.ticket !== undefined) this.#once.sent(command.ticket, call.question);
     const isCurrent = (): boolean => !call.isOver && call.attempt === attempt;
-    const failed = (setback: Setback, result?: Result<Response>): void => {
+    const failed = (failure: CallFailure, result?: Result<Response>): void => {
       if (!isCurrent()) return;
-      if (setback.kind === 'unknown' && command.ticket !== undefined) this.#strayed(command);
-      this.#failed(call, member, setback, result);
+      if (outcomeOf(failure, false) === 'unknown' && command.ticket !== undefined) this.#strayed(command);
+      this.#failed(call, member, failure, result);
     };
     const { life, replica } = member;
-    if (replica === undefined) return failed({ kind: 'refused', isPassing: true });
+    if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
-    if (command.ticket !== undefined && store.clusterVersion < SEVENTH_VERSION) return failed({ kind: 'unsupported' });
+    if (command.ticket !== undefined && store.clusterVersion < SEVENTH_VERSION) return failed(TOO_EARLY);
     if (isStorm && write?.isInDoubt === true && this.#random.chance(REFUSAL_CHANCE))
-      return failed({ kind: 'refused', isPassing: false });
+      return failed(etcdError('NoSpace'));
     const isLost = isStorm && this.#random.chance(scenario.lostResponses ?? 0);
     if (isLost) {
       this.#once.count('lost responses');
@@ -144,15 +157,15 @@ export class Caller {
     }
     const watch = (): void => {
       if (!isCurrent()) return;
-      if (member.life !== life || write?.isRecognised === true) failed(BROKEN);
+      if (member.life !== life || mayLeave('sent', call)) failed(BROKEN);
       else schedule.after(2 * this.#electionMs, watch);
     };
     schedule.after(this.#random.between(1, 4) * this.#electionMs, watch);
     deliver(this.#world, member, command, (result) => {
       if (isLost || !isCurrent()) return;
-      const setback = setbackOf(result, member.replica?.state.store ?? store, write?.isInDoubt === true);
-      if (setback === undefined) this.#succeeded(call, member, result);
-      else failed(setback, result);
+      const failure = failureOf(result, member.replica?.state.store ?? store);
+      if (failure === undefined) this.#succeeded(call, member, result);
+      else failed(failure, result);
     });
   }
 
@@ -172,19 +185,23 @@ export class Caller {
     this.#end(call, result);
   }
 
-  #failed(call: Call, member: Member, setback: Setback, result: Result<Response> | undefined): void {
+  #failed(call: Call, member: Member, failure: CallFailure, result: Result<Response> | undefined): void {
     const { schedule, members, log } = this.#world;
     const { write, question } = call;
+    const setback = setbackOf(failure, call);
     this.#count(setback, write?.isInDoubt === true);
     call.attempt += 1;
-    const verdict = write?.failed(setback) ?? (setback.kind === 'unknown' ? 'unknown' : 'fail');
+    const decision = decide(failure, call);
+    const isUnknown = outcomeOf(decision.failure, false) === 'unknown';
+    // A client of etcd repeats no write at all.
+    const verdict = write === undefined ? (isUnknown ? 'unknown' : 'fail') : decision.verdict;
     log.record('client', `c${question.client}`, verdict.length, () => {
       return `attempt ${call.attempt} at a ${question.operation.kind} via ${member.name}: ${setback.kind}, ${verdict}`;
     });
-    if (verdict === 'unknown') this.#end(call, UNKNOWN);
-    else if (verdict === 'fail') {
-      const isFinal = setback.kind === 'final' && result?.ok === true;
-      this.#end(call, isFinal ? { ok: true, value: withoutFinal(result.value) } : REJECTED);
+    if (verdict === 'unknown' || verdict === 'fail') {
+      if (setback.kind === 'final' && result?.ok === true)
+        this.#end(call, { ok: true, value: withoutFinal(result.value) });
+      else this.#end(call, isUnknown ? UNKNOWN : REJECTED);
     } else {
       const next = verdict === 'resend' ? member : this.#random.pick(members);
       const pauseMs = verdict === 'resend' ? 0 : (Math.min(call.attempt, 8) * this.#electionMs) / 16;
@@ -208,16 +225,27 @@ export function deliver({ platform }: World, member: Member, command: Command, d
   member.execute(encodeCommand(platform, { ...command, author }), done);
 }
 
-/** Returns undefined for a response that is the write's result. */
-function setbackOf(result: Result<Response>, store: Store, isInDoubt: boolean): Setback | undefined {
+function answered(grpcCode: number, message: string): CallFailure {
+  return { grpcCode, message, stage: 'answered' };
+}
+
+function etcdError(name: EtcdErrorName): CallFailure {
+  return answered(ETCD_ERRORS[name].grpcCode, ETCD_ERRORS[name].text);
+}
+
+/** Returns the gRPC status for a member's result, or undefined for a response that is the write's result. */
+function failureOf(result: Result<Response>, store: Store): CallFailure | undefined {
   if (!result.ok) {
-    if (result.outcome === 'unknown') return BROKEN;
-    return { kind: 'refused', isPassing: isInDoubt || result.code === 'no-leader' };
+    if (result.outcome === 'unknown')
+      return etcdError(result.code === 'timeout' ? 'Timeout' : 'TimeoutDueToLeaderFail');
+    return etcdError(result.code === 'no-leader' ? 'NoLeader' : 'TooManyRequests');
   }
   const response = result.value;
   if (response.kind !== 'error') return undefined;
-  if (response.isFinal === true) return { kind: 'final' };
-  if (response.code === 'session-lost') return { kind: 'session-lost', openingMs: store.numbered.openingMs(ROOT) };
-  if (response.code === 'result-not-kept') return { kind: 'unknown', isPassing: false };
-  return AUTH_REFUSALS.has(response.code) ? { kind: 'refused', isPassing: false } : undefined;
+  const { code } = response;
+  if (response.isFinal === true) return { ...answered(GRPC_CODES.FAILED_PRECONDITION, code), isFinal: true };
+  if (code === 'session-lost')
+    return answered(GRPC_CODES.FAILED_PRECONDITION, sessionLostMessage(store.numbered.openingMs(ROOT)));
+  if (code === 'result-not-kept') return answered(GRPC_CODES.RESOURCE_EXHAUSTED, code);
+  return AUTH_REFUSALS.has(code) ? etcdError('PermissionDenied') : undefined;
 }

@@ -1,8 +1,8 @@
-/** Decides which calls may be sent again. This file has no sockets and no clock, so that a simulation can run it. */
-import type { NumberedWrite, Setback, Verdict } from '@quorate/api';
-import { GRPC_CODES } from '@quorate/proto';
+/** Decides which calls may be sent again. This file has no sockets and no clock, so that the simulator can run it. */
+import { etcdErrorNameOf, GRPC_CODES } from '@quorate/proto';
 import { openingIn } from '@quorate/proto/tickets';
-import type { CallFailure, ClientError } from './errors.js';
+import { type CallFailure, outcomeOf } from '../common/call-failures.js';
+import type { NumberedWrite, Setback, Verdict } from './numbering.js';
 
 /** The facts about a call that the decisions depend on. */
 export interface CallFacts {
@@ -16,37 +16,33 @@ export interface CallFacts {
   readonly hasOtherEndpoints: boolean;
 }
 
-type Refusal = Pick<ClientError, 'grpcCode' | 'etcdName'>;
-
 /** Returns whether the member could not serve the call, although another member, or the same one later, may. */
-export function isMemberUnfit({ grpcCode, etcdName }: Refusal, { hasOtherEndpoints }: CallFacts): boolean {
-  return grpcCode === GRPC_CODES.UNAVAILABLE || (etcdName === 'NotSupportedForLearner' && hasOtherEndpoints);
+export function isMemberUnfit({ grpcCode, message }: CallFailure, { hasOtherEndpoints }: CallFacts): boolean {
+  if (grpcCode === GRPC_CODES.UNAVAILABLE) return true;
+  return etcdErrorNameOf(message) === 'NotSupportedForLearner' && hasOtherEndpoints;
 }
 
 /** Returns whether a failed call may be sent again without a ticket. That is so for a write only if it was certainly not applied. */
-function mayRepeat(stage: CallFailure['stage'], error: Refusal, call: CallFacts): boolean {
-  if (!isMemberUnfit(error, call)) return false;
-  const isUnbegun = stage === 'unsent' || error.etcdName === 'NoLeader' || error.etcdName === 'NotSupportedForLearner';
+function mayRepeat(failure: CallFailure, call: CallFacts): boolean {
+  if (!isMemberUnfit(failure, call)) return false;
+  const name = etcdErrorNameOf(failure.message);
+  const isUnbegun = failure.stage === 'unsent' || name === 'NoLeader' || name === 'NotSupportedForLearner';
   return isUnbegun || call.isRepeatable;
 }
 
-function setbackOf(
-  failure: CallFailure,
-  error: ClientError,
-  call: CallFacts,
-  { ticket, isInDoubt }: NumberedWrite,
-): Setback {
-  if (ticket !== undefined && failure.stage === 'answered') {
+/** Returns what a failed attempt means for its write. Call this before decide(), which changes the write. */
+export function setbackOf(failure: CallFailure, call: CallFacts): Setback {
+  if (call.write?.ticket !== undefined && failure.stage === 'answered') {
     if (failure.isFinal === true) return { kind: 'final' };
     if (failure.grpcCode === GRPC_CODES.UNIMPLEMENTED) return { kind: 'unsupported' };
     const openingMs = openingIn(failure.message);
     if (openingMs !== undefined) return { kind: 'session-lost', openingMs };
   }
-  const isUnfit = isMemberUnfit(error, call);
-  if (error.outcome === 'unknown') return { kind: 'unknown', isPassing: isUnfit };
+  const isUnfit = isMemberUnfit(failure, call);
+  if (outcomeOf(failure, call.isRepeatable) === 'unknown') return { kind: 'unknown', isPassing: isUnfit };
   // All the writes that were in flight reach the next member at once, which may then be busy.
-  const isBusy = isUnfit || error.etcdName === 'TooManyRequests';
-  return { kind: 'refused', isPassing: isInDoubt ? isBusy : mayRepeat(failure.stage, error, call) };
+  const isBusy = isUnfit || etcdErrorNameOf(failure.message) === 'TooManyRequests';
+  return { kind: 'refused', isPassing: call.write?.isInDoubt === true ? isBusy : mayRepeat(failure, call) };
 }
 
 export interface Decision {
@@ -56,11 +52,12 @@ export interface Decision {
 }
 
 /** Decides what follows a failed attempt, and tells the call's write of it. */
-export function decide(failure: CallFailure, error: ClientError, call: CallFacts): Decision {
+export function decide(failure: CallFailure, call: CallFacts): Decision {
   const { write } = call;
-  if (write === undefined) return { verdict: mayRepeat(failure.stage, error, call) ? 'retry' : 'fail', failure };
-  const verdict = write.failed(setbackOf(failure, error, call, write));
-  return { verdict, failure: verdict === 'fail' || error.outcome === 'unknown' ? failure : inDoubtIf(write, failure) };
+  if (write === undefined) return { verdict: mayRepeat(failure, call) ? 'retry' : 'fail', failure };
+  const verdict = write.failed(setbackOf(failure, call));
+  const isWhole = verdict === 'fail' || outcomeOf(failure, call.isRepeatable) === 'unknown';
+  return { verdict, failure: isWhole ? failure : inDoubtIf(write, failure) };
 }
 
 /** A refusal of a repetition must not read as if the write had not been applied. */
