@@ -48,7 +48,6 @@ import {
   type KeyValue,
   type LeaseId,
   type LeaseInfo,
-  NO_LEASE,
   type PutOperation,
   type RaiseRevisionOperation,
   type RangeOperation,
@@ -74,6 +73,7 @@ import type { KeptReads } from './write/kept-results.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
 import { NumberedCommands } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
+import { isUnhindered, runPlainPut } from './write/plain-put.js';
 import type { RevisionDates } from './write/revision-dates.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
 import { NO_EVENTS, refusal, refused, Writer } from './write/writer.js';
@@ -342,25 +342,22 @@ export class Store {
   }
 
   /**
-   * Applies a put request that has no options, straight from its encoded bytes. Skipping the decoding speeds up followers and log replay.
-   *
-   * Returns true if the put was applied; `this.revision` is then the put's revision. Returns false, without changing anything, if the
-   * caller must use apply() instead.
+   * Applies a plain put straight from its encoded bytes, with the result that apply() would have. Returns undefined, without changing
+   * anything, if the caller must use apply() instead. Unless the put `isAwaited`, its response may lack the previous pair.
    */
-  applyPlainPut(bytes: Uint8Array, start: number, end: number): boolean {
-    const put = this.#plainPut;
-    const { alarms, rights } = this.#control;
-    if (this.collectEvents || alarms.length > 0 || !put.read(bytes, start, end) || put.key === '') return false;
-    if (rights.state.isEnabled) {
-      if (rights.refusalOf(put.author, put.demand) !== undefined) return false;
-      rights.authors.note(this.#revision + 1, put.author);
-    }
-    const keyspace = this.keyspace;
-    const head = keyspace.tree.locate(put.key);
-    this.#revision += 1;
-    keyspace.put(put.key, head, bytes.subarray(put.valueStart, put.valueEnd), NO_LEASE, this.#revision, 0);
-    if (keyspace.leases.left.length > 0) keyspace.endLeft();
-    return true;
+  applyPlainPut(bytes: Uint8Array, start: number, end: number, isAwaited = true): Applied | undefined {
+    const put = this.#plainPut.read(bytes, start, end);
+    const control = this.#control;
+    if (put === undefined || !isUnhindered(this.keyspace, control, put)) return undefined;
+    const { operation, ticket, author } = put;
+    const session = ticket && this.numbered.enterFirst(author, ticket);
+    if (ticket !== undefined && session === undefined) return undefined;
+    control.advance(put);
+    const isRead = isAwaited || session !== undefined;
+    const applied = runPlainPut(this.keyspace, control, operation, ++this.#revision, isRead, this.collectEvents);
+    if (control.rights.state.isEnabled) control.rights.authors.note(this.#revision, author);
+    if (ticket !== undefined && session !== undefined) this.numbered.keep(session, ticket, applied.response);
+    return applied;
   }
 
   #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: Writer): Applied {

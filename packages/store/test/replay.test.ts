@@ -1,4 +1,4 @@
-/** Store.applyPlainPut() accepts only put commands that have no options, and never accepts bytes that the decoder would reject. */
+/** Store.applyPlainPut() accepts only plain puts, and never accepts bytes that the decoder would reject. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { bytes, platform, put } from '@quorate/testkit/common/store';
@@ -13,7 +13,7 @@ function fresh(): Store {
 }
 
 function replayAll(store: Store, command: Uint8Array): boolean {
-  return store.applyPlainPut(command, 0, command.length);
+  return store.applyPlainPut(command, 0, command.length) !== undefined;
 }
 
 describe('replay of a log into the store', () => {
@@ -34,7 +34,7 @@ describe('replay of a log into the store', () => {
     for (const command of [
       encoded(put('', 'v')),
       encoded(put('k', 'v', { lease: 7n })),
-      encoded(put('k', 'v', { returnPrevious: true })),
+      encoded(put('k', '', { ignoreValue: true })),
       encoded(put('k', 'v'), limits),
       encoded({ kind: 'compact', revision: 1 }),
       encoded({ kind: 'delete', key: 'k', rangeEnd: undefined, returnPrevious: false }),
@@ -46,14 +46,10 @@ describe('replay of a log into the store', () => {
     assert.equal(store.revision, 1);
   });
 
-  test('refuses puts while events are collected', () => {
-    assert.equal(replayAll(new Store(platform, { collectEvents: true }), encoded(put('k', 'v'))), false);
-  });
-
   test('refuses bytes that the decoder refuses: cut off, too long, or not in the shortest form', () => {
     const whole = encoded(put('key', 'value'));
     const store = fresh();
-    for (let end = 0; end < whole.length; end++) assert.equal(store.applyPlainPut(whole, 0, end), false);
+    for (let end = 0; end < whole.length; end++) assert.equal(store.applyPlainPut(whole, 0, end), undefined);
     const longer = Uint8Array.of(...whole, 0);
     const padded = Uint8Array.of(...whole.subarray(0, 4), 0x83, 0, ...bytes('key'), 1, 0x78);
     for (const malformed of [longer, padded]) {

@@ -187,8 +187,7 @@ export class UserDoor implements ServedDoor {
   }
 
   #demandIn(command: Uint8Array): Demand | undefined {
-    if (this.#plainPut.read(command, 0, command.length)) return this.#plainPut.demand;
-    return commandIn(nodePlatform, command)?.operation;
+    return (this.#plainPut.read(command, 0, command.length) ?? commandIn(nodePlatform, command))?.operation;
   }
 
   /**

@@ -48,7 +48,7 @@ export const sessions: readonly Mutant[] = [
   mutant(
     'errors-not-recorded',
     'sessions: an error is marked as final, and not kept',
-    inStore('write/numbered', 'this.sessions.keep(', "if (response.kind !== 'error') this.sessions.keep("),
+    inStore('write/numbered', 'this.keep(', "if (response.kind !== 'error') this.keep("),
   ),
   mutant(
     'repetition-has-no-time',

@@ -81,10 +81,14 @@ export class ByteWriter {
   readonly #bytes: Uint8Array;
   #position = 0;
 
-  /** `bytesMax` is an upper bound on the number of bytes that will be written. */
-  constructor(platform: Platform, bytesMax: number) {
+  /** `room` is an upper bound on the number of bytes that will be written, or an array that is large enough. */
+  constructor(platform: Platform, room: number | Uint8Array) {
     this.#platform = platform;
-    this.#bytes = platform.allocate(bytesMax);
+    this.#bytes = typeof room === 'number' ? platform.allocate(room) : room;
+  }
+
+  get length(): number {
+    return this.#position;
   }
 
   byte(value: number): void {

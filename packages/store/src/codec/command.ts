@@ -59,11 +59,11 @@ const FOURTH_VERSION = 4;
 
 // Flags of a command of version 3 or later. codec/control.ts has the others.
 export const AUTHOR = 2;
-const BY_SYSTEM = 4;
+export const BY_SYSTEM = 4;
 /** Flag of version 5: the operation has `useReserve`. */
 const RESERVE = 16;
 /** Flag of version 7. */
-const TICKET = 32;
+export const TICKET = 32;
 
 /** Size of the command header: one byte for the format version, and one for the flags. */
 const COMMAND_HEAD_BYTES = 2;
@@ -127,7 +127,9 @@ function writeTicket(writer: ByteWriter, ticket: Ticket): void {
 }
 
 function readTicket(reader: FieldReader): Ticket {
-  const [session, sinceMs, lowest] = [reader.varint(), reader.varint(), reader.varint()];
+  const session = reader.varint();
+  const sinceMs = reader.varint();
+  const lowest = reader.varint();
   return checked({ session, sinceMs, number: lowest + reader.varint(), lowest, nonce: reader.varint() });
 }
 

@@ -51,11 +51,11 @@ const KIND_TXN = 4;
 const KIND_COMPACT = 5;
 
 // Flag bits of operations and comparisons. UPDATE and RANGE_END can share a bit, because only a put has UPDATE, and a put has no range end.
-const RETURN_PREVIOUS = 1;
+export const RETURN_PREVIOUS = 1;
 const IGNORE_VALUE = 2;
 const IGNORE_LEASE = 4;
-const LEASE = 8;
-const UPDATE = 16;
+export const LEASE = 8;
+export const UPDATE = 16;
 const RANGE_END = 16;
 const KEYS_ONLY = 32;
 const COUNT_ONLY = 64;

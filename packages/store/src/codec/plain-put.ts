@@ -1,100 +1,128 @@
-/** In-place parser for the most common log entry, a put command that has no options. See codec/command.ts for the format. */
-import { readVarint, varintBytes } from '@quorate/common/integers';
-import { NO_BYTES } from '../keyspace/record.js';
-import type { NamedAuthor } from '../model/auth-types.js';
+/**
+ * In-place parser for the most common log entry, a plain put: a key and a value, and at most what Quorate's client adds, which is a request
+ * for the previous pair, a time to live and a ticket. See codec/command.ts for the format.
+ */
+import { INT64_BYTES, readInt64, readU64, readVarint, varintBytes } from '@quorate/common/integers';
+import { isTicket } from '@quorate/proto/tickets';
+import { type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { type Key, NO_LEASE, type PutOperation } from '../model/types.js';
-import { AUTHOR } from './command.js';
-import { COMMAND_FORMAT_VERSION, THIRD_VERSION } from './control.js';
-import { KIND_PUT } from './operation.js';
+import { type Command, NO_LEASE, type PutOperation, type PutUpdate, type Ticket } from '../model/types.js';
+import { AUTHOR, BY_SYSTEM, TICKET } from './command.js';
+import { COMMAND_FORMAT_VERSION, isTime, SEVENTH_VERSION, THIRD_VERSION, TIMED } from './control.js';
+import { KIND_PUT, LEASE, RETURN_PREVIOUS, UPDATE } from './operation.js';
 
 /**
  * The bytes that start every `put` command without options: format version, 0 (no limits), kind, 0 (no flags). The key and value follow.
  */
 export const PLAIN_PUT_HEAD: readonly number[] = [COMMAND_FORMAT_VERSION, 0, KIND_PUT, 0];
-const HEAD_BYTES: number = PLAIN_PUT_HEAD.length;
 
-/** Parses `put` commands that have no options. Each call to read() stores its result in the parser's fields. */
+export interface PlainPut extends Command {
+  readonly operation: PutOperation;
+}
+
 export class PlainPutReader {
   readonly #platform: Platform;
-  key: Key = '';
-  valueStart = 0;
-  valueEnd = 0;
-  author: NamedAuthor | undefined;
+  /** The offset of the next field. It is beyond the command's end once a field has been malformed. */
+  #at = 0;
+  #end = 0;
+  #lastAuthor: NamedAuthor | undefined;
 
   constructor(platform: Platform) {
     this.#platform = platform;
   }
 
-  /** The parsed put operation without its value. Used for the permission check. */
-  get demand(): PutOperation {
-    const { key } = this;
-    return {
+  /** Returns what decodeCommand() would for a plain put. Returns undefined for other commands and malformed bytes. */
+  read(bytes: Uint8Array, start: number, end: number): PlainPut | undefined {
+    const flags = bytes[start + 1] ?? 0;
+    const isTimed = (flags & TIMED) !== 0;
+    const kindAt = start + 2 + (isTimed ? INT64_BYTES : 0);
+    if (bytes[kindAt] !== KIND_PUT || bytes[start] !== versionWith(flags)) return undefined;
+    const putFlags = bytes[kindAt + 1] ?? 0;
+    if ((putFlags & ~RETURN_PREVIOUS) !== (isTimed ? LEASE | UPDATE : 0)) return undefined;
+    this.#at = kindAt + 2;
+    this.#end = end;
+    const keyStart = this.#skip(this.#varint(bytes));
+    const keyEnd = this.#at;
+    const valueStart = this.#skip(this.#varint(bytes));
+    const valueEnd = this.#at;
+    const update = isTimed ? this.#readTtl(bytes) : undefined;
+    const ticket = (flags & TICKET) === 0 ? undefined : this.#readTicket(bytes);
+    const author = this.#readAuthor(bytes, flags);
+    if (this.#at !== end || (ticket !== undefined && !isTicket(ticket))) return undefined;
+    const timeMs = isTimed ? readU64(bytes, start + 2) : undefined;
+    const lease = isTimed ? readInt64(bytes, valueEnd) : NO_LEASE;
+    if (timeMs !== undefined && (!isTime(timeMs) || lease === NO_LEASE)) return undefined;
+    const operation: PutOperation = {
       kind: 'put',
-      key,
-      value: NO_BYTES,
-      lease: NO_LEASE,
-      returnPrevious: false,
+      key: this.#platform.latin1(bytes, keyStart, keyEnd),
+      value: bytes.subarray(valueStart, valueEnd),
+      lease,
+      returnPrevious: (putFlags & RETURN_PREVIOUS) !== 0,
       ignoreValue: false,
       ignoreLease: false,
+      update,
     };
+    return { operation, limits: undefined, author, timeMs, ticket };
   }
 
-  /**
-   * Parses a put command that has no options. Returns false for other commands and malformed bytes; the caller then uses decodeCommand().
-   */
-  read(bytes: Uint8Array, start: number, end: number): boolean {
-    if (!hasPlainHead(bytes, start)) return false;
-    const hasAuthor = bytes[start + 1] === AUTHOR;
-    const keyLength = readVarint(bytes, start + HEAD_BYTES, end);
-    const keyStart = start + HEAD_BYTES + varintBytes(keyLength);
-    const keyEnd = keyStart + keyLength;
-    const valueLength = readVarint(bytes, keyEnd, end);
-    if (keyLength < 0 || valueLength < 0) return false;
-    const valueStart = keyEnd + varintBytes(valueLength);
-    const valueEnd = valueStart + valueLength;
-    this.author = hasAuthor ? this.#readAuthor(bytes, valueEnd, end) : undefined;
-    if (hasAuthor ? this.author === undefined : valueEnd !== end) return false;
-    this.key = this.#platform.latin1(bytes, keyStart, keyEnd);
-    this.valueStart = valueStart;
-    this.valueEnd = valueEnd;
-    return true;
+  /** Returns the offset of the skipped bytes. */
+  #skip(length: number): number {
+    const at = this.#at;
+    this.#at += length;
+    return at;
   }
 
-  /** Decodes the author in bytes[start, end). Returns undefined if the bytes are not exactly one author. */
-  #readAuthor(bytes: Uint8Array, start: number, end: number): NamedAuthor | undefined {
-    const length = readVarint(bytes, start, end);
-    if (length < 0) return undefined;
-    const userStart = start + varintBytes(length);
-    const userEnd = userStart + length;
-    const revision = readVarint(bytes, userEnd, end);
-    if (revision < 0 || userEnd + varintBytes(revision) !== end) return undefined;
+  #refuse(): number {
+    this.#at = this.#end + 1;
+    return 0;
+  }
+
+  #varint(bytes: Uint8Array): number {
+    const value = readVarint(bytes, this.#at, this.#end);
+    if (value < 0) return this.#refuse();
+    this.#at += varintBytes(value);
+    return value;
+  }
+
+  #readTtl(bytes: Uint8Array): PutUpdate {
+    this.#skip(INT64_BYTES);
+    const computation = this.#varint(bytes);
+    const ttlMs = this.#varint(bytes);
+    if (computation !== 0 || ttlMs === 0) this.#refuse();
+    return { computation: undefined, ttlMs };
+  }
+
+  #readTicket(bytes: Uint8Array): Ticket {
+    const session = this.#varint(bytes);
+    const sinceMs = this.#varint(bytes);
+    const lowest = this.#varint(bytes);
+    return { session, sinceMs, number: lowest + this.#varint(bytes), lowest, nonce: this.#varint(bytes) };
+  }
+
+  #readAuthor(bytes: Uint8Array, flags: number): Author | undefined {
+    if ((flags & AUTHOR) === 0) return (flags & BY_SYSTEM) === 0 ? undefined : SYSTEM;
+    const length = this.#varint(bytes);
+    const start = this.#skip(length);
+    const revision = this.#varint(bytes);
+    if (this.#at > this.#end) return undefined;
     // If the author has not changed, reuse the previous object. V8 has already hashed that object's name string, which speeds up Map
     // lookups.
-    const last = this.author;
-    if (last?.revision === revision && last.user.length === length && isAt(bytes, userStart, last.user)) return last;
-    return { user: this.#platform.latin1(bytes, userStart, userEnd), revision };
+    const last = this.#lastAuthor;
+    if (last?.revision === revision && last.user.length === length && isAt(bytes, start, last.user)) return last;
+    this.#lastAuthor = { user: this.#platform.latin1(bytes, start, start + length), revision };
+    return this.#lastAuthor;
   }
 }
 
-/** Returns the length of the key in a put command that has no options, or a negative number for any other command. */
-export function plainPutKeyBytes(data: Uint8Array): number {
-  return hasPlainHead(data, 0) ? readVarint(data, HEAD_BYTES, data.length) : -1;
-}
-
-function hasPlainHead(bytes: Uint8Array, start: number): boolean {
-  const hasAuthor = bytes[start] === THIRD_VERSION && bytes[start + 1] === AUTHOR;
-  const isKnown = hasAuthor || (bytes[start] === COMMAND_FORMAT_VERSION && bytes[start + 1] === 0);
-  return isKnown && bytes[start + 2] === KIND_PUT && bytes[start + 3] === 0;
+/** Returns the format version of a plain put with these flags, or -1 if no plain put has them. */
+function versionWith(flags: number): number {
+  if (flags === 0) return COMMAND_FORMAT_VERSION;
+  const by = flags & ~(TIMED | TICKET);
+  if (by !== 0 && by !== AUTHOR && by !== BY_SYSTEM) return -1;
+  return (flags & TICKET) === 0 ? THIRD_VERSION : SEVENTH_VERSION;
 }
 
 function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let at = 0; at < text.length; at++) if (bytes[start + at] !== text.charCodeAt(at)) return false;
   return true;
-}
-
-/** Whether the key of a command that plainPutKeyBytes() accepts begins with `prefix`. */
-export function plainPutKeyStartsWith(bytes: Uint8Array, prefix: string): boolean {
-  const keyLength = readVarint(bytes, HEAD_BYTES, bytes.length);
-  return keyLength >= prefix.length && isAt(bytes, HEAD_BYTES + varintBytes(keyLength), prefix);
 }

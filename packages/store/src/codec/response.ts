@@ -104,12 +104,17 @@ const ERROR_CODES: ReadonlyMap<number, StoreErrorCode> = new Map(
 export function encodeResponse(platform: Platform, response: Response): Uint8Array {
   try {
     const writer = new ByteWriter(platform, 1 + responseBytesMax(response));
-    writer.byte(RESPONSE_FORMAT_VERSION);
-    writeResponse(writer, response, 0);
+    writeWholeResponse(writer, response);
     return writer.finish();
   } catch (error) {
     throw asCodecError(error);
   }
+}
+
+/** Appends the bytes of encodeResponse(), which are at most one more than responseBytesMax(). */
+export function writeWholeResponse(writer: ByteWriter, response: Response): void {
+  writer.byte(RESPONSE_FORMAT_VERSION);
+  writeResponse(writer, response, 0);
 }
 
 /**

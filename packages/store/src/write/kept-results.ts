@@ -4,7 +4,8 @@
  * Every member must keep the same, although members that no caller waits at skip a command's reads. So a numbered command does its small
  * reads everywhere, and "small" depends only on the keys and values, never on a member's memory or on its sweep.
  */
-import { decodeResponse, encodeResponse, responseBytesMax } from '../codec/response.js';
+import { ByteWriter } from '../bytes/bytes.js';
+import { decodeResponse, responseBytesMax, writeWholeResponse } from '../codec/response.js';
 import type { Platform } from '../model/platform.js';
 import type { Command, RangeOperation, RangeResponse, Response, Ticket } from '../model/types.js';
 import { readRange } from '../read/range.js';
@@ -46,12 +47,17 @@ function textOf(nonce: number): string {
   return String.fromCharCode(nonce & 0xff, (nonce >>> 8) & 0xff, (nonce >>> 16) & 0xff, nonce >>> 24);
 }
 
+const NONCE_BYTES = 4;
+/** One array for all results, which leave it as flat strings. */
+const SCRATCH = new Uint8Array(NONCE_BYTES + 1 + KEPT_BYTES_MAX);
+
 /** Returns what a session keeps: the ticket's nonce, and the response unless that is too large or lacks reads. */
-export function keptResultOf(platform: Platform, { nonce }: Ticket, response: Response, reads: KeptReads): string {
-  if (response.kind !== 'error' && (!reads.isWhole || responseBytesMax(response) > KEPT_BYTES_MAX))
-    return textOf(nonce);
-  const bytes = encodeResponse(platform, response);
-  return textOf(nonce) + platform.latin1(bytes, 0, bytes.length);
+export function keptResultOf(platform: Platform, { nonce }: Ticket, response: Response, hasAllReads: boolean): string {
+  if (response.kind !== 'error' && (!hasAllReads || responseBytesMax(response) > KEPT_BYTES_MAX)) return textOf(nonce);
+  const writer = new ByteWriter(platform, SCRATCH);
+  for (let at = 0; at < NONCE_BYTES; at++) writer.byte((nonce >>> (8 * at)) & 0xff);
+  writeWholeResponse(writer, response);
+  return platform.latin1(SCRATCH, 0, writer.length);
 }
 
 const RESPONSE_KINDS: Partial<Record<Command['operation']['kind'], Response['kind']>> = {

@@ -2,11 +2,11 @@
 import { isControl, SEVENTH_VERSION } from '../codec/control.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import type { Command, Ticket } from '../model/types.js';
+import type { Command, Response, Ticket } from '../model/types.js';
 import type { Applied } from './applied.js';
 import type { Control } from './control.js';
 import { KeptReads, keptResultOf, repeatedResponse } from './kept-results.js';
-import type { Sessions } from './sessions.js';
+import type { Session, Sessions } from './sessions.js';
 import { NO_EVENTS, refused } from './writer.js';
 
 export class NumberedCommands {
@@ -36,8 +36,18 @@ export class NumberedCommands {
     if (!this.sessions.isOpen(session)) return applied;
     const response =
       applied.response.kind === 'error' ? { ...applied.response, isFinal: true as const } : applied.response;
-    this.sessions.keep(session, ticket.number, keptResultOf(this.#platform, ticket, response, reads));
+    this.keep(session, ticket, response, reads.isWhole);
     return response === applied.response ? applied : { ...applied, response };
+  }
+
+  /** Returns the session of a ticket that has no result yet. The caller must then run the write, and call keep(). */
+  enterFirst(author: Author | undefined, ticket: Ticket): Session | undefined {
+    const session = this.sessions.enter(this.#userOf(author), ticket, this.#nowMs);
+    return session?.results.has(ticket.number) === false ? session : undefined;
+  }
+
+  keep(session: Session, ticket: Ticket, response: Response, hasAllReads = true): void {
+    this.sessions.keep(session, ticket.number, keptResultOf(this.#platform, ticket, response, hasAllReads));
   }
 
   /** Whether the command repeats one that has been applied, so that it adds nothing to the store. */

@@ -8,7 +8,6 @@
 import { type UpdateRefusal, updatedValue } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import {
   type DeleteOperation,
@@ -19,7 +18,6 @@ import {
   type KeyRange,
   type KeyValue,
   type LeaseId,
-  type LeaseInfo,
   NO_LEASE,
   type Operation,
   type PutOperation,
@@ -41,6 +39,7 @@ import type { Applied } from './applied.js';
 import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
 import type { KeptReads } from './kept-results.js';
+import { grantRefusal, type LeaseUndo, updatedLease } from './key-ttl.js';
 import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
 import { decideSlot } from './take-slot.js';
 
@@ -64,12 +63,6 @@ const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
 type Time = Pick<Control, 'keyTimeMs' | 'leftMs'>;
-
-/** Undo record for a lease that the command granted or renewed. */
-interface LeaseUndo {
-  readonly lease: LeaseId;
-  readonly before: LeaseInfo | undefined;
-}
 
 /** A value precomputed during validation, and the key version that it was computed from. */
 interface Computed {
@@ -259,8 +252,8 @@ export class Writer {
     const { leases } = this.#keyspace;
     if (update === undefined) return leases.has(lease) ? undefined : refusal('lease-not-found');
     this.#grantsMax++;
-    if (leases.has(lease)) return refusal('lease-exists');
-    return leases.size + this.#grantsMax > LEASES_MAX ? refusal('no-space') : undefined;
+    const code = grantRefusal(this.#keyspace, lease, this.#grantsMax);
+    return code && refusal(code);
   }
 
   /**
@@ -394,9 +387,7 @@ export class Writer {
       const updated = this.#updatedValue(operation, operation.update, head);
       if (typeof updated === 'string') return refusal(updated);
       value = updated;
-      lease = this.#updatedLease(operation, operation.update, head);
-      // Locate the key again: the lease lookups may have invalidated the tree's saved position.
-      keyspace.tree.locate(key);
+      lease = updatedLease(keyspace, operation, operation.update, head, this.#time.keyTimeMs, this.#leaseUndo);
     }
     this.#changes++;
     const revision = this.#revision + 1;
@@ -413,48 +404,6 @@ export class Writer {
     if (computation === undefined) return operation.value;
     const known = this.#computed?.get(operation);
     return known?.head === head ? known.value : updatedValue(computation, this.#valueOf(head), operation.value);
-  }
-
-  #updatedLease(operation: PutOperation, { computation, ttlMs }: PutUpdate, head: Version): LeaseId {
-    const isThere = head !== NO_VERSION && !isTombstone(head);
-    if (isThere) this.#keyspace.record.read(head);
-    const present = isThere ? this.#keyspace.record.lease : NO_LEASE;
-    const hasLease = isThere && computation !== undefined;
-    return hasLease || ttlMs === 0 ? present : this.#lasting(operation, present, ttlMs);
-  }
-
-  /**
-   * Renews or grants the lease that implements a key's TTL, and returns the lease's id. The key's current lease is renewed if it is a TTL
-   * lease with no other keys. Otherwise the key gets a lease with the id given in the operation.
-   */
-  #lasting({ key, lease }: PutOperation, present: LeaseId, ttlMs: number): LeaseId {
-    const { leases } = this.#keyspace;
-    const before = leases.get(present);
-    if (before?.ttlMs !== undefined && this.#isSole(key, present)) {
-      this.#leaseUndo.push({ lease: present, before });
-      leases.renew(lastingMs(present, ttlMs, this.#time.keyTimeMs));
-      return present;
-    }
-    // An earlier put in this transaction may already have granted the lease.
-    if (leases.has(lease)) return lease;
-    this.#leaseUndo.push({ lease, before: undefined });
-    leases.grant(lastingMs(lease, ttlMs, this.#time.keyTimeMs));
-    return lease;
-  }
-
-  /**
-   * Returns true if `key` is the lease's only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
-   * the tree. This method therefore looks up each other key before counting it as live.
-   */
-  #isSole(key: Key, lease: LeaseId): boolean {
-    const { leases, tree } = this.#keyspace;
-    const keys = leases.keysNow(lease);
-    for (const other of keys) {
-      if (other === key) continue;
-      tree.find(other);
-      if (keys.has(other)) return false;
-    }
-    return true;
   }
 
   delete(operation: DeleteOperation): DeleteResponse {

@@ -234,7 +234,7 @@ describe('users and roles', () => {
     assert.equal(codeOf(before), undefined);
     assert.equal(codeOf(undefined), 'user-empty');
     assert.equal(codeOf({ user: '', revision: store.auth.revision }), 'user-empty');
-    assert.equal(store.applyPlainPut(encodeCommand(platform, put), 0, encodeCommand(platform, put).length), false);
+    assert.equal(store.applyPlainPut(encodeCommand(platform, put), 0, encodeCommand(platform, put).length), undefined);
     change(store, { change: 'revoke-permission', role: 'one', key: 'a', rangeEnd: undefined });
     assert.equal(codeOf(before), 'auth-old');
     assert.equal(codeOf(asAnna(store)), 'permission-denied');
@@ -274,7 +274,7 @@ test('the fast path of a put applies exactly what apply() permits, and notes the
         const author = user === undefined ? undefined : { user, revision: short.auth.revision - age };
         const bytes = encodeCommand(platform, { operation: putOf(key, Uint8Array.of(1)), limits: undefined, author });
         if (damaged !== null) bytes[damaged[0]] = damaged[1];
-        const isTaken = short.applyPlainPut(bytes, 0, bytes.length);
+        const isTaken = short.applyPlainPut(bytes, 0, bytes.length) !== undefined;
         if (!isTaken && damaged !== null) continue;
         assert.equal(ordinary.apply(decodeCommand(platform, bytes)).response.kind, isTaken ? 'put' : 'error');
         assert.deepEqual(short.changesOf(key, 1), ordinary.changesOf(key, 1));

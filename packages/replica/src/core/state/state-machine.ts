@@ -103,14 +103,14 @@ export class StateMachine {
     mayPostpone = false,
   ): AppliedCommand | undefined {
     this.#advance(index, term, this.#config);
-    // Fast path for the most common command, a `put` without options. Such commands are not decoded, and are timed per batch.
-    if (this.store.applyPlainPut(data, 0, data.length)) {
+    // Fast path for the most common command. Plain puts are timed per batch.
+    const put = this.store.applyPlainPut(data, 0, data.length, resultsMax > 0);
+    if (put !== undefined) {
       work?.plainPut();
-      const response = { kind: 'put', revision: this.store.revision, previous: undefined } as const;
       return {
         kind: 'put',
-        response,
-        events: NO_EVENTS,
+        response: put.response,
+        events: put.events,
         isPartial: undefined,
         deferred: undefined,
         hasTooManyResults: undefined,
@@ -175,7 +175,7 @@ export class StateMachine {
   }
 
   /**
-   * Replays entries at startup, before the Raft instance exists. Plain puts are decoded in place to avoid allocating per entry.
+   * Replays entries at startup, before the Raft instance exists. Plain puts are decoded in place.
    *
    * Begins at position `from` of the run and stops after `workBytesMax` of work. Returns the position of the next entry.
    */
@@ -185,7 +185,7 @@ export class StateMachine {
       if (run.type(at) === 'config') {
         const entry = run.at(at);
         this.applyConfig(entry, applyConfigChange(this.#config, decodeConfigChange(entry.data)));
-      } else if (this.store.applyPlainPut(run.payload(at), run.start(at), run.end(at))) {
+      } else if (this.store.applyPlainPut(run.payload(at), run.start(at), run.end(at), false) !== undefined) {
         this.#advance(run.firstIndex + at, run.term(at), this.#config);
       } else {
         // Nobody reads the response during replay, so do not collect any key-values for it.

@@ -79,7 +79,7 @@ export interface Reply<Response> {
 
 /** A unary call for a handler that works on encoded messages. */
 export interface DirectCall
-  extends Pick<CallContext, 'metadata' | 'certificateName' | 'address'>,
+  extends Pick<CallContext, 'metadata' | 'certificateName' | 'address' | 'ticket'>,
     Omit<Reply<unknown>, 'list'> {
   /** The key of a plain get, or the command of a plain put, which the handler has anyway. The log of slow requests reads the key from it. */
   subject?: string | Uint8Array | undefined;

@@ -1,6 +1,6 @@
 /** Executes the write of a call that may have a ticket (docs/internals/decisions/0041-client-sessions.md). */
 import { GRPC_CODES } from '@quorate/proto';
-import { sessionLostMessage } from '@quorate/proto/tickets';
+import { type SentTicket, sessionLostMessage } from '@quorate/proto/tickets';
 import type { LongListener } from '@quorate/replica/core/requests/requests';
 import { ownStoreOf } from '@quorate/replica/member/owner-door';
 import { type Command, type Response, SEVENTH_VERSION } from '@quorate/store';
@@ -14,31 +14,41 @@ const TOO_EARLY: RpcFailure = {
   message: `etcdserver: a ticket needs cluster version ${SEVENTH_VERSION}`,
 };
 
+function lost({ door }: EtcdOwner): RpcFailure {
+  const message = sessionLostMessage(ownStoreOf(door).numbered.openingMs(door.user));
+  return { ...storeFailure('session-lost'), message };
+}
+
+/** Returns the failure of a write whose ticket must not enter the log. */
+export function ticketFailure(owner: EtcdOwner, ticket: SentTicket | undefined): RpcFailure | undefined {
+  if (ticket === undefined) return undefined;
+  if (ticket.clusterId !== 0n && ticket.clusterId !== owner.headers.clusterId) return lost(owner);
+  return ownStoreOf(owner.door).clusterVersion < SEVENTH_VERSION ? TOO_EARLY : undefined;
+}
+
+/** Returns the failure of a write that the store has refused. */
+export function refusedWrite(owner: EtcdOwner, { code, isFinal }: Extract<Response, { kind: 'error' }>): RpcFailure {
+  if (isFinal === true) return { ...storeFailure(code), isFinal };
+  return code === 'session-lost' ? lost(owner) : storeFailure(code);
+}
+
 /** Calls `applied` or `long` with the response, or fails the call. */
 export function executeWrite(
-  { door, headers }: EtcdOwner,
+  owner: EtcdOwner,
   operation: Command['operation'],
   { ticket }: CallContext,
   reply: Pick<Reply<never>, 'fail'>,
   applied: (response: Exclude<Response, { kind: 'error' }>) => void,
   long?: LongListener,
 ): void {
-  const lost = (): RpcFailure => ({
-    ...storeFailure('session-lost'),
-    message: sessionLostMessage(ownStoreOf(door).numbered.openingMs(door.user)),
-  });
-  if (ticket !== undefined) {
-    if (ticket.clusterId !== 0n && ticket.clusterId !== headers.clusterId) return reply.fail(lost());
-    if (ownStoreOf(door).clusterVersion < SEVENTH_VERSION) return reply.fail(TOO_EARLY);
-  }
-  door.execute(
+  const failure = ticketFailure(owner, ticket);
+  if (failure !== undefined) return reply.fail(failure);
+  owner.door.execute(
     { operation, limits: undefined, ticket },
     (result) => {
-      if (!result.ok) return reply.fail(writeFailure(result));
-      const response = result.value;
-      if (response.kind !== 'error') applied(response);
-      else if (response.isFinal === true) reply.fail({ ...storeFailure(response.code), isFinal: true });
-      else reply.fail(response.code === 'session-lost' ? lost() : storeFailure(response.code));
+      if (!result.ok) reply.fail(writeFailure(result));
+      else if (result.value.kind === 'error') reply.fail(refusedWrite(owner, result.value));
+      else applied(result.value);
     },
     long,
   );

@@ -50,7 +50,7 @@ import {
   txnMessage,
   txnOperation,
 } from '../common/translate.js';
-import { executeWrite } from '../common/writes.js';
+import { executeWrite, ticketFailure } from '../common/writes.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
@@ -161,10 +161,10 @@ export class KvService {
 
   #putDirectly(request: Uint8Array, call: DirectCall): boolean {
     if (request.length > this.#owner.settings.requestBytesMax) return false;
-    const command = plainPutCommand(request);
-    if (command === undefined) return false;
+    const command = plainPutCommand(request, call.ticket);
+    if (command === undefined || ticketFailure(this.#owner, call.ticket) !== undefined) return false;
     call.subject = command;
-    this.#owner.door.put(command, new PlainPut(call, this.#owner.headers));
+    this.#owner.door.put(command, new PlainPut(call, this.#owner));
     return true;
   }
 

@@ -1,10 +1,10 @@
 /** Describes the calls of gRPC and the JSON gateway for the log of slow requests and for `quorate top`. */
-import { readVarint, varintBytes } from '@quorate/common/integers';
+import { INT64_BYTES, readVarint, varintBytes } from '@quorate/common/integers';
 import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
 import { nodePlatform } from '@quorate/replica/adapters/system/platform';
 import type { RequestKind } from '@quorate/replica/member/reports/log-progress';
 import type { Phases } from '@quorate/replica/member/reports/traffic-report';
-import { PLAIN_PUT_HEAD } from '@quorate/store';
+import { carriesTime, PLAIN_PUT_HEAD } from '@quorate/store';
 import { NAME_BYTES_MAX, type Sender, type Traffic } from '../../traffic/traffic.js';
 import type { CallContext } from '../common/service.js';
 import { authorizationOf } from '../guards/services-by-caller.js';
@@ -46,8 +46,9 @@ export interface CallEnd {
 
 function keyOf({ subject }: CallFacts): string | undefined {
   if (typeof subject !== 'object') return subject;
-  const length = readVarint(subject, PLAIN_PUT_HEAD.length, subject.length);
-  const start = PLAIN_PUT_HEAD.length + varintBytes(length);
+  const headBytes = PLAIN_PUT_HEAD.length + (carriesTime(subject) ? INT64_BYTES : 0);
+  const length = readVarint(subject, headBytes, subject.length);
+  const start = headBytes + varintBytes(length);
   return nodePlatform.latin1(subject, start, start + Math.min(length, NAME_BYTES_MAX));
 }
 

@@ -69,9 +69,9 @@ function unaryOf(
 ): Serve {
   const { request, response } = method;
   return (call, bytes, ticket) => {
-    const reply = new GrpcReply(call, response, count, bytes.length);
+    const reply = new GrpcReply(call, response, count, bytes.length, ticket);
     try {
-      if (ticket === undefined && direct?.(bytes, reply) === true) return;
+      if (direct?.(bytes, reply) === true) return;
       const message = decoded(request, parts, bytes, UNARY_MALFORMED, (failure) => reply.fail(failure));
       if (message === undefined) return;
       count.traffic?.received(reply, message);
@@ -207,6 +207,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
   subject: CallFacts['subject'] = undefined;
   isReadOnly = false;
   readonly requestBytes: number;
+  readonly ticket: SentTicket | undefined;
   phases: CallFacts['phases'] = undefined;
   /** Called when the handler has settled. Until then the request stays charged, even if its client has left. */
   readonly unpin: (() => void) | undefined;
@@ -214,8 +215,15 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
   readonly #codec: Codec<Response>;
   readonly #count: CallCount;
 
-  constructor(call: UnaryCall, codec: Codec<Response>, count: CallCount, requestBytes: number) {
+  constructor(
+    call: UnaryCall,
+    codec: Codec<Response>,
+    count: CallCount,
+    requestBytes: number,
+    ticket: SentTicket | undefined,
+  ) {
     this.requestBytes = requestBytes;
+    this.ticket = ticket;
     this.#call = call;
     this.unpin = claimOf(call)?.pin();
     this.#codec = codec;

@@ -1,10 +1,11 @@
 /** The byte-level fast path for put requests must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
+import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
+import type { Ticket } from '@quorate/proto/tickets';
 import type { MemberDoor } from '@quorate/replica';
 import { type Failure, nodePlatform, type Result } from '@quorate/replica/internal';
-import { encodeCommand, type Response } from '@quorate/store';
+import { decodeCommand, encodeCommand, type PutOperation, type Response } from '@quorate/store';
 import { call, doorWith, refuses, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import { Headers } from '../../../src/etcd/common/header.js';
@@ -16,10 +17,14 @@ const RUNS = 3_000;
 
 const success = (value: Response): Result<Response> => ({ ok: true, value });
 
-/** Returns the command that the ordinary path builds, or undefined if it builds none. */
-function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
+const TICKET: Ticket = { session: 2 ** 50, sinceMs: 1_800_000_000_000, number: 300, lowest: 2, nonce: 7 };
+
+/** Returns the command that the ordinary path builds, or undefined if it builds none. A new lease is random, so it gets the id `lease`. */
+function ordinaryCommand(request: Uint8Array, ticket?: Ticket, lease = 1n): Uint8Array | undefined {
   try {
-    return encodeCommand(nodePlatform, { operation: putOperation(PutRequest.decode(request)), limits: undefined });
+    const put = putOperation(PutRequest.decode(request));
+    const operation = put.update === undefined ? put : { ...put, lease };
+    return encodeCommand(nodePlatform, { operation, limits: undefined, ticket });
   } catch (error) {
     if (error instanceof ProtoError || error instanceof Refused) return undefined;
     throw error;
@@ -28,10 +33,20 @@ function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
 
 /** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths build the same command. */
 function check(request: Uint8Array): boolean {
-  const command = plainPutCommand(request);
-  if (command !== undefined) assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));
-  return command !== undefined;
+  return [undefined, TICKET].every((ticket) => {
+    const command = plainPutCommand(request, ticket);
+    if (command === undefined) return false;
+    const { lease } = decodeCommand(nodePlatform, command).operation as PutOperation;
+    assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request, ticket, lease) ?? []));
+    return true;
+  });
 }
+
+/** The fields that Quorate's client adds to a put. */
+const added: fc.Arbitrary<MessageInit<PutRequest>> = fc.oneof(
+  fc.constantFrom({}, { prevKv: true }),
+  fc.constantFrom(1, 128, 600_000, 2 ** 53 - 1).map((ttlMs) => ({ prevKv: true, lease: 1n, ignoreLease: true, ttlMs })),
+);
 
 const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
   fc.oneof(
@@ -41,10 +56,10 @@ const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
 const key = sized([0, 1, 127, 128, 300, 16_383, 16_384]);
 const value = sized([0, 1, 127, 128, 16_383, 16_384, 70_000, 2 ** 21 - 1, 2 ** 21]);
 
-test('a key and a value take the fast path, whatever their sizes, with the same command as the ordinary path', () => {
+test('the puts of our client take the fast path, whatever their sizes, with the same command as the ordinary path', () => {
   fc.assert(
-    fc.property(key, value, (aKey, aValue) => {
-      const isShort = check(PutRequest.encode({ key: aKey, value: aValue }));
+    fc.property(key, value, added, (aKey, aValue, fields) => {
+      const isShort = check(PutRequest.encode({ key: aKey, value: aValue, ...fields }));
       const isExpected = aKey.length > 0 && aValue.length > 0;
       assert.equal(isShort, isExpected);
     }),
@@ -52,12 +67,12 @@ test('a key and a value take the fast path, whatever their sizes, with the same 
   );
 });
 
-test('a put that is more than a key and a value does not take the short way', () => {
+test('a put with a lease or another flag does not take the short way', () => {
   const flags = { prevKv: fc.boolean(), ignoreValue: fc.boolean(), ignoreLease: fc.boolean() };
   const request = fc.record({ key, value, lease: fc.bigInt(-2n, 2n), ...flags });
   fc.assert(
     fc.property(request, (message) => {
-      const isPlain = !message.prevKv && !message.ignoreValue && !message.ignoreLease && message.lease === 0n;
+      const isPlain = !message.ignoreValue && !message.ignoreLease && message.lease === 0n;
       const isShort = check(PutRequest.encode(message));
       assert.ok(isPlain || !isShort);
     }),
@@ -71,8 +86,8 @@ test('malformed requests never lead to a command that the ordinary path would re
     maxLength: 3,
   });
   fc.assert(
-    fc.property(small, damage, fc.nat(3), (message, damages, cut) => {
-      const bytes = Uint8Array.from(PutRequest.encode(message));
+    fc.property(small, added, damage, fc.nat(3), (message, fields, damages, cut) => {
+      const bytes = Uint8Array.from(PutRequest.encode({ ...message, ...fields }));
       for (const [at, byte] of damages) if (at < bytes.length) bytes[at] = byte;
       check(bytes);
       check(bytes.subarray(0, Math.max(0, bytes.length - cut)));

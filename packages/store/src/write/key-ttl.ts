@@ -1,0 +1,73 @@
+/** Grants and renews the lease that implements a key's time to live. */
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
+import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import {
+  type Key,
+  type LeaseId,
+  type LeaseInfo,
+  NO_LEASE,
+  type PutOperation,
+  type PutUpdate,
+  type StoreErrorCode,
+} from '../model/types.js';
+
+/** Undo record for a lease that the command granted or renewed. */
+export interface LeaseUndo {
+  readonly lease: LeaseId;
+  readonly before: LeaseInfo | undefined;
+}
+
+/** Returns an error code unless a command may grant `lease` as the last of `grants` new leases. */
+export function grantRefusal({ leases }: Keyspace, lease: LeaseId, grants: number): StoreErrorCode | undefined {
+  if (leases.has(lease)) return 'lease-exists';
+  return leases.size + grants > LEASES_MAX ? 'no-space' : undefined;
+}
+
+/**
+ * Returns the lease of a key after a put with an update. For a new time to live, the key's current lease is renewed if it is a TTL lease
+ * with no other keys. Otherwise the key gets a lease with the id given in the operation.
+ *
+ * `head` must be what tree.locate() has just returned for the key. The tree is at that position afterwards too.
+ */
+export function updatedLease(
+  keyspace: Keyspace,
+  { key, lease }: PutOperation,
+  { computation, ttlMs }: PutUpdate,
+  head: Version,
+  keyTimeMs: number,
+  undo?: LeaseUndo[],
+): LeaseId {
+  const { leases, record } = keyspace;
+  const isThere = head !== NO_VERSION && !isTombstone(head);
+  if (isThere) record.read(head);
+  const present = isThere ? record.lease : NO_LEASE;
+  if ((isThere && computation !== undefined) || ttlMs === 0) return present;
+  const before = leases.get(present);
+  if (before?.ttlMs !== undefined && isSole(keyspace, key, present)) {
+    undo?.push({ lease: present, before });
+    leases.renew(lastingMs(present, ttlMs, keyTimeMs));
+    return present;
+  }
+  // An earlier put in this transaction may already have granted the lease.
+  if (leases.has(lease)) return lease;
+  undo?.push({ lease, before: undefined });
+  leases.grant(lastingMs(lease, ttlMs, keyTimeMs));
+  return lease;
+}
+
+/**
+ * Returns true if `key` is the lease's only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
+ * the tree. This function therefore looks up each other key before counting it as live.
+ */
+function isSole({ leases, tree }: Keyspace, key: Key, lease: LeaseId): boolean {
+  const keys = leases.keysNow(lease);
+  for (const other of keys) {
+    if (other === key) continue;
+    tree.find(other);
+    // The lookup may have invalidated the tree's saved position.
+    tree.locate(key);
+    if (keys.has(other)) return false;
+  }
+  return true;
+}
