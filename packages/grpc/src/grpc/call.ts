@@ -490,7 +490,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       if (this.isEnding || next > end) break;
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
-      if (flag === 0 && length < COSTLY_BYTES) this.deliver(message);
+      if ((flag === 0 || this.head.isOwnEncoding) && length < COSTLY_BYTES) this.deliver(message);
       else if (!this.deliverCostly(message, flag === 1)) break;
       from = next;
     }
