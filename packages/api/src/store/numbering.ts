@@ -41,7 +41,8 @@ class Session {
   readonly sinceMs: number;
   lowest = 0;
   #next = 0;
-  readonly #awaited = new Set<number>();
+  /** The numbers above `lowest` that are no longer awaited. Most writes end in order, and never enter this set. */
+  readonly #released = new Set<number>();
 
   constructor(id: number, sinceMs: number) {
     this.id = id;
@@ -49,13 +50,13 @@ class Session {
   }
 
   take(): number {
-    this.#awaited.add(this.#next);
     return this.#next++;
   }
 
   release(number: number): void {
-    this.#awaited.delete(number);
-    while (this.lowest < this.#next && !this.#awaited.has(this.lowest)) this.lowest += 1;
+    if (number > this.lowest) this.#released.add(number);
+    else this.lowest += 1;
+    while (this.#released.size > 0 && this.#released.delete(this.lowest)) this.lowest += 1;
   }
 }
 
