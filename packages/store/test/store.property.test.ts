@@ -205,7 +205,7 @@ class Run {
     const encoded = encodeCommand(platform, command);
     const decoded = decodeCommand(platform, encoded);
     assert.deepEqual(decoded, command);
-    // Apply the command as log replay does at startup. A put without options is applied directly from its encoded bytes, which lie inside a
+    // Apply the command as log replay does at startup. A plain put is applied directly from its encoded bytes, which lie inside a
     // larger buffer. Other commands go through apply().
     const payload = new Uint8Array(encoded.length + 6).fill(0xff);
     payload.set(encoded, 3);

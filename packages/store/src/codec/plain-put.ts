@@ -122,6 +122,19 @@ function versionWith(flags: number): number {
   return (flags & TICKET) === 0 ? THIRD_VERSION : SEVENTH_VERSION;
 }
 
+/** Returns the length of the key in a put command that has no options, or a negative number for any other command. */
+export function barePutKeyBytes(data: Uint8Array): number {
+  const flags = data[1] ?? 0;
+  const isBare = (flags & ~AUTHOR) === 0 && data[0] === versionWith(flags) && data[2] === KIND_PUT && data[3] === 0;
+  return isBare ? readVarint(data, PLAIN_PUT_HEAD.length, data.length) : -1;
+}
+
+/** Whether the key of a command that barePutKeyBytes() accepts begins with `prefix`. */
+export function barePutKeyStartsWith(bytes: Uint8Array, prefix: string): boolean {
+  const keyLength = readVarint(bytes, PLAIN_PUT_HEAD.length, bytes.length);
+  return keyLength >= prefix.length && isAt(bytes, PLAIN_PUT_HEAD.length + varintBytes(keyLength), prefix);
+}
+
 function isAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let at = 0; at < text.length; at++) if (bytes[start + at] !== text.charCodeAt(at)) return false;
   return true;

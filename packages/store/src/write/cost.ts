@@ -12,7 +12,7 @@
  */
 
 import { commandIn } from '../codec/command.js';
-import { PlainPutReader } from '../codec/plain-put.js';
+import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/plain-put.js';
 import { LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
 import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
 import { SLOT_BYTES } from '../keyspace/slots.js';
@@ -93,8 +93,16 @@ export type PresentBytes = (key: Key) => number;
 /** Returns the most that an encoded command can cost. */
 export function costOf(platform: Platform, data: Uint8Array, presentBytes: PresentBytes): Cost {
   const cost = new Cost();
-  const command = new PlainPutReader(platform).read(data, 0, data.length) ?? commandIn(platform, data);
-  const { operation, author } = command ?? {};
+  // The most common command is not decoded. Its length stands in for the lengths of its key and value.
+  const keyBytes = barePutKeyBytes(data);
+  if (keyBytes >= 0 && data.length <= SMALL_VALUE_BYTES_MAX && !barePutKeyStartsWith(data, MARKERS)) {
+    cost.bytes = PUT_OVERHEAD_BYTES + data.length;
+    cost.heapBytes = PUT_HEAP_BYTES + keyBytes;
+    cost.sentValueBytes = data.length;
+    return cost;
+  }
+  const { operation, author } =
+    new PlainPutReader(platform).read(data, 0, data.length) ?? commandIn(platform, data) ?? {};
   cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
     addOperation(cost, operation, presentBytes);
