@@ -8,7 +8,7 @@ import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
 import { type Full, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
-import { type Question, restorable, type Verdict } from './read/restorable.js';
+import { type Question, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 
 const FULLS_MIN = 2;
 /** Deletions at a time. The number is small, because the uploads share the connection. */
@@ -77,6 +77,7 @@ export async function proveRetention(
   archive: Archive,
   id: string,
   plan: RetentionPlan,
+  checkState?: StateCheck,
   signal?: AbortSignal,
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
@@ -92,7 +93,7 @@ export async function proveRetention(
   const full = oldest.find((one) => !isDoubted(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
-  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, signal });
+  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });
 }
 
 /** A key file that was replaced by mistake must not cost the files that the key in safe keeping restores. */
@@ -204,7 +205,12 @@ function replacedBefore(catalog: Catalog, startMs: number): string[] {
  * Returns the timelines that no moment of the window needs, ancestors first. Rejects unless they are certainly replaced, and the remaining
  * files restore both the start of the window and the latest moment. A longer `keepMs` that a leader has noted in the bucket prevails.
  */
-export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, keepMs }: Window): Promise<string[]> {
+export async function planPrune(
+  archive: Archive,
+  catalog: Catalog,
+  { nowMs, keepMs }: Window,
+  checkState?: StateCheck,
+): Promise<string[]> {
   const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
   const ids = replacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
@@ -213,12 +219,12 @@ export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, kee
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
   requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
-  const latest = await requireRestorable(archive, remaining, { evidence: 'read' });
+  const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
   if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;
   const start = { timeline: oldest.timeline, full: oldest.name };
-  await requireRestorable(archive, remaining, { evidence: 'read', ...start, isFullAlone: true });
+  await requireRestorable(archive, remaining, { evidence: 'read', ...start, isFullAlone: true, checkState });
   return ids;
 }
 

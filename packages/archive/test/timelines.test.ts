@@ -8,9 +8,11 @@ import {
   inheritedDisputes,
   kinOf,
   listFulls,
+  noteBad,
   noteEnd,
   noteSuspicion,
   noteUnchosen,
+  noteUnproven,
   planPrune,
   planRetention,
   proveRetention,
@@ -395,4 +397,26 @@ test("a restored cluster's timeline inherits the doubt about a copy of the disks
   const { archive } = await withStray();
   await fill(archive, childOf('1', '2', 50, 40, 40));
   assert.match((await restore(archive)).reading.doubts.join(), /restored from timeline 1{16}, where .*other copy/);
+});
+
+test('a second restore, which goes back to the first timeline, inherits its doubt too', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await noteUnproven(archive, id('1'), 10);
+  await new Writer(archive).full(20);
+  await fill(archive, childOf('1', '2', 100, 20));
+  assert.deepEqual((await restore(archive)).reading.doubts, []);
+  await fill(archive, childOf('2', '3', 200, 0, 120));
+  assert.match((await restore(archive)).reading.doubts.join(), /after entry 10 could not compare/);
+});
+
+test('neither retention nor pruning relies on a full that a rehearsal has found bad', async () => {
+  const { archive } = await withChild();
+  const writer = new Writer(archive, 'a', childOf('1', '2', 100, 10));
+  await noteBad(archive, await writer.full(110));
+  const newest = await writer.full(120);
+  const plan = planRetention(await listFulls(archive, id('2')), { nowMs: 130_000, keepMs: 15_000 });
+  await assert.rejects(proveRetention(archive, id('2'), plan), /110-a.*verify` has failed at it/);
+  await noteBad(archive, newest);
+  await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
 });

@@ -49,7 +49,8 @@ export function* doubtsOf(
   for (const { timeline: earlier, index } of originsOf(catalog, timeline.record)) {
     // A child of the same cluster took its state from the disks, not from the bucket.
     if (earlier.record?.clusterId === timeline.record?.clusterId) continue;
-    const origin = earlier.fulls.findLast((full) => isUsable(full) && full.index <= index);
+    const usable = earlier.fulls.filter(isUsable);
+    const origin = index === Infinity ? usable[0] : usable.findLast((full) => full.index <= index);
     for (const doubt of [...strayOf(earlier, start), ...(origin === undefined ? [] : uncomparedOf(earlier, origin))])
       yield `this timeline was restored from timeline ${earlier.id}, where ${doubt}`;
   }

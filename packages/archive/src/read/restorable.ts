@@ -11,9 +11,14 @@ import type { Catalog } from './catalog.js';
 import type { ReadOptions } from './plan.js';
 import { Reading } from './reading.js';
 
+/** Reads a full's state, and rejects with an ArchiveError if it was damaged before its files were sealed. */
+export type StateCheck = (reading: Reading) => Promise<unknown>;
+
 export interface Question extends ReadOptions {
   /** `listed` rests on names, records and notes. `read` also fetches every file that the restore uses, and checks its content. */
   readonly evidence: 'listed' | 'read';
+  /** Used for the evidence `read`. The default checks only the files. */
+  readonly checkState?: StateCheck | undefined;
   /** True to ask only about the moment of the full that `full` names. The default is the latest moment. */
   readonly isFullAlone?: boolean;
 }
@@ -27,8 +32,15 @@ export interface Verdict {
   readonly reach: number;
 }
 
-function knownDamage({ timeline, full }: Reading): ArchiveError | undefined {
-  const bad = timeline.notes.bad.find((name) => name === full.name || (parseLogName(name)?.last ?? 0) > full.index);
+async function readFiles(reading: Reading): Promise<void> {
+  for await (const _part of reading.state());
+}
+
+/** A rehearsal replays the files, so it may have found more than reading them does. */
+function knownDamage({ timeline, full }: Reading, withLog: boolean): ArchiveError | undefined {
+  const bad = timeline.notes.bad.find(
+    (name) => name === full.name || (withLog && (parseLogName(name)?.last ?? 0) > full.index),
+  );
   return bad === undefined ? undefined : damaged(bad, '`quorate backup verify` has failed at it');
 }
 
@@ -41,14 +53,14 @@ export async function restorable(archive: Archive, catalog: Catalog, question: Q
     const target = revision === undefined ? ({ kind: 'latest' } as const) : ({ kind: 'revision', revision } as const);
     reading = await Reading.open(archive, catalog, target, question);
     if (question.evidence === 'read') {
-      for await (const _part of reading.state());
+      await (question.checkState ?? readFiles)(reading);
       for await (const _batch of reading.log());
     }
-    if (target.kind !== 'latest') return { reading, problem: undefined, reach: reading.full.index };
+    if (target.kind !== 'latest') return { reading, problem: knownDamage(reading, false), reach: reading.full.index };
     const { latest, problems } = reading.timeline;
     const unreadable = latest === undefined ? problems.at(-1) : undefined;
     if (unreadable !== undefined) return { reading, problem: unreadable, reach: 0 };
-    const bad = question.evidence === 'listed' ? knownDamage(reading) : undefined;
+    const bad = knownDamage(reading, true);
     if (bad !== undefined) return { reading, problem: bad, reach: 0 };
     return { reading, problem: (await reading.shortfall())?.after(latest), reach: reading.lastIndex };
   } catch (error) {

@@ -1,4 +1,5 @@
 /** `quorate backup list`, `verify` and `prune`. */
+import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
@@ -11,6 +12,7 @@ import {
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { checksums } from '@quorate/replica/rebuild/read-full';
 import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
 import { verify } from '@quorate/replica/rebuild/verify';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -148,6 +150,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));
       warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
     }
+    if (ids.length > 0) warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
     for (const { id, earliest, latest, bytes } of timelines) {
       const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
@@ -167,7 +170,9 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
 async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: number): Promise<string[]> {
   try {
     const window = { nowMs: Date.now(), keepMs };
-    return await withProgress(io, { label: 'reading what remains' }, () => planPrune(archive, catalog, window));
+    return await withProgress(io, { label: 'reading what remains' }, () =>
+      planPrune(archive, catalog, window, checksums(setImmediate)),
+    );
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
     const advice = ['ambiguous', 'wrong-key'].includes(cause.kind) ? '. Here, --timeline names the one to delete' : '';
@@ -178,7 +183,10 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
 
 /** The operator has chosen the timeline, so the state of what remains is only a warning. */
 async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
-  const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), { evidence: 'read' });
+  const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), {
+    evidence: 'read',
+    checkState: checksums(setImmediate),
+  });
   if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
   const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);
   return isOlder ? [`without timeline ${id}, a restore gives an older state: ${momentText(reading.reached)}`] : [];

@@ -26,18 +26,14 @@ import { nodePlatform } from '../adapters/system/platform.js';
 import { ReplayGarbage } from '../core/boot/recovery.js';
 import { type CheckRecord, decodeCheckResult } from '../core/members/check-record.js';
 import { containsCommand } from '../core/state/command-version.js';
-import { StateMachine } from '../core/state/state-machine.js';
+import type { StateMachine } from '../core/state/state-machine.js';
 import type { BackupStatus } from '../member/interface/backup.js';
-import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
-import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
-import { VERSIONS } from '../wire/versions.js';
 import { entriesUntil } from './dates.js';
+import { loadFull, requireKnown } from './read-full.js';
 import { REVISION_GAP } from './revision-gap.js';
 
 /** Entries between two pauses. */
 const SLICE_ENTRIES = 8_192;
-/** Bytes of a full between two pauses. */
-const SLICE_BYTES = 4 * 1024 * 1024;
 
 export interface RebuildOptions extends ReadOptions {
   /** The bucket's catalog, if the caller has read it already. */
@@ -156,50 +152,6 @@ export function currentTimeline(catalog: Catalog): Timeline | ArchiveError {
     if (error instanceof ArchiveError) return error;
     throw error;
   }
-}
-
-/** Passes the state's bytes in a full to `take`, and returns the full's header. */
-export async function readFull(
-  reading: Reading,
-  take: (block: Uint8Array) => void,
-  pause: () => Promise<void>,
-): Promise<SnapshotHeader> {
-  const { name, clusterVersion, index, timeline } = reading.full;
-  requireKnown(clusterVersion, undefined);
-  const unframer = new SnapshotUnframer(nodePlatform, name, take);
-  for await (const part of reading.state()) {
-    for (let at = 0; at < part.length; at += SLICE_BYTES) {
-      understood(name, () => unframer.push(part.subarray(at, at + SLICE_BYTES)));
-      await pause();
-    }
-  }
-  const header = understood(name, () => unframer.finish());
-  if (header.metadata.index === index && header.ids.clusterId === timeline.clusterId) return header;
-  throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
-}
-
-async function loadFull(reading: Reading, pause: () => Promise<void>): Promise<StateMachine> {
-  const { name, parts } = reading.full;
-  const loader = StateMachine.loader(nodePlatform);
-  loader.expect(parts.reduce((sum, { contentBytes }) => sum + contentBytes, 0));
-  const { metadata } = await readFull(reading, (block) => loader.push(block), pause);
-  while (understood(name, () => loader.prepare())) await pause();
-  return understood(name, () => loader.finish(metadata));
-}
-
-function understood<T>(file: string, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new ArchiveError('damaged', `${file} cannot be loaded: ${reason}`, { file });
-  }
-}
-
-function requireKnown(clusterVersion: number, lastGood: Moment | undefined): void {
-  if (clusterVersion <= VERSIONS.highest) return;
-  const problem = `the backup has cluster version ${clusterVersion}, and this program knows ${VERSIONS.highest} at most: use a newer release`;
-  throw new ArchiveError('unsupported', problem, { lastGood });
 }
 
 class Replay {

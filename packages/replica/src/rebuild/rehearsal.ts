@@ -21,7 +21,8 @@ import {
 import type { CheckRecord } from '../core/members/check-record.js';
 import type { StateMachine } from '../core/state/state-machine.js';
 import { blame, type NamedFull } from './blame.js';
-import { type RebuildOptions, type Rebuilt, readFull, rebuild } from './rebuild.js';
+import { readFull } from './read-full.js';
+import { type RebuildOptions, type Rebuilt, rebuild } from './rebuild.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 

@@ -31,6 +31,7 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
+import { checksums } from '../../rebuild/read-full.js';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
@@ -556,7 +557,8 @@ export class Uploader {
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
       if (plan.earliest?.index !== this.#provenIndex) {
-        await attempts.once((signal) => proveRetention(archive, id, plan, signal), limits.surveyMs);
+        const checkState = checksums(() => attempts.breathe());
+        await attempts.once((signal) => proveRetention(archive, id, plan, checkState, signal), limits.surveyMs);
         if (plan.fulls.some(isFinished)) this.#provenIndex = plan.earliest?.index;
       }
       const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);

@@ -6,6 +6,7 @@ import {
   BackupKey,
   BucketError,
   deleteTimeline,
+  type FullRef,
   planPrune,
   readCatalog,
   readTimelines,
@@ -186,6 +187,22 @@ test('retention keeps the last sound full while the later ones are damaged', asy
   };
   await backed.write(12, 1_000);
   assert.match(backed.status().warning ?? '', /old files were not deleted: .* is damaged/);
+  assert.ok(sound.every((name) => backed.bucket.files.has(name)));
+});
+
+test('retention keeps the last sound full while the later ones were damaged before they were sealed', async (t) => {
+  const backed = await BackedUpCluster.started({ limits: BRIEF });
+  const sound = backed.names('/full/');
+  const seal = backed.archive.sealPart.bind(backed.archive);
+  t.mock.method(Archive.prototype, 'sealPart', (full: FullRef, at: number, bytes: Uint8Array) =>
+    seal(
+      full,
+      at,
+      bytes.map((byte, offset) => (offset === bytes.length - 40 ? byte ^ 1 : byte)),
+    ),
+  );
+  await backed.write(12, 1_000);
+  assert.match(backed.status().warning ?? '', /old files were not deleted: .* cannot be loaded/);
   assert.ok(sound.every((name) => backed.bucket.files.has(name)));
 });
 

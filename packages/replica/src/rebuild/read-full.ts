@@ -1,0 +1,59 @@
+/** Reads the snapshot in a full. The archive checks only the files around it. */
+import { ArchiveError, type Moment, type Reading, type StateCheck } from '@quorate/archive';
+import { nodePlatform } from '../adapters/system/platform.js';
+import { StateMachine } from '../core/state/state-machine.js';
+import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
+import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
+import { VERSIONS } from '../wire/versions.js';
+
+/** Bytes of a full between two pauses. */
+const SLICE_BYTES = 4 * 1024 * 1024;
+
+/** Checks the snapshot's own checksums, which needs no memory for a second state. */
+export function checksums(pause: () => Promise<void>): StateCheck {
+  return (reading) => readFull(reading, () => {}, pause);
+}
+
+/** Passes the state's bytes in a full to `take`, and returns the full's header. */
+export async function readFull(
+  reading: Reading,
+  take: (block: Uint8Array) => void,
+  pause: () => Promise<void>,
+): Promise<SnapshotHeader> {
+  const { name, clusterVersion, index, timeline } = reading.full;
+  requireKnown(clusterVersion, undefined);
+  const unframer = new SnapshotUnframer(nodePlatform, name, take);
+  for await (const part of reading.state()) {
+    for (let at = 0; at < part.length; at += SLICE_BYTES) {
+      understood(name, () => unframer.push(part.subarray(at, at + SLICE_BYTES)));
+      await pause();
+    }
+  }
+  const header = understood(name, () => unframer.finish());
+  if (header.metadata.index === index && header.ids.clusterId === timeline.clusterId) return header;
+  throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+}
+
+export async function loadFull(reading: Reading, pause: () => Promise<void>): Promise<StateMachine> {
+  const { name, parts } = reading.full;
+  const loader = StateMachine.loader(nodePlatform);
+  loader.expect(parts.reduce((sum, { contentBytes }) => sum + contentBytes, 0));
+  const { metadata } = await readFull(reading, (block) => loader.push(block), pause);
+  while (understood(name, () => loader.prepare())) await pause();
+  return understood(name, () => loader.finish(metadata));
+}
+
+function understood<T>(file: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new ArchiveError('damaged', `${file} cannot be loaded: ${reason}`, { file });
+  }
+}
+
+export function requireKnown(clusterVersion: number, lastGood: Moment | undefined): void {
+  if (clusterVersion <= VERSIONS.highest) return;
+  const problem = `the backup has cluster version ${clusterVersion}, and this program knows ${VERSIONS.highest} at most: use a newer release`;
+  throw new ArchiveError('unsupported', problem, { lastGood });
+}
