@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type AddressInfo, createServer } from 'node:net';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { GrpcServer, turns } from '../src/index.js';
+import { GrpcServer, Turns, turns } from '../src/index.js';
 import { listening } from './support/echo-server.js';
 import { data, headers, message, RawClient, requestFields } from './support/raw-client.js';
 import { until } from './support/until.js';
@@ -48,3 +48,36 @@ for (const [name, frames] of Object.entries(BURSTS)) {
     );
   });
 }
+
+test('a spent turn takes only a few bytes from a connection, however small its pieces are', () => {
+  const line = new Turns();
+  const [flood, probe] = [{}, {}];
+  assert.ok(line.admits(flood, 65_536));
+  line.spend(1_000);
+  assert.equal(Array.from({ length: 1_000 }, () => line.admits(flood, 1)).filter(Boolean).length, 15);
+  assert.ok(line.admits(probe, 200));
+});
+
+test('calls in tiny frames take turns too', async (t) => {
+  const events: string[] = [];
+  const grpc = new GrpcServer({});
+  grpc.unary('/test.Echo/Unary', () => {
+    events.push('call');
+    setImmediate(() => events.push('other work'));
+  });
+  const listener = createServer((socket) => grpc.accept(socket));
+  await listening(listener);
+  const clients = await Promise.all([1, 2, 3].map(() => RawClient.connect((listener.address() as AddressInfo).port)));
+  t.after(async () => {
+    for (const client of clients) client.close();
+    listener.close();
+    await grpc.close(0);
+  });
+  // Each reading of this clock uses up a turn.
+  let nowMs = performance.now();
+  t.mock.method(performance, 'now', () => (nowMs += 10));
+  const frames = [...message(Buffer.alloc(200))].map((byte) => data(1, Buffer.of(byte), 0));
+  for (const client of clients) client.send(Buffer.concat([headers(1), ...frames, data(1, Buffer.alloc(0))]));
+  await until(() => events.length === 6);
+  assert.equal(events.join(), 'call,other work,'.repeat(3).slice(0, -1));
+});

@@ -7,11 +7,15 @@
 export const COSTLY_BYTES = 1024;
 /** Milliseconds of one turn after which no further costly request begins. */
 const TURN_MS = 10;
+/** Bytes that a read counts at least, because each read has a cost of its own. */
+const READ_BYTES_MIN = 64;
 
 export class Turns {
   /** Whether costly work must call wait() instead of running now. */
   isSpent = false;
   readonly #line = new Set<() => void>();
+  /** The bytes that each connection has brought since the turn was spent. */
+  readonly #brought = new Map<object, number>();
   #spentMs = 0;
   #isScheduled = false;
 
@@ -19,6 +23,17 @@ export class Turns {
     this.#spentMs += milliseconds;
     if (this.#spentMs >= TURN_MS) this.isSpent = true;
     this.#schedule();
+  }
+
+  /**
+   * Whether a connection may parse a read now. Tiny pieces make any input costly, so the caller spends the time of every read. A spent
+   * turn still takes a few bytes from each connection, which lets probes and lone requests overtake a flood.
+   */
+  admits(connection: object, bytes: number): boolean {
+    if (!this.isSpent) return true;
+    const brought = (this.#brought.get(connection) ?? 0) + Math.max(bytes, READ_BYTES_MIN);
+    this.#brought.set(connection, brought);
+    return brought < COSTLY_BYTES;
   }
 
   /** Calls `then` in a later turn, after those who waited before. `then` must not throw. */
@@ -48,6 +63,7 @@ export class Turns {
     this.#isScheduled = false;
     this.#spentMs = 0;
     this.isSpent = false;
+    if (this.#brought.size > 0) this.#brought.clear();
     for (const then of this.#line) {
       this.#line.delete(then);
       then();

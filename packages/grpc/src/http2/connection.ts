@@ -220,6 +220,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   #read(chunk: Buffer): void {
     this.#nowMs = this.#owner.now();
     this.#heardMs = this.#nowMs;
+    if (!turns.admits(this, chunk.length)) return this.#defer(chunk);
+    const begunMs = performance.now();
     try {
       const from = this.#prefaceBytes < CLIENT_PREFACE.length ? this.#preface(chunk) : 0;
       const rest = from < chunk.length ? this.#reader.push(from === 0 ? chunk : chunk.subarray(from)) : undefined;
@@ -228,6 +230,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
       if (error instanceof ConnectionError) return this.#fail(error.code, error.message);
       this.#fail(ErrorCode.internalError, 'internal error');
       this.#owner.handlerFailed(error);
+    } finally {
+      turns.spend(performance.now() - begunMs);
     }
   }
 

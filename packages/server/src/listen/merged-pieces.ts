@@ -1,15 +1,15 @@
 /** Bounds the objects and the time that input in tiny pieces costs. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
-import { COSTLY_BYTES, Turns } from '@quorate/grpc';
+import { Turns } from '@quorate/grpc';
 import { GatheredBytes } from './gathered-bytes.js';
 
 /** Parsing has a line of its own, so that a flood of chunks does not hold up the costly requests of gRPC. */
 const parsing = new Turns();
 
 /**
- * Spreads the parsing of long reads over turns of the event loop. One read can hold ten thousand chunks, and node:http would parse the
- * reads of all connections in one turn. A short read, such as a probe, never waits. Call this once node:http serves the socket.
+ * Spreads parsing over turns of the event loop. One read can hold ten thousand chunks, and node:http would parse the
+ * reads of all connections in one turn. Call this once node:http serves the socket.
  */
 export function parseInTurns(socket: Socket): void {
   const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
@@ -22,9 +22,11 @@ export function parseInTurns(socket: Socket): void {
   // A listener for data makes node:http give up its direct path from the socket to the parser.
   socket.off('data', parse).on('data', (bytes: Buffer) => {
     if (socket.destroyed) return;
-    if (!isWaiting && bytes.length < COSTLY_BYTES) parse(bytes);
-    else if (!isWaiting && !parsing.isSpent) parsing.run(() => parse(bytes));
-    else {
+    if (!isWaiting && parsing.admits(socket, bytes.length)) {
+      const begunMs = performance.now();
+      parse(bytes);
+      parsing.spend(performance.now() - begunMs);
+    } else {
       socket.pause().unshift(bytes);
       if (!isWaiting) parsing.wait(proceed);
       isWaiting = true;
