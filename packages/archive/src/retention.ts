@@ -6,7 +6,7 @@ import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
 import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
-import { type Full, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
 import { type Question, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 
@@ -51,14 +51,19 @@ function baseOf(
   return undefined;
 }
 
-/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A doubted full does not count. */
+/** An older full may be the only right source for the moments after a full that is not trusted. */
+function isTrusted(full: Full): boolean {
+  return !isDoubted(full) && !isDisputed(full);
+}
+
+/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. Only trusted fulls count. */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
   // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
   const replacesLater = (full: UsableFull): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
   const base = baseOf(
-    usable.filter((full) => !isDoubted(full) && !replacesLater(full)),
+    usable.filter((full) => isTrusted(full) && !replacesLater(full)),
     window,
   );
   const isAbandoned = (full: Full): boolean =>
@@ -90,7 +95,7 @@ export async function proveRetention(
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
   // Only the whole log shows a stray, so the plan may not know of it.
-  const full = oldest.find((one) => !isDoubted(one))?.name;
+  const full = oldest.find(isTrusted)?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
   await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });

@@ -420,3 +420,11 @@ test('neither retention nor pruning relies on a full that a rehearsal has found 
   await noteBad(archive, newest);
   await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
 });
+
+test('retention keeps the full before a disputed one', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  for (const index of [10, 20]) await new Writer(archive).full(index);
+  await noteSuspicion(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
+  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 30_000, keepMs: 15_000 }).fulls, []);
+});

@@ -12,7 +12,7 @@ import {
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
-import { checksums } from '@quorate/replica/rebuild/read-full';
+import { parsing } from '@quorate/replica/rebuild/read-full';
 import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
 import { verify } from '@quorate/replica/rebuild/verify';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -171,7 +171,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
   try {
     const window = { nowMs: Date.now(), keepMs };
     return await withProgress(io, { label: 'reading what remains' }, () =>
-      planPrune(archive, catalog, window, checksums(setImmediate)),
+      planPrune(archive, catalog, window, parsing(setImmediate)),
     );
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
@@ -185,7 +185,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
 async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
   const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), {
     evidence: 'read',
-    checkState: checksums(setImmediate),
+    checkState: parsing(setImmediate),
   });
   if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
   const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);

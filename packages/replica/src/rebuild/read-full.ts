@@ -1,17 +1,40 @@
 /** Reads the snapshot in a full. The archive checks only the files around it. */
 import { ArchiveError, type Moment, type Reading, type StateCheck } from '@quorate/archive';
+import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { StateMachine } from '../core/state/state-machine.js';
+import { StateStream } from '../core/state/state-stream.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
 import { VERSIONS } from '../wire/versions.js';
 
 /** Bytes of a full between two pauses. */
-const SLICE_BYTES = 4 * 1024 * 1024;
+const SLICE_BYTES = 256 * 1024;
 
-/** Checks the snapshot's own checksums, which needs no memory for a second state. */
-export function checksums(pause: () => Promise<void>): StateCheck {
-  return (reading) => readFull(reading, () => {}, pause);
+/** Parses a full as a restore does, but keeps nothing, because a leader has no memory for a second state. */
+export function parsing(pause: () => Promise<void>): StateCheck {
+  return async (reading) => {
+    const store = new StateReader(nodePlatform, discarding());
+    const stream = new StateStream(store);
+    await readFull(reading, (block) => stream.push(block), pause);
+    understood(reading.full.name, () => store.finish());
+  };
+}
+
+function nothing(): void {}
+
+function discarding(): StateSink {
+  let leasesLeft = 0;
+  return {
+    header: ({ leases }) => void (leasesLeft = leases),
+    lease: () => void (leasesLeft -= 1),
+    // The reader expects a new id while the leases come, and a known one afterwards.
+    hasLease: () => leasesLeft === 0,
+    version: nothing,
+    plain: nothing,
+    flush: nothing,
+    end: nothing,
+  };
 }
 
 /** Passes the state's bytes in a full to `take`, and returns the full's header. */

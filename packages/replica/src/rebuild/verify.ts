@@ -1,4 +1,5 @@
 /** Verifies a backup: rehearses the restore of its timelines (rehearsal.ts), and notes the findings in the bucket. */
+import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
@@ -6,15 +7,19 @@ import {
   BucketError,
   type Catalog,
   deleteBad,
+  type Full,
   isFinished,
   isUsable,
+  type Moment,
   noteBad,
   noteSuspicion,
+  parseLogName,
   readCatalog,
   restorable,
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { parsing } from './read-full.js';
 import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
 
 export interface VerifiedLine extends Verified {
@@ -96,9 +101,19 @@ async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOpti
     if (error instanceof ArchiveError) await ifWritable(noteFailure(archive, catalog, options, error));
     throw error;
   });
-  for (const file of catalog.timelines.find(({ id }) => id === verified.timeline)?.notes.bad ?? [])
-    await ifWritable(deleteBad(archive, file));
+  const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
+  for (const file of timeline.notes.bad)
+    if (!isUnread(timeline, file, verified.from)) await ifWritable(deleteBad(archive, file));
   return verified;
+}
+
+/** Whether the file lies before the start of a rehearsal, and retention has not deleted it. */
+function isUnread({ fulls, earliest }: Timeline, file: string, from: Moment): boolean {
+  const last = parseLogName(file)?.last;
+  if (last !== undefined) return last <= from.index && last > (earliest?.index ?? 0);
+  const isBefore = ({ index, record }: Full): boolean =>
+    index < from.index || (index === from.index && (record?.timeMs ?? 0) < from.timeMs);
+  return fulls.some((full) => full.name === file && isBefore(full));
 }
 
 /** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */
@@ -112,7 +127,8 @@ async function noteFailure(
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
     if (error.choices.includes(full.name))
       await noteSuspicion(archive, full, error.choices.length > 1 ? 'dispute' : 'doubt');
-  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read' });
+  const checkState = parsing(setImmediate);
+  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
     // Sound files have derailed the replay, so the cluster's state differed from that of the last full before.
     const { index } = error.lastGood;

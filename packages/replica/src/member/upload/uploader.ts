@@ -31,7 +31,7 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
-import { checksums } from '../../rebuild/read-full.js';
+import { parsing } from '../../rebuild/read-full.js';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
@@ -556,8 +556,8 @@ export class Uploader {
     this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
-      if (plan.earliest?.index !== this.#provenIndex) {
-        const checkState = checksums(() => attempts.breathe());
+      if (plan.earliest?.index !== this.#provenIndex || timeline.notes.bad.length > 0) {
+        const checkState = parsing(() => attempts.breathe());
         await attempts.once((signal) => proveRetention(archive, id, plan, checkState, signal), limits.surveyMs);
         if (plan.fulls.some(isFinished)) this.#provenIndex = plan.earliest?.index;
       }

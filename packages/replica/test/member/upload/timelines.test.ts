@@ -6,7 +6,7 @@ import {
   BackupKey,
   BucketError,
   deleteTimeline,
-  type FullRef,
+  noteBad,
   planPrune,
   readCatalog,
   readTimelines,
@@ -15,6 +15,7 @@ import { Directory } from '../../../src/core/members/directory.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { REVISION_GAP } from '../../../src/rebuild/revision-gap.js';
 import { verify } from '../../../src/rebuild/verify.js';
+import { SnapshotFramer } from '../../../src/wal/format/snapshot-stream.js';
 import { BackedUpCluster, restored } from './support.js';
 
 const OTHER = 'f'.repeat(16);
@@ -93,6 +94,8 @@ test('pruning deletes old files, and every moment of the window can still be res
   const keepMs = 10_000;
   const backed = await BackedUpCluster.started({ limits: { keepMs, fullMs: 4_000, surveyMs: 3_000 } });
   const [oldest = ''] = backed.names('/done');
+  for (const lease of [1n, 2n]) backed.leader.grant(lease, 600);
+  backed.leader.put('leased', '', 2n);
   const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
   const moments: { readonly timeMs: number; readonly revision: number }[] = [];
   for (let at = 0; at < 15; at += 1) {
@@ -190,18 +193,17 @@ test('retention keeps the last sound full while the later ones are damaged', asy
   assert.ok(sound.every((name) => backed.bucket.files.has(name)));
 });
 
-test('retention keeps the last sound full while the later ones were damaged before they were sealed', async (t) => {
+test('retention keeps the last sound full while the later ones were damaged in memory', async (t) => {
   const backed = await BackedUpCluster.started({ limits: BRIEF });
   const sound = backed.names('/full/');
-  const seal = backed.archive.sealPart.bind(backed.archive);
-  t.mock.method(Archive.prototype, 'sealPart', (full: FullRef, at: number, bytes: Uint8Array) =>
-    seal(
-      full,
-      at,
-      bytes.map((byte, offset) => (offset === bytes.length - 40 ? byte ^ 1 : byte)),
-    ),
-  );
-  await backed.write(12, 1_000);
+  const fill = Buffer.from('marker');
+  const blocks = Reflect.get(SnapshotFramer.prototype, 'blocks');
+  t.mock.method(SnapshotFramer.prototype, 'blocks', function (this: SnapshotFramer, slice: Uint8Array) {
+    const bytes = Buffer.from(slice);
+    if (bytes.includes(fill)) bytes[bytes.indexOf(fill)] = 0;
+    return blocks.call(this, bytes);
+  });
+  await backed.write(12, 1_000, 'marker');
   assert.match(backed.status().warning ?? '', /old files were not deleted: .* cannot be loaded/);
   assert.ok(sound.every((name) => backed.bucket.files.has(name)));
 });
@@ -552,6 +554,16 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
     await backed.run(2_500);
     assert.equal(backed.status().verifiedMs, expected);
   }
+});
+
+test('a rehearsal clears only the notes of the files that it has read', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000 } });
+  await backed.write(8, 1_000);
+  for (const folder of ['/done', '/log/']) await noteBad(backed.archive, backed.names(folder)[0] ?? '');
+  await verify(backed.archive);
+  assert.equal(backed.names('/bad-').length, 2);
+  await verify(backed.archive, { isWhole: true });
+  assert.deepEqual(backed.names('/bad-'), []);
 });
 
 test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
