@@ -1,6 +1,7 @@
 /** The host is the store that has locked a shared data directory. It runs the member, and serves its guests and itself at the socket. */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupStatus, OpenOptions } from '@quorate/replica';
 import { memberSettings } from '@quorate/replica/member/arguments/options';
 import { faultsTo } from '@quorate/replica/member/door';
@@ -18,6 +19,9 @@ const GRACE_MS = 1_000;
 
 /** Milliseconds between two checks that the socket is still there. */
 const CHECK_MS = 1_000;
+
+const VERSION_WAIT_MS = 2_000;
+const VERSION_POLL_MS = 5;
 
 export class Host {
   /** Resolves when the directory is unlocked: with undefined after close(), with an error if the member stopped by itself. */
@@ -53,6 +57,7 @@ export class Host {
   static async start(options: OpenOptions, file: SocketFile): Promise<Host> {
     const host = new Host(await openMember(options, { mayAttach: true }), options, file);
     try {
+      await host.#awaitVersion(memberSettings(options).clusterVersionMax);
       await host.#listen();
       return host;
     } catch (error) {
@@ -69,6 +74,15 @@ export class Host {
     await this.#stopServing();
     await this.#member.close();
     await this.ended;
+  }
+
+  /** Until a new directory has its cluster version, writes go without a ticket, and the death of this host would fail them. */
+  async #awaitVersion(version: number): Promise<void> {
+    for (let waitedMs = 0; waitedMs < VERSION_WAIT_MS; waitedMs += VERSION_POLL_MS) {
+      const { clusterVersion = 0, members } = this.#member.cluster.status();
+      if (clusterVersion >= version || members.length > 1) return;
+      await sleep(VERSION_POLL_MS);
+    }
   }
 
   async #listen(): Promise<void> {

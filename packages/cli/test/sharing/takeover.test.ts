@@ -6,11 +6,19 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
+import { Numbering } from '@quorate/api/store/numbering';
 import { claimsIn } from '@quorate/replica/adapters/disk/directory-claim';
 import { lockDirectory } from '@quorate/replica/adapters/disk/directory-lock';
 import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
 import { programOf, Scene, textAt } from './support.js';
+
+test('the first write to a new directory has a ticket, so that it can be repeated', async (t) => {
+  const refusals = t.mock.method(Numbering.prototype, 'unsupported');
+  const store = await new Scene(t).open();
+  await store.kv.put('a', 'b');
+  assert.equal(refusals.mock.callCount(), 0);
+});
 
 test('no call fails while one host after another closes', async (t) => {
   // A closing host gives the calls in progress one second, and a sync on a busy machine can take longer.
