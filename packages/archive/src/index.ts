@@ -52,7 +52,7 @@ export { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable,
 export { ancestorsOf, chooseTimeline, inheritedDisputes, type Kin, kinOf, missedWrites } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';
-export { restorable, type StateCheck, type Verdict } from './read/restorable.js';
+export { notedDamage, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 export { type IndexRange, type LogEnd, logEnd, type Run } from './read/runs.js';
 export type { Batch } from './read/splice.js';
 export {

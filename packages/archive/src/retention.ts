@@ -51,19 +51,16 @@ function baseOf(
   return undefined;
 }
 
-/** An older full may be the only right source for the moments after a full that is not trusted. */
-function isTrusted(full: Full): boolean {
-  return !isDoubted(full) && !isDisputed(full);
-}
-
-/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. Only trusted fulls count. */
+/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A doubted full does not count. */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
   // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
   const replacesLater = (full: UsableFull): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
+  // Every full after a dispute may have the same wrong state, and only an operator can tell.
+  const disputedIndex = fulls.find(isDisputed)?.index ?? Infinity;
   const base = baseOf(
-    usable.filter((full) => isTrusted(full) && !replacesLater(full)),
+    usable.filter((full) => full.index < disputedIndex && !isDoubted(full) && !replacesLater(full)),
     window,
   );
   const isAbandoned = (full: Full): boolean =>
@@ -93,9 +90,11 @@ export async function proveRetention(
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
+  if (timeline.fulls.some((one) => isDisputed(one) && one.index <= (plan.earliest?.index ?? 0)))
+    throw new ArchiveError('ambiguous', 'a full has come into dispute');
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
   // Only the whole log shows a stray, so the plan may not know of it.
-  const full = oldest.find(isTrusted)?.name;
+  const full = oldest.find((one) => !isDoubted(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
   await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });
@@ -225,6 +224,9 @@ export async function planPrune(
   requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
+  const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
+  const ended = reading?.doubts.find((doubt) => latest.reading?.doubts.includes(doubt) !== true);
+  if (ended !== undefined) throw new ArchiveError('ambiguous', ended, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
   if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;

@@ -421,10 +421,13 @@ test('neither retention nor pruning relies on a full that a rehearsal has found 
   await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
 });
 
-test('retention keeps the full before a disputed one', async () => {
+test('retention keeps the full before a dispute, however many follow, and pruning keeps its timeline', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   for (const index of [10, 20]) await new Writer(archive).full(index);
   await noteSuspicion(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
-  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 30_000, keepMs: 15_000 }).fulls, []);
+  await new Writer(archive).full(30);
+  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
+  await fill(archive, childOf('1', '2', 100, 30, 30));
+  await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });

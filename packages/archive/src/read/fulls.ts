@@ -59,7 +59,7 @@ export function isDisputed(full: Full): boolean {
 export function disputeWarning(disputed: readonly Full[], data: string): string | undefined {
   if (disputed.length === 0) return undefined;
   const names = disputed.map(({ name }) => name).join(' and ');
-  return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong: see docs/operating/continuous-backup.md#verify`;
+  return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong, and no later file is deleted: see docs/operating/continuous-backup.md#verify`;
 }
 
 async function examined(

@@ -7,7 +7,7 @@
 import { type ArchiveError, asProblem, damaged } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
 import { parseLogName } from '../format/names.js';
-import type { Catalog } from './catalog.js';
+import type { Catalog, Timeline } from './catalog.js';
 import type { ReadOptions } from './plan.js';
 import { Reading } from './reading.js';
 
@@ -36,12 +36,18 @@ async function readFiles(reading: Reading): Promise<void> {
   for await (const _part of reading.state());
 }
 
+/** Returns an error for each file that a rehearsal has found damaged, and that retention has not deleted. */
+export function notedDamage({ notes, fulls, earliest }: Timeline): ArchiveError[] {
+  const exists = (name: string): boolean =>
+    fulls.some((full) => full.name === name) || (parseLogName(name)?.last ?? 0) > (earliest?.index ?? 0);
+  return notes.bad.filter(exists).map((name) => damaged(name, '`quorate backup verify` has failed at it'));
+}
+
 /** A rehearsal replays the files, so it may have found more than reading them does. */
 function knownDamage({ timeline, full }: Reading, withLog: boolean): ArchiveError | undefined {
-  const bad = timeline.notes.bad.find(
-    (name) => name === full.name || (withLog && (parseLogName(name)?.last ?? 0) > full.index),
+  return notedDamage(timeline).find(
+    ({ file = '' }) => file === full.name || (withLog && (parseLogName(file)?.last ?? 0) > full.index),
   );
-  return bad === undefined ? undefined : damaged(bad, '`quorate backup verify` has failed at it');
 }
 
 /** Rejects only if the bucket fails. */

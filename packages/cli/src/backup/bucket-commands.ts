@@ -6,6 +6,7 @@ import {
   type Catalog,
   deleteTimeline,
   type Moment,
+  notedDamage,
   planPrune,
   readCatalog,
   restorable,
@@ -70,7 +71,7 @@ function described(timeline: Timeline, isCurrent: boolean): Described {
       ? []
       : [{ name, index: full.index, revision: full.revision, timeMs: full.timeMs, bytes: fullBytes }],
   );
-  const problems = timeline.problems.map(({ message }) => message);
+  const problems = [...timeline.problems, ...notedDamage(timeline)].map(({ message }) => message);
   const about = {
     clusterId: record?.clusterId,
     parent: record?.parent?.timeline,
@@ -148,9 +149,9 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const timelines = ids.map((id) => timelineIn(catalog, id));
     if (flags.timeline !== undefined) {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));
+      warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
       warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
     }
-    if (ids.length > 0) warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
     for (const { id, earliest, latest, bytes } of timelines) {
       const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {

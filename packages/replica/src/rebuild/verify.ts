@@ -7,11 +7,11 @@ import {
   BucketError,
   type Catalog,
   deleteBad,
-  type Full,
   isFinished,
   isUsable,
   type Moment,
   noteBad,
+  notedDamage,
   noteSuspicion,
   parseLogName,
   readCatalog,
@@ -102,18 +102,17 @@ async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOpti
     throw error;
   });
   const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
-  for (const file of timeline.notes.bad)
-    if (!isUnread(timeline, file, verified.from)) await ifWritable(deleteBad(archive, file));
-  return verified;
+  const unread = notedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
+  for (const name of timeline.notes.bad)
+    if (!unread.some(({ file }) => file === name)) await ifWritable(deleteBad(archive, name));
+  const warnings = unread.map(({ message }) => `${message}, and only a rehearsal with --all reads that file again`);
+  return { ...verified, warnings: [...verified.warnings, ...warnings] };
 }
 
-/** Whether the file lies before the start of a rehearsal, and retention has not deleted it. */
-function isUnread({ fulls, earliest }: Timeline, file: string, from: Moment): boolean {
-  const last = parseLogName(file)?.last;
-  if (last !== undefined) return last <= from.index && last > (earliest?.index ?? 0);
-  const isBefore = ({ index, record }: Full): boolean =>
-    index < from.index || (index === from.index && (record?.timeMs ?? 0) < from.timeMs);
-  return fulls.some((full) => full.name === file && isBefore(full));
+function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment): boolean {
+  const full = fulls.find(({ name }) => name === file);
+  if (full === undefined) return (parseLogName(file)?.last ?? 0) <= index;
+  return full.index < index || (full.index === index && (full.record?.timeMs ?? 0) < timeMs);
 }
 
 /** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */

@@ -25,6 +25,7 @@ import {
   isUsable,
   type Moment,
   noteClock,
+  notedDamage,
   noteUnchosen,
   planRetention,
   proveRetention,
@@ -56,6 +57,7 @@ import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './ta
 type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock' | 'doubt';
 type Subject =
   | 'gap'
+  | 'damage'
   | 'rehearsal'
   | 'key'
   | 'parent-key'
@@ -473,6 +475,7 @@ export class Uploader {
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));
     this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
+    this.#warn('damage', notedDamage(timeline).at(-1)?.message);
     this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;

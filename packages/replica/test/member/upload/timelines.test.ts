@@ -557,11 +557,12 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
 });
 
 test('a rehearsal clears only the notes of the files that it has read', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, surveyMs: 3_000 } });
   await backed.write(8, 1_000);
   for (const folder of ['/done', '/log/']) await noteBad(backed.archive, backed.names(folder)[0] ?? '');
-  await verify(backed.archive);
-  assert.equal(backed.names('/bad-').length, 2);
+  assert.equal((await verify(backed.archive)).warnings.length, 2);
+  await backed.run(4_000);
+  assert.match(backed.status().warning ?? '', /verify` has failed at it/);
   await verify(backed.archive, { isWhole: true });
   assert.deepEqual(backed.names('/bad-'), []);
 });
