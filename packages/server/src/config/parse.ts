@@ -85,6 +85,8 @@ interface Found {
 export const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
+/** A reference that a shell, Compose or Kubernetes should have replaced. As a password, it is known to everybody who has the template. */
+const REFERENCE = /^\$(?:\{[A-Z_]\w*(?::?[-?].*)?\}|\([A-Z_]\w*\)|[A-Z_]{6,})$/;
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
@@ -215,6 +217,8 @@ function readEnvFile(
     if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: there is no such file`);
     return { path, values: new Map() };
   }
+  if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null')
+    warnings.push(`${label} ${path} is empty, so it sets neither users nor TLS`);
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   for (const problem of oddLines) warnings.push(`${path} ${problem}`);
@@ -292,7 +296,7 @@ function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: s
   return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || isHashWord(text.trimStart()));
 }
 
-/** Reports a secret that is written but has no value, because the member would then lack the protection that its operator expects. */
+/** Reports a protecting setting that is written but has no value, because the member would then lack the protection that its operator expects. */
 function reportEmpty(
   setting: Setting<unknown>,
   sources: ConfigSources,
@@ -303,7 +307,8 @@ function reportEmpty(
     (name) => sources.env[name] !== undefined || (file.overriding?.values.has(name) ?? false) || file.values.has(name),
   );
   if (empty === undefined) return;
-  if (setting.mayBeEmpty && !(file.overriding?.values.get(empty) ?? file.values.get(empty))?.isCommentedOut) {
+  const { isCommentedOut = false } = file.overriding?.values.get(empty) ?? file.values.get(empty) ?? {};
+  if (!setting.secret || (setting.mayBeEmpty && !isCommentedOut)) {
     warnings.push(`${empty} is empty, and counts as not set`);
   } else errors.push(`${empty} is empty: remove it, or put quotes around a value that begins with #`);
 }
@@ -319,7 +324,13 @@ function findValue(
   const [name = '', fileVariable] = variablesOf(setting);
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
-  if (setting.secret && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
+  const isProtecting = setting.secret || PROTECTING.includes(name);
+  if (isProtecting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
+  if (setting.secret && given?.readings.some((text) => REFERENCE.test(text)) === true) {
+    problems.errors.push(
+      `${name} (${placeOf(given)}): the value is the name of a variable, which nothing has replaced: give the secret itself`,
+    );
+  }
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {

@@ -64,6 +64,16 @@ test('a password of root that looks like a comment, or is empty, never leaves th
   assert.equal(accepted({ file, env: { QUORATE_ROOT_PASSWORD: '' } }).rootPassword, '#first-character');
 });
 
+test('what a failed template leaves of a protecting setting is named', () => {
+  for (const reference of ['{ROOT_PASSWORD}', '{ROOT:-}', '(ROOT)', 'ROOT_PASSWORD']) {
+    const errors = refused({ file: `${SEED_FILE}QUORATE_ROOT_PASSWORD=$${reference}` });
+    assert.match(errors.join(), /the value is the name of a variable/);
+  }
+  assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '$ecret{1}' } }).rootPassword, '$ecret{1}');
+  assert.match(parseWith({ QUORATE_TLS_DIR: '' }).warnings.join(), /^QUORATE_TLS_DIR is empty/);
+  assert.match(parseWith({ QUORATE_SETTINGS_FILE: 'live' }, { live: '' }).warnings.join(), /live is empty/);
+});
+
 test('a join token that begins with # never counts as not set', () => {
   const token = '#sixteen-characters';
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
