@@ -11,7 +11,7 @@ import { unreadBodyBytesMax } from './claims.js';
 import { detectProtocol } from './first-bytes.js';
 import { chargeHeads, releaseHead } from './heads.js';
 import { Http2Requests } from './http2-requests.js';
-import { mergePieces, parseInTurns } from './merged-pieces.js';
+import { mergePieces, parseInTurns, RecordTurns } from './merged-pieces.js';
 import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
 
@@ -42,6 +42,7 @@ export class Connections {
   /** Connections that have not sent a request yet. Tracked here because node:http does not close them as idle at shutdown. */
   readonly #fresh: Set<Socket> = new Set();
   readonly #pipelines: Pipelines;
+  readonly #records = new RecordTurns();
 
   constructor(owner: ConnectionsOwner, http2: Http2Listener | undefined) {
     this.#owner = owner;
@@ -101,6 +102,7 @@ export class Connections {
 
   #read(socket: Socket, isOrdinary: boolean, tls: TlsAcceptor | undefined): void {
     mergePieces(socket);
+    if ('encrypted' in socket) this.#records.add(socket);
     if (isOrdinary && tls === undefined) {
       this.#serveByNode(socket);
       return;

@@ -34,6 +34,70 @@ export function parseInTurns(socket: Socket): void {
   });
 }
 
+/** The part of a socket's handle that stops its reads. `reading` is what the socket itself wants. */
+interface ReadHandle {
+  readonly reading?: boolean;
+  readStart?(): void;
+  readStop?(): void;
+}
+
+/** TLS records of all connections in one turn of the event loop. They take about 10 ms. */
+const TURN_RECORDS_MAX = 2_000;
+
+function handleOf(socket: Socket): ReadHandle | undefined {
+  return (socket as { _handle?: ReadHandle | null })._handle ?? undefined;
+}
+
+/**
+ * Spreads the decryption of TLS records over turns of the event loop. One read can hold thousands of them, and Node.js decrypts them all,
+ * even for a paused socket. So a turn that has had its records stops the reads of every socket, before the next one gets its own.
+ */
+export class RecordTurns {
+  /** The sockets that read again in the next turn. */
+  readonly #sockets = new Set<Socket>();
+  /** The sockets that have used up a turn. One of them reads again in each turn, so that the others overtake a flood. */
+  readonly #line = new Set<Socket>();
+  #records = 0;
+  #isScheduled = false;
+
+  add(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => void (this.#sockets.delete(socket) || this.#line.delete(socket)));
+    const push = socket.push.bind(socket);
+    socket.push = (record: Uint8Array | null): boolean => {
+      this.#count(socket);
+      return push(record);
+    };
+  }
+
+  #count(socket: Socket): void {
+    this.#records += 1;
+    this.#schedule();
+    if (this.#records === TURN_RECORDS_MAX) for (const other of this.#sockets) handleOf(other)?.readStop?.();
+    if (this.#records < TURN_RECORDS_MAX) return;
+    handleOf(socket)?.readStop?.();
+    if (this.#sockets.delete(socket)) this.#line.add(socket);
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      const stopped = this.#records < TURN_RECORDS_MAX ? [] : [...this.#sockets];
+      this.#records = 0;
+      this.#isScheduled = false;
+      const [next] = this.#line;
+      if (next !== undefined) {
+        this.#line.delete(next);
+        this.#sockets.add(next);
+        stopped.push(next);
+        this.#schedule();
+      }
+      for (const handle of stopped.map(handleOf)) if (handle?.reading === true) handle.readStart?.();
+    });
+  }
+}
+
 /**
  * Makes a stream of bytes merge the pieces that arrive while it has unread ones. A stream bounds its buffer in bytes, but keeps an object
  * of about 200 bytes for each piece, and a client chooses their size. Pausing does not help, because a parser finishes its current read.

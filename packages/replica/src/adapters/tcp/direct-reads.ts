@@ -9,7 +9,7 @@
  * reads into a given buffer instead. net.Server does not offer that option for accepted sockets, so this module sets the option's internal
  * fields. If a release of Node.js lacks these fields, the socket keeps allocating its chunks.
  */
-import { Readable } from 'node:stream';
+import type { Readable } from 'node:stream';
 
 /**
  * The part of a socket that readDirectly() changes. Node's Socket type cannot be used here, because some packages that import this
@@ -45,7 +45,13 @@ let fields: readonly (symbol | undefined)[] | undefined;
  * The socket must not have an encoding. Pausing and backpressure work as usual.
  */
 export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'small'): void {
-  socket.push = push;
+  // The socket's owner may have replaced push() too, to bound what a paused socket keeps.
+  const keep = socket.push.bind(socket);
+  socket.push = function (this: Readable, chunk) {
+    if (chunk === null || !isFlowing(this)) return keep(chunk);
+    this.emit('data', chunk);
+    return true;
+  };
   const internals = socket as Internals;
   const handle = internals._handle;
   fields ??= ['kBuffer', 'kBufferCb'].map((name) =>
@@ -64,12 +70,6 @@ export function readDirectly(socket: Pushable, chunks: 'small' | 'large' = 'smal
 
 function isFlowing(socket: Readable): boolean {
   return socket.readableFlowing === true && socket.readableLength === 0;
-}
-
-function push(this: Readable, chunk: unknown): boolean {
-  if (chunk === null || !isFlowing(this)) return Readable.prototype.push.call(this, chunk);
-  this.emit('data', chunk);
-  return true;
 }
 
 function onRead(this: Readable, length: number): boolean {

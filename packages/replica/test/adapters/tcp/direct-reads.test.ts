@@ -64,3 +64,13 @@ test('sockets read into one buffer, and chunks that wait for a listener are not 
   assert.equal(memories.size, 1, 'this release of Node.js has other internals, so reads are slower');
   assert.equal(Buffer.concat(await waiting.receiver.toArray()).toString(), 'first');
 });
+
+test("the chunks of a paused socket still go through its owner's push()", async (t) => {
+  const { sender, receiver } = await socketPair();
+  const push = t.mock.method(receiver, 'push');
+  readDirectly(receiver);
+  sender.end('waits');
+  await once(receiver, 'readable');
+  assert.equal(String(push.mock.calls[0]?.arguments[0]), 'waits');
+  receiver.destroy();
+});

@@ -153,7 +153,8 @@ export class EtcdEndpoint {
       socket.destroy();
       return;
     }
-    readDirectly(socket);
+    // The listener counts the records of a TLS socket in push(), which readDirectly() would bypass.
+    if (!('encrypted' in socket)) readDirectly(socket);
     this.#server?.accept(socket, head, new Peer(socket).certificateName, onHttp);
   }
 
