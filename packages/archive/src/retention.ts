@@ -225,8 +225,9 @@ export async function planPrune(
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
   const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
-  const ended = reading?.doubts.find((doubt) => latest.reading?.doubts.includes(doubt) !== true);
-  if (ended !== undefined) throw new ArchiveError('ambiguous', ended, { choices: ids });
+  // An earlier timeline may be the only right source of a doubted state, and may hold the only evidence.
+  const [doubt] = reading?.doubts ?? [];
+  if (doubt !== undefined) throw new ArchiveError('ambiguous', doubt, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
   if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;

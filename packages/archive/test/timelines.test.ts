@@ -260,10 +260,17 @@ test('a restore from a distant ancestor inherits its doubts, wherever the timeli
   await fill(archive, childOf('3', '4', 90, 0, 80));
   const full = (await listFulls(archive, id('1'))).at(-1);
   assert.ok(full);
-  await noteSuspicion(archive, full, 'dispute');
-  const catalog = await readCatalog(archive);
-  const inherited = catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length);
-  assert.deepEqual(inherited, [0, 0, 0, 1]);
+  for (const [suspicion, expected] of [
+    ['doubt', [0, 0, 0, 1]],
+    ['dispute', [0, 1, 1, 1]],
+  ] as const) {
+    await noteSuspicion(archive, full, suspicion);
+    const catalog = await readCatalog(archive);
+    assert.deepEqual(
+      catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length),
+      expected,
+    );
+  }
 });
 
 test('a moment before a gap comes with a warning if another writer has gone on after it', async () => {

@@ -44,6 +44,8 @@ export function* doubtsOf(
   if (isDoubted(start)) yield `${doubtOf(start)}, so the restored data may be wrong`;
   else if (newest !== undefined && isDoubted(newest))
     yield `${doubtOf(newest)}, so this restore starts from ${start.name}`;
+  if (timeline.notes.bad.includes(start.name))
+    yield `\`quorate backup verify\` has failed at ${start.name}, so the restored data may be wrong`;
   yield* strayOf(timeline, start);
   yield* uncomparedOf(timeline, start);
   for (const { timeline: earlier, index } of originsOf(catalog, timeline.record)) {

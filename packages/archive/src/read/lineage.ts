@@ -58,10 +58,13 @@ export function originsOf(
   });
 }
 
-/** Returns the suspect fulls of the timeline's origins. No record says from which full a restore began, and an operator may choose any. */
+/**
+ * Returns the suspect fulls of the timeline's origins. No record says from which full a restore began, and an operator may choose any. A
+ * dispute after the branch counts too, because the wrong state may be older than the full that has shown it.
+ */
 export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
   return originsOf(catalog, record).flatMap(({ timeline, index }) =>
-    timeline.fulls.filter((full) => full.index <= index && (isDisputed(full) || isContradicted(full))),
+    timeline.fulls.filter((full) => isDisputed(full) || (full.index <= index && isContradicted(full))),
   );
 }
 

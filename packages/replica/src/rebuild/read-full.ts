@@ -1,4 +1,5 @@
 /** Reads the snapshot in a full. The archive checks only the files around it. */
+import { createHash } from 'node:crypto';
 import { ArchiveError, type Moment, type Reading, type StateCheck } from '@quorate/archive';
 import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
@@ -43,9 +44,13 @@ export async function readFull(
   take: (block: Uint8Array) => void,
   pause: () => Promise<void>,
 ): Promise<SnapshotHeader> {
-  const { name, clusterVersion, index, timeline } = reading.full;
+  const { name, clusterVersion, index, timeline, stateHash } = reading.full;
   requireKnown(clusterVersion, undefined);
-  const unframer = new SnapshotUnframer(nodePlatform, name, take);
+  const hash = createHash('sha256');
+  const unframer = new SnapshotUnframer(nodePlatform, name, (block) => {
+    hash.update(block);
+    take(block);
+  });
   for await (const part of reading.state()) {
     for (let at = 0; at < part.length; at += SLICE_BYTES) {
       understood(name, () => unframer.push(part.subarray(at, at + SLICE_BYTES)));
@@ -53,8 +58,11 @@ export async function readFull(
     }
   }
   const header = understood(name, () => unframer.finish());
-  if (header.metadata.index === index && header.ids.clusterId === timeline.clusterId) return header;
-  throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+  if (header.metadata.index !== index || header.ids.clusterId !== timeline.clusterId)
+    throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+  if (hash.digest('hex') !== stateHash)
+    throw new ArchiveError('damaged', `${name} does not have the hash that it records`, { file: name });
+  return header;
 }
 
 export async function loadFull(reading: Reading, pause: () => Promise<void>): Promise<StateMachine> {

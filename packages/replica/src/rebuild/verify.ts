@@ -22,6 +22,9 @@ import {
 import { parsing } from './read-full.js';
 import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
 
+const UNNOTED =
+  'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';
+
 export interface VerifiedLine extends Verified {
   /** The earlier timelines that were rehearsed too. */
   readonly ancestors: readonly string[];
@@ -54,6 +57,8 @@ async function verifyLine(archive: Archive, catalog: Catalog, options: VerifyOpt
     for (const warning of found) warnings.add(warning);
     if (isVerified) ancestors.push(ancestor.id);
   }
+  const unread = ancestorsOf(catalog, own).filter(({ id }) => !ancestors.includes(id));
+  for (const error of unread.flatMap(notedDamage)) warnings.add(unreadWarning(error));
   return { ...verified, ancestors, warnings: [...warnings] };
 }
 
@@ -98,15 +103,19 @@ async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOpti
   // Somebody may have mended the files since the last rehearsal.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
   const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
-    if (error instanceof ArchiveError) await ifWritable(noteFailure(archive, catalog, options, error));
-    throw error;
+    if (!(error instanceof ArchiveError) || (await ifWritable(noteFailure(archive, catalog, options, error))))
+      throw error;
+    throw new ArchiveError(error.kind, `${error.message}; ${UNNOTED}`, error);
   });
   const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
   const unread = notedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
   for (const name of timeline.notes.bad)
     if (!unread.some(({ file }) => file === name)) await ifWritable(deleteBad(archive, name));
-  const warnings = unread.map(({ message }) => `${message}, and only a rehearsal with --all reads that file again`);
-  return { ...verified, warnings: [...verified.warnings, ...warnings] };
+  return { ...verified, warnings: [...verified.warnings, ...unread.map(unreadWarning)] };
+}
+
+function unreadWarning({ message }: ArchiveError): string {
+  return `${message}, and only a rehearsal with --all reads that file again`;
 }
 
 function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment): boolean {
@@ -141,10 +150,13 @@ async function noteFailure(
   }
 }
 
-async function ifWritable(writing: Promise<void>): Promise<void> {
+/** Returns false if the bucket has failed. */
+async function ifWritable(writing: Promise<void>): Promise<boolean> {
   try {
     await writing;
+    return true;
   } catch (error) {
     if (!(error instanceof BucketError)) throw error;
+    return false;
   }
 }

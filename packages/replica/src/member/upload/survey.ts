@@ -13,6 +13,7 @@ import {
   type ListedLog,
   listFulls,
   missedWrites,
+  notedDamage,
   type Reading,
   type Recent,
   type Run,
@@ -93,6 +94,8 @@ export interface Family {
   readonly clock: ClockNote | undefined;
   readonly missed: string | undefined;
   readonly disputed: readonly Full[];
+  /** Damage that a rehearsal has noted in an earlier timeline. */
+  readonly damage: string | undefined;
 }
 
 export async function surveyFamily(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Family> {
@@ -108,6 +111,7 @@ export async function surveyFamily(archive: Archive, own: TimelineRecord, signal
   );
   return {
     clock: hasParentEnded && !isNoted && isInFuture(untilMs, fromMs) ? { fromMs, untilMs } : undefined,
+    damage: catalog.timelines.flatMap((one) => (one.id === own.id ? [] : notedDamage(one))).at(-1)?.message,
     missed: missedWrites(catalog, own),
     disputed: inheritedDisputes(catalog, own),
     choice: problem?.kind === 'ambiguous' ? `${advice}: ${problem.message}` : undefined,

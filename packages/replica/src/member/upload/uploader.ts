@@ -58,6 +58,7 @@ type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' 
 type Subject =
   | 'gap'
   | 'damage'
+  | 'parent-damage'
   | 'rehearsal'
   | 'key'
   | 'parent-key'
@@ -497,11 +498,12 @@ export class Uploader {
   async #checkChoice(record: TimelineRecord): Promise<void> {
     const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
-    const { choice, key, clock, disputed, missed } = await attempts.repeated((signal) =>
+    const { choice, key, clock, disputed, damage, missed } = await attempts.repeated((signal) =>
       surveyFamily(archive, record, signal),
     );
     this.#warn('choice', choice ?? missed);
     this.#warn('parent-key', key);
+    this.#warn('parent-damage', damage);
     this.#warn('parent-dispute', disputeWarning(disputed, OWN_DATA));
     this.#sharedTimes = clock;
   }

@@ -556,6 +556,16 @@ test('the date of a rehearsal on a machine whose clock was ahead does not count,
   }
 });
 
+test('no restore takes a full that lacks its hash, and a rehearsal says if it cannot note that', async (t) => {
+  const { archive: plain } = new BackedUpCluster();
+  const seal = plain.sealDone.bind(plain);
+  t.mock.method(Archive.prototype, 'sealDone', (done: Parameters<typeof seal>[0]) => seal({ ...done, stateHash: '0' }));
+  const { archive } = await BackedUpCluster.started();
+  await assert.rejects(rebuild(archive, { kind: 'latest' }), /does not have the hash that it records/);
+  t.mock.method(archive.bucket, 'put', () => Promise.reject(new BucketError('denied', 'read only')));
+  await assert.rejects(verify(archive), /the hash that it records; the bucket has refused a note/);
+});
+
 test('a rehearsal clears only the notes of the files that it has read', async () => {
   const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, surveyMs: 3_000 } });
   await backed.write(8, 1_000);
