@@ -86,7 +86,8 @@ export const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
 /** A reference that a shell, Compose or Kubernetes should have replaced. As a password, it is known to everybody who has the template. */
-const REFERENCE = /^\$(?:\{[A-Z_]\w*(?::?[-?].*)?\}|\([A-Z_]\w*\)|[A-Z_]{6,})$/;
+const REFERENCE = /^["']?\$(?:\{[A-Za-z_]\w*(?::?[-?].*)?\}|\([A-Za-z_]\w*\)|[A-Z_]{6,})["']?$/;
+const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
@@ -100,6 +101,8 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
     const found = findValue(key, setting, sources, file, { errors, warnings });
+    if (setting.secret && found?.readings.some((text) => REFERENCE.test(text)) === true)
+      errors.push(`${setting.name} (${placeOf(found)}): ${UNREPLACED}`);
     const used = found && usedReading(key, found, values, sources);
     const isForPeople = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isForPeople ? 'text' : setting.default;
@@ -217,9 +220,9 @@ function readEnvFile(
     if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: there is no such file`);
     return { path, values: new Map() };
   }
-  if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null')
-    warnings.push(`${label} ${path} is empty, so it sets neither users nor TLS`);
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
+  if (Object.keys(written).length === 0 && sources.envFile !== undefined && path !== '/dev/null')
+    warnings.push(`${label} ${path} holds no setting, so it turns on neither users nor TLS`);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   for (const problem of oddLines) warnings.push(`${path} ${problem}`);
   const values = new Map(Object.entries(written));
@@ -326,11 +329,6 @@ function findValue(
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
   const isProtecting = setting.secret || PROTECTING.includes(name);
   if (isProtecting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
-  if (setting.secret && given?.readings.some((text) => REFERENCE.test(text)) === true) {
-    problems.errors.push(
-      `${name} (${placeOf(given)}): the value is the name of a variable, which nothing has replaced: give the secret itself`,
-    );
-  }
   if (named === undefined) return given;
   const path = named.readings.at(-1) ?? '';
   try {
