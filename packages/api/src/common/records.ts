@@ -41,8 +41,8 @@ export function isNumber(value: unknown): value is number {
 }
 
 export function clipped(text: string, charsMax: number = TEXT_CHARS_MAX): string {
-  // A slice would keep the whole text in memory.
-  return text.length <= charsMax ? text : text.slice(0, charsMax).split('').join('');
+  // A slice keeps its whole source in memory, and even a short text may be one.
+  return text.slice(0, charsMax).split('').join('');
 }
 
 /** Copies the fields that have the right type. Returns undefined if one of the `needed` fields has not. */

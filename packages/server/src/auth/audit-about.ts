@@ -7,6 +7,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import { clipped } from '@quorate/api/common/records';
 import type { TxnResponse } from '@quorate/proto';
 
 /** Request fields that are safe to log. */
@@ -44,6 +45,8 @@ const ABOUT: ReadonlySet<string> = new Set([
 /** Maximum length of a logged text or key. */
 export const TEXT_MAX = 1024;
 const BRIEF_MAX = 2048;
+/** Most control characters of a key that is logged as text. JSON takes six characters for each. */
+const CONTROLS_MAX = 16;
 
 /** The loggable fields of a request, copied from its buffers. Lists keep a gap for each item without such fields. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -62,7 +65,7 @@ export function aboutOf(fields: Fields | undefined, response?: TxnResponse): obj
 export function brieflyAbout(fields: Fields | undefined): object | undefined {
   const about = aboutOf(fields);
   const text = JSON.stringify(about ?? {});
-  return text.length <= BRIEF_MAX ? about : { truncated: text.slice(0, BRIEF_MAX) };
+  return text.length <= BRIEF_MAX ? about : { truncated: clipped(text, BRIEF_MAX) };
 }
 
 function partOf(request: unknown): unknown {
@@ -88,7 +91,9 @@ function partOf(request: unknown): unknown {
 /** Different keys must not look alike, so a key that is not UTF-8 is logged as base64, and a long key gets a digest. */
 function textOfBytes(bytes: Uint8Array): string | object {
   const shown = Buffer.from(bytes.subarray(0, TEXT_MAX));
-  const text = isUtf8(bytes) ? shown.toString() : { base64: shown.toString('base64') };
+  let controls = 0;
+  for (let at = 0; at < shown.length; at++) if ((shown[at] as number) < 0x20) controls += 1;
+  const text = controls <= CONTROLS_MAX && isUtf8(bytes) ? shown.toString() : { base64: shown.toString('base64') };
   if (bytes.length <= TEXT_MAX) return text;
   return { start: text, bytes: bytes.length, sha256: createHash('sha256').update(bytes).digest('hex') };
 }

@@ -10,6 +10,7 @@ import { waitUntil } from '@quorate/testkit';
 import { CHEAP_HASH, guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, doorWith, runEtcd, Watching } from '@quorate/testkit/servers/server';
 import { type AuditEntry, AuditLog } from '../../src/auth/audit.js';
+import { fieldsOf } from '../../src/auth/audit-about.js';
 
 const { Put, Txn } = SERVICES['etcdserverpb.KV'];
 
@@ -247,4 +248,12 @@ test('each request that shares the check of a password has its own line, with it
     (await lines()).slice(-8).map(({ user }) => user),
     Array(8).fill('new'),
   );
+});
+
+test('a key of control characters makes no line much longer than its request', () => {
+  const padded = Buffer.alloc(1_000);
+  assert.deepEqual(fieldsOf({ key: padded, rangeEnd: Buffer.of(0) }), {
+    key: { base64: padded.toString('base64') },
+    rangeEnd: '\0',
+  });
 });

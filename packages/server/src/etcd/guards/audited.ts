@@ -221,12 +221,17 @@ function watched(
   // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request is answered before
   // the next request is read.
   let about: object | undefined;
-  const watches = new Map<number, object | undefined>();
+  // The descriptions are kept outside the heap, because the budget charges a watch only for its keys.
+  const watches = new Map<number, Buffer>();
+  const aboutWatch = (watchId: number): object | undefined => {
+    const kept = watches.get(watchId);
+    return kept && (JSON.parse(kept.toString()) as object);
+  };
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
     if (canceled) {
-      if (cancelReason !== '') report(cancelReason, { about: created ? about : watches.get(watchId) }, true);
+      if (cancelReason !== '') report(cancelReason, { about: created ? about : aboutWatch(watchId) }, true);
       if (!created) watches.delete(watchId);
-    } else if (created && about !== undefined) watches.set(watchId, about);
+    } else if (created && about !== undefined) watches.set(watchId, Buffer.from(JSON.stringify(about)));
   };
   // A backup begins with its first response, because the caller's permission is checked after the request.
   let isUnreportedBackup = name === 'Snapshot';
