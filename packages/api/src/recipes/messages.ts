@@ -1,11 +1,52 @@
 /** The text with which queues and schedules store an error. */
 
 const ERROR_CHARS_MAX = 500;
+/** Most errors that a text names. Causes can form a circle. */
+const ERRORS_MAX = 8;
 
+/** Returns an error's message, followed by its causes. */
 export function messageOf(error: unknown): string {
-  try {
-    return String(error instanceof Error ? error.message : error).slice(0, ERROR_CHARS_MAX);
-  } catch {
-    return 'the handler threw a value that has no text';
+  const errors = [error];
+  const texts: string[] = [];
+  for (const each of errors) {
+    const { text, causes } = partsOf(each);
+    // Many errors repeat the message of their cause.
+    if (text !== '' && !texts.some((earlier) => earlier.includes(text))) texts.push(text);
+    for (const cause of causes) if (errors.length < ERRORS_MAX && !errors.includes(cause)) errors.push(cause);
   }
+  return fitted(texts, '; caused by ');
+}
+
+function partsOf(error: unknown): { readonly text: string; readonly causes: readonly unknown[] } {
+  try {
+    if (typeof error !== 'object' || error === null) return { text: String(error), causes: [] };
+    const { cause, errors } = error as Partial<AggregateError>;
+    const causes = [cause, ...(Array.isArray(errors) ? errors.slice(0, ERRORS_MAX) : [])];
+    return { text: ownTextOf(error), causes: causes.filter((each) => each !== undefined && each !== null) };
+  } catch {
+    return { text: 'the handler threw a value that has no text', causes: [] };
+  }
+}
+
+function ownTextOf(error: Partial<Error>): string {
+  const { name, message } = error;
+  if (typeof message !== 'string') {
+    return error.toString === Object.prototype.toString ? JSON.stringify(error) : String(error);
+  }
+  return message === '' ? String(name ?? '') : message;
+}
+
+/** Joins texts within the limit. The longest are cut, so that a long message does not push its cause out. */
+function fitted(texts: readonly string[], separator: string): string {
+  let room = ERROR_CHARS_MAX - separator.length * (texts.length - 1);
+  let share = room;
+  for (const [index, length] of texts
+    .map((text) => text.length)
+    .toSorted((one, other) => one - other)
+    .entries()) {
+    share = Math.floor(room / (texts.length - index));
+    if (length > share) break;
+    room -= length;
+  }
+  return texts.map((text) => text.slice(0, share)).join(separator);
 }

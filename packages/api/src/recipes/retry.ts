@@ -3,6 +3,7 @@ import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { BasicStore } from '../store/basic-store.js';
+import { messageOf } from './messages.js';
 
 /** Pause in milliseconds after the first failure. It doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 50;
@@ -10,12 +11,21 @@ const PAUSE_MS_MAX = 5_000;
 
 /** Reports a background error when the application has provided no `onError` callback. */
 export function warn(what: string, error: unknown): void {
-  const text = `${what}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`;
+  const text = `${what}: ${error instanceof Error ? (error.stack ?? error.message) : messageOf(error)}`;
   const { process, reportError } = globalThis as Partial<Pick<typeof globalThis, 'process'>> & {
     readonly reportError?: (error: unknown) => void;
   };
   if (process === undefined) reportError?.(error);
   else process.emitWarning(text, { code: 'QUORATE_BACKGROUND' });
+}
+
+/** Calls a hook of the application. An error of the hook, thrown or as a rejection, only causes a warning. */
+export async function tell(what: string, hook: () => unknown): Promise<void> {
+  try {
+    await hook();
+  } catch (error) {
+    warn(what, error);
+  }
 }
 
 /** Whether the error is transient, so that a retry of the same call may succeed. */

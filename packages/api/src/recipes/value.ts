@@ -23,7 +23,7 @@ import {
 import { op } from '../store/operations.js';
 import { asBytes, asJson, asText, type Codec, checkedBy, type Schema } from './codecs.js';
 import { follow } from './follow.js';
-import { warn } from './retry.js';
+import { tell, warn } from './retry.js';
 
 export interface Initial<Output> {
   /**
@@ -162,7 +162,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
         value = await this.#read(found);
       } catch (error) {
         // Report the invalid value and keep watching, since later values may be valid.
-        onError(error);
+        void tell(`onError of ${textOf(this.#key)}`, () => onError(error));
         continue;
       }
       if (value !== undefined) yield value;

@@ -5,7 +5,7 @@ import { type Linked, linked } from '../../common/signals.js';
 import { JOBS } from '../../common/tracing.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { messageOf } from '../messages.js';
-import { warn } from '../retry.js';
+import { tell } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
 import type { JobWork, WorkedQueue, WorkOptions } from './options.js';
@@ -110,11 +110,8 @@ export class Attempt<Type> {
     const retryAfterMs = isLast ? undefined : pauseOf(queue, failures);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     if (!(await claims.record(claim, job, outcome))) return;
-    try {
-      await onFailure?.(error, { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs });
-    } catch (thrown) {
-      warn(`onFailure of the queue ${queue.keys.name}`, thrown);
-    }
+    const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };
+    await tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed));
   }
 }
 

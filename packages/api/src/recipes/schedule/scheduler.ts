@@ -13,7 +13,7 @@ import { linked, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { deadlineOf } from '../deadline.js';
 import { follow } from '../follow.js';
-import { persist, warn } from '../retry.js';
+import { persist, tell, warn } from '../retry.js';
 import { type Run, SCHEDULE, type ScheduleOptions } from './options.js';
 import { Plan } from './plan.js';
 import { show } from './presence.js';
@@ -37,7 +37,7 @@ export async function schedule(
     deadlineMs,
     ttlMs = 10_000,
     attempts = 10,
-    onError = (error: unknown) => warn(`the schedule ${name}`, error),
+    onError: hook = (error: unknown) => warn(`the schedule ${name}`, error),
   } = checks.optionsOf('schedule', options, SCHEDULE);
   // Import lazily: few programs need the cron library.
   const { timesOf } = await import('../times.js');
@@ -49,6 +49,7 @@ export async function schedule(
   const interrupted = linked(signal, store.closing);
   const stopping = linked(interrupted.signal, store.draining);
   const signals = { stopping: stopping.signal, interrupted: interrupted.signal };
+  const onError = (error: unknown): void => void tell(`onError of the schedule ${name}`, () => hook(error));
   const scheduler = new Scheduler({ store, name, keys, work, onError, ttlMs, attempts, ...signals }, times, startedAt);
   const settings = { process: store.processName, startedAt, pattern, timeZone, ttlMs, attempts };
   const errors: unknown[] = [];

@@ -1,0 +1,55 @@
+/** Tests what queues, schedules and followed values make of an application's errors. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { testStore } from '@quorate/replica/test-store';
+
+const HOOKS = {
+  throws: () => assert.fail('the pager is down'),
+  rejects: () => Promise.reject(new Error('the pager is down')),
+};
+
+for (const [fault, onError] of Object.entries(HOOKS)) {
+  test(`a schedule and a followed value go on after an onError that ${fault}`, async (t) => {
+    const { mock } = t.mock.method(process, 'emitWarning', () => {});
+    const warnings = (): number => mock.calls.filter((call) => String(call.arguments[0]).includes('pager')).length;
+    const store = testStore();
+    t.after(() => store.close());
+    await store.kv.put('value', 'no JSON');
+    const next = store.value('value').json().follow({ onError }).next();
+    await store.clock.advance(10);
+    await store.kv.put('value', '1');
+    assert.deepEqual([(await next).value, warnings()], [1, 1]);
+    void store.schedule('s', '* * * * * *', () => assert.fail('no bank'), { onError });
+    for (let step = 0; step < 1_000 && warnings() < 4; step += 1) await store.clock.advance(500);
+    assert.equal(warnings(), 4);
+  });
+}
+
+test('a failed job keeps the causes of its error, within 500 characters', async () => {
+  const circle = new Error('circle');
+  circle.cause = new Error('round', { cause: circle });
+  const refused = new AggregateError([new Error('no IPv6'), new Error('no IPv4')]);
+  const cases: readonly (readonly [unknown, string])[] = [
+    [
+      new TypeError('fetch failed', { cause: refused }),
+      'fetch failed; caused by AggregateError; caused by no IPv6; caused by no IPv4',
+    ],
+    [{ status: 402, message: 'declined' }, 'declined'],
+    [{ status: 402 }, '{"status":402}'],
+    [circle, 'circle; caused by round'],
+    [new Error('saving: disk full', { cause: new Error('disk full') }), 'saving: disk full'],
+    [new Error('x'.repeat(900), { cause: 'why' }), `${'x'.repeat(485)}; caused by why`],
+    [{ size: 1n }, 'the handler threw a value that has no text'],
+    [undefined, 'undefined'],
+  ];
+  const store = testStore();
+  const queue = store.queue<number>('q', { attempts: 1 });
+  for (const index of cases.keys()) await queue.add(index, { id: String(index) });
+  void queue.work(({ value }) => Promise.reject(cases[value]?.[0]));
+  await store.clock.advance(10);
+  assert.deepEqual(
+    (await queue.failed()).map(({ error }) => error),
+    cases.map(([, text]) => text),
+  );
+  await store.close();
+});
