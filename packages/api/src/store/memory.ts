@@ -2,22 +2,39 @@
 import { type Bounds, bounded } from '../common/bounds.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import type { Leases } from './leases.js';
 
-interface Period {
+/** A time that ends by either clock: the monotonic one stands still while the machine sleeps, and the date can be set back. */
+export class Period {
+  readonly #clock: Clock;
+  readonly #endsMs: number;
+  readonly #endsAtMs: number;
+
+  constructor(clock: Clock, lengthMs: number) {
+    this.#clock = clock;
+    this.#endsMs = clock.nowMs() + lengthMs;
+    this.#endsAtMs = clock.dateMs() + lengthMs;
+  }
+
+  get isOver(): boolean {
+    return this.#clock.nowMs() >= this.#endsMs || this.#clock.dateMs() >= this.#endsAtMs;
+  }
+}
+
+interface Shared {
   readonly lease: Promise<bigint>;
-  readonly endsMs: number;
+  /** The time in which keys are attached to the lease. */
+  readonly period: Period;
 }
 
 export class Memory {
-  readonly #leases: Leases;
+  readonly #grant: (ttlMs: number) => Promise<bigint>;
   readonly #clock: Clock;
   readonly #leastMs: number;
-  #period: Period | undefined;
+  #shared: Shared | undefined;
 
   /** `leastMs` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The maximum is twice as long. */
-  constructor(leases: Leases, clock: Clock, leastMs: number) {
-    this.#leases = leases;
+  constructor(grant: (ttlMs: number) => Promise<bigint>, clock: Clock, leastMs: number) {
+    this.#grant = grant;
     this.#clock = clock;
     this.#leastMs = leastMs;
   }
@@ -27,29 +44,27 @@ export class Memory {
    * the caller's remaining timeout and abort signal.
    */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
-    const period = this.#present();
+    const shared = this.#present();
     // Apply the caller's timeout and abort signal only to this wait. The request for the lease must go on, because other callers share it.
-    const lease = await bounded(this.#clock, left(), 'rejected', () => period.lease);
+    const lease = await bounded(this.#clock, left(), 'rejected', () => shared.lease);
     try {
       return await write(lease);
     } catch (error) {
       // Retry only if the store no longer has the lease, for example because the cluster was restored from a backup.
       if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
-      if (this.#period === period) this.#period = undefined;
+      if (this.#shared === shared) this.#shared = undefined;
       const next = this.#present();
       return await write(await bounded(this.#clock, left(), 'rejected', () => next.lease));
     }
   }
 
-  #present(): Period {
-    const nowMs = this.#clock.nowMs();
-    if (this.#period !== undefined && nowMs < this.#period.endsMs) return this.#period;
-    const granted = this.#leases.unused({ ttlMs: 2 * this.#leastMs, keepAlive: false });
-    const period = { lease: granted.then(({ id }) => id), endsMs: nowMs + this.#leastMs };
-    this.#period = period;
-    period.lease.catch(() => {
-      if (this.#period === period) this.#period = undefined;
+  #present(): Shared {
+    if (this.#shared?.period.isOver === false) return this.#shared;
+    const shared = { period: new Period(this.#clock, this.#leastMs), lease: this.#grant(2 * this.#leastMs) };
+    this.#shared = shared;
+    shared.lease.catch(() => {
+      if (this.#shared === shared) this.#shared = undefined;
     });
-    return period;
+    return shared;
   }
 }

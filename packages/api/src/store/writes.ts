@@ -96,7 +96,8 @@ export class Writes implements Writer {
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
     this.#updates = new Updates(backend, leases);
-    this.#memory = new Memory(leases, backend.clock, REMEMBERED_MS);
+    const grant = async (ttlMs: number): Promise<bigint> => (await leases.unused({ ttlMs, keepAlive: false })).id;
+    this.#memory = new Memory(grant, backend.clock, REMEMBERED_MS);
   }
 
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {

@@ -46,8 +46,9 @@ test('workers of both releases share the jobs of both, and each job runs once', 
   const working = [old, ours].map((store) => work(store, stopping.signal));
   await add(60);
   await waitUntil(async () => (await ours.kv.range({ prefix: 'q/done/' })).count === 90, 'all jobs are done');
-  const marks = { from: 'q/.queue/', to: 'q/.queue/workers/' };
-  await waitUntil(async () => (await ours.kv.range(marks)).count === 0, 'no mark outlives its job');
+  for (const prefix of ['priority', 'alone', 'shared'].map((mark) => `q/.queue/${mark}/`)) {
+    await waitUntil(async () => (await ours.kv.range({ prefix })).count === 0, 'no mark outlives its job');
+  }
   stopping.abort();
   await Promise.all(working);
   assert.deepEqual(

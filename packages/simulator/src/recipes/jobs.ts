@@ -47,7 +47,7 @@ export function queue(setting: Setting): Crew {
         require(left.has(name) !== ended.has(name), 'queue', () => `job ${name} is both done and waiting, or neither`);
       }
       for (const { name } of entriesOf(state, 'work/.queue/')) {
-        const isOwned = name.startsWith('workers/') || left.has(name.slice(name.lastIndexOf('/') + 1));
+        const isOwned = /^(workers|remembered)\//.test(name) || left.has(name.slice(name.lastIndexOf('/') + 1));
         require(isOwned, 'queue', () => `the mark ${name} has outlived its job`);
       }
     },

@@ -1,16 +1,19 @@
-/** Writes a new job, and finds out after a lost response whether this call has added it. */
+/** Writes new jobs, and finds out after a lost response whether this call has added them. */
 import { shown, textOf } from '../../arguments/values.js';
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
-import type { Operation, TxnResult } from '../../store/backend.js';
+import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
+import type { Transaction } from '../../store/writes.js';
 import { firstOf } from '../results.js';
-import { certain } from '../retry.js';
+import { type Certain, certain } from '../retry.js';
 import { type QueueKeys, unparsedJobIn } from './keys.js';
+import { Receipts } from './receipts.js';
 import { register } from './registry.js';
 
-export interface NewJob {
+/** A job that is ready to be written. */
+export interface Addition {
   readonly id: string;
   /** The token in the stored job. Undefined if the id is random, and so no other call can have used it. */
   readonly token: string | undefined;
@@ -18,36 +21,99 @@ export interface NewJob {
   readonly success: readonly Operation[];
 }
 
+export interface AddResult {
+  readonly id: string;
+  /** False if a job with this id exists already, or was recently completed. */
+  readonly added: boolean;
+}
+
+type PartResult = Pick<TxnResult, 'succeeded' | 'results'>;
+
 export function newToken(store: BasicStore): string {
   return Math.floor(store.random() * 36 ** 8).toString(36);
 }
 
-/** Returns whether this call has added the job. Unlike commit(), the write leaves the store's reserve to workers. */
-export async function addJob(store: BasicStore, keys: QueueKeys, job: NewJob, call: Bounds): Promise<boolean> {
-  const { id, token, success } = job;
-  const homes = [keys.of('jobs', id), keys.of('failed', id), keys.of('done', id)];
-  const compare = homes.map((key) => when.absent(key));
-  const write = (bounds: Bounds, isRepeated: boolean): Promise<TxnResult> => {
-    const failure = isRepeated && token !== undefined ? homes.map((key) => op.get(key)) : [];
-    // The id makes the write safe to repeat, so a client need not wait for a silent member's response.
-    const options = { ...bounds, isRepeatedByCaller: true };
-    return BasicStore.writesOf(store).run({ compare, success, failure }, options);
-  };
-  const { result, doubt, left } = await certain(store, call, write).catch((error: unknown) => {
-    throw error instanceof StoreError && error.outcome === 'unknown' ? inDoubt(id, error) : error;
-  });
-  await register(store, keys.name, left());
-  if (result.succeeded || doubt === undefined) return result.succeeded;
-  if (token === undefined) return true;
-  const [queued, failed, done] = result.results.map(firstOf);
-  const stored = queued ?? failed;
-  const found = stored === undefined ? done && textOf(done.value) : unparsedJobIn(stored.value)?.token;
-  // Producers and workers of earlier releases write no token.
-  if (!found) throw inDoubt(id, doubt);
-  return found === token;
+/** Returns the conditions under which no job has had this id lately. */
+export function isUnused(keys: QueueKeys, id: string): readonly Condition[] {
+  return [...homesOf(keys, id), keys.receipt(id)].map((key) => when.absent(key));
 }
 
-function inDoubt(id: string, cause: StoreError): StoreError {
-  const message = `${cause.message}; the job may have been added, so repeat add() with the id ${shown(id)}`;
+function homesOf(keys: QueueKeys, id: string): readonly string[] {
+  return [keys.of('jobs', id), keys.of('failed', id), keys.of('done', id)];
+}
+
+/** Adds jobs with different ids in one transaction. Unlike commit(), the write leaves the store's reserve to workers. */
+export async function addJobs(
+  store: BasicStore,
+  keys: QueueKeys,
+  jobs: readonly Addition[],
+  call: Bounds,
+): Promise<AddResult[]> {
+  const { result, doubt, left } = await write(store, keys, jobs, call).catch((error: unknown) => {
+    throw error instanceof StoreError && error.outcome === 'unknown' ? inDoubt(jobs, error) : error;
+  });
+  await register(store, keys.name, left());
+  let part = 0;
+  return jobs.map(({ id, token }) => {
+    if (token === undefined) return { id, added: true };
+    const { succeeded, results } = result[part++] as PartResult;
+    if (succeeded || doubt === undefined) return { id, added: succeeded };
+    const found = tokenIn(results);
+    // Producers and workers of earlier releases write no token.
+    if (!found) throw inDoubt(jobs, doubt);
+    return { id, added: found === token };
+  });
+}
+
+/** Writes one part for each job with a caller's id, and a last part for all other jobs. */
+async function write(
+  store: BasicStore,
+  keys: QueueKeys,
+  jobs: readonly Addition[],
+  call: Bounds,
+): Promise<Certain<readonly PartResult[]>> {
+  const named = jobs.filter(({ token }) => token !== undefined);
+  const namedParts = (isRepeated: boolean): Transaction[] =>
+    named.map(({ id, success }) => {
+      const failure = isRepeated ? homesOf(keys, id).map((key) => op.get(key)) : [];
+      return { compare: isUnused(keys, id), success, failure };
+    });
+  const random = jobs.filter(({ token }) => token === undefined);
+  const id = random[0]?.id;
+  if (id === undefined) return await certain(store, call, (bounds, again) => send(store, namedParts(again), bounds));
+  const [receipts, receipt] = [Receipts.of(store, keys.name), keys.receipt(id)];
+  const withReceipt = (): Promise<Certain<readonly PartResult[]>> => {
+    const success = [...random.flatMap((job) => job.success), ...receipts.writing(receipt)];
+    const last = { compare: [when.absent(receipt), when.absent(keys.of('jobs', id))], success, failure: [] };
+    return certain(store, call, (bounds, again) => send(store, [...namedParts(again), last], bounds));
+  };
+  const written = await withReceipt().catch((error: unknown) => {
+    if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
+    receipts.loseLease();
+    return withReceipt();
+  });
+  if (written.doubt === undefined) receipts.confirm(receipt, written.result.at(-1)?.results.at(-1));
+  return written;
+}
+
+async function send(store: BasicStore, parts: readonly Transaction[], bounds: Bounds): Promise<readonly PartResult[]> {
+  // The conditions make the write safe to repeat, so a client need not wait for a silent member's response.
+  const options = { ...bounds, isRepeatedByCaller: true };
+  const writes = BasicStore.writesOf(store);
+  if (parts.length === 1) return [await writes.run(parts[0] as Transaction, options)];
+  const nested = parts.map(({ compare, success, failure }) => op.txn(compare, success, failure));
+  const { results } = await writes.run({ compare: [], success: nested, failure: [] }, options);
+  return results.filter((result) => result.kind === 'txn');
+}
+
+function tokenIn(homes: readonly OperationResult[]): string | undefined {
+  const [queued, failed, done] = homes.map(firstOf);
+  const stored = queued ?? failed;
+  return stored === undefined ? done && textOf(done.value) : unparsedJobIn(stored.value)?.token;
+}
+
+function inDoubt([job, another]: readonly Addition[], cause: StoreError): StoreError {
+  if (another !== undefined) return cause;
+  const message = `${cause.message}; the job may have been added, so repeat add() with the id ${shown(job?.id)}`;
   return new StoreError(cause.code, 'unknown', message, { cause });
 }

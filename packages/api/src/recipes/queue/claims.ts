@@ -85,7 +85,7 @@ export class Claims {
       for (const { claim, job } of steps) operations.push(...this.#finishing(claim, job, lease));
       return this.#claiming(compare, operations);
     };
-    const { succeeded, revision, results } = await this.#memory.use(() => ({}), write);
+    const { succeeded, revision, results } = await this.#remembering(steps, write);
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
   }
 
@@ -104,7 +104,7 @@ export class Claims {
       const finishing = this.#finishing(done, job, lease);
       return commit(this.#store, [this.#isMine(done)], finishing, [op.txn(isUntouched, finishing)]);
     };
-    await this.#recording(done, () => this.#memory.use(() => ({}), write));
+    await this.#recording(done, () => this.#remembering([{ job }], write));
   }
 
   /** Ends a claim without counting its attempt. */
@@ -176,6 +176,11 @@ export class Claims {
     });
   }
 
+  /** Calls `write` with the lease for the ids of finished jobs, if any of them is remembered. */
+  #remembering(done: readonly Pick<Step, 'job'>[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
+    return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#memory.use(() => ({}), write);
+  }
+
   #claiming(compare: readonly Condition[], operations: readonly Operation[]): Promise<TxnResult> {
     return commit(this.#store, compare, operations).catch((error: unknown) => {
       this.mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
@@ -201,12 +206,12 @@ export class Claims {
     );
   }
 
-  #finishing(claim: Claim, { priority, token = '' }: StoredJob, lease: bigint): readonly Operation[] {
+  #finishing(claim: Claim, { priority, token = '', randomId }: StoredJob, lease: bigint): readonly Operation[] {
     const keys = this.#keys;
     const { id } = claim.entry;
     return [
       op.delete(keys.of('jobs', id)),
-      op.put(keys.of('done', id), token, { lease }),
+      ...(randomId === true ? [] : [op.put(keys.of('done', id), token, { lease })]),
       ...this.#releasing(claim),
       ...unranking(keys, id, priority),
     ];

@@ -5,7 +5,7 @@
  *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
  *     <queue>/delays/<id>    the time at which the job is due; expires then
  *     <queue>/failed/<id>    the job, after its last attempt has failed
- *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids
+ *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids. A random id has none
  *
  * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that they do not know.
  *
@@ -14,6 +14,8 @@
  *     <queue>/.queue/shared/<id>              put with each other claim
  *     <queue>/.queue/paused                   workers start no job
  *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
+ *     <queue>/.queue/added/<id>               a producer's receipt (receipts.ts)
+ *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
  *
  * The first three are a job's *marks*. Workers read no values until they claim a job, so a mark says everything in its name and version.
  * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
@@ -39,6 +41,8 @@ export interface StoredJob {
   readonly failedAt?: number | undefined;
   /** Random text by which a repeated add() recognises its own job. Only a job with the caller's id has it. */
   readonly token?: string | undefined;
+  /** True if the id need not be remembered. Earlier releases do not say whether their ids are random. */
+  readonly randomId?: true | undefined;
 }
 
 export const CRASHED = 'the process ended before the job did';
@@ -122,6 +126,10 @@ export class QueueKeys {
 
   mark(company: Company, id: string): string {
     return `${this.own}${company}/${id}`;
+  }
+
+  receipt(id: string): string {
+    return `${this.own}added/${id}`;
   }
 
   priority(priority: number, id: string): string {

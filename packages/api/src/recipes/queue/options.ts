@@ -16,7 +16,7 @@ export interface QueueOptions<Type> {
   readonly retryAfterMaxMs?: number;
   /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
   readonly attempts?: number;
-  /** How long the ids of completed jobs are kept for deduplication, in milliseconds. Default: one hour. */
+  /** How long the given `id` of a completed job is kept for deduplication, in milliseconds. Default: one hour. */
   readonly rememberMs?: number;
   /** How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed. */
   readonly keepFailedMs?: number;
@@ -34,7 +34,7 @@ export const QUEUE: Table<QueueOptions<unknown>> = {
 export interface NewJobOptions extends CallOptions {
   /**
    * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is remembered for at least
-   * `rememberMs` and at most twice as long. Default: a random UUID.
+   * `rememberMs` and at most twice as long. Default: a random UUID, which is not remembered.
    */
   readonly id?: string;
   /** Delay in milliseconds before the job may start. On etcd, the delay is rounded up to whole seconds. */

@@ -13,13 +13,12 @@ import { StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
-import { commit, leasesOf } from '../reserve.js';
+import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
-import { addJob, newToken } from './adding.js';
+import { type AddResult, addJobs, newToken } from './adding.js';
 import { delaying, unranking } from './claims.js';
 import {
   countsOf,
@@ -44,6 +43,7 @@ import {
 } from './options.js';
 import type { QueueWorker } from './presence.js';
 import { queueBelow, register, unregistering } from './registry.js';
+import { memoryOf } from './remembering.js';
 import { work } from './worker.js';
 
 /** A job that failed on every attempt. */
@@ -77,25 +77,33 @@ export class Queue<Type> {
     }
     const keys = new QueueKeys(checks.name('name', name));
     const codec = schema && (checkedBy(schema) as Codec<Type, Type>);
-    const memory = new Memory(leasesOf(store), store.clock, taken.rememberMs ?? HOUR_MS);
+    const memory = memoryOf(store, keys, taken.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
     this.#queue = { keys, codec, memory, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs };
   }
 
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
-  async add(value: Type, options?: NewJobOptions): Promise<{ readonly id: string; readonly added: boolean }> {
+  async add(value: Type, options?: NewJobOptions): Promise<AddResult> {
     const { id: given, delayMs = 0, priority = 0, attempts, ...call } = checks.optionsOf('add', options, ADD);
     const [store, keys, { codec }] = [this.#store, this.#keys, this.#queue];
     const id = given ?? crypto.randomUUID();
     const json = codec === undefined ? jsonOf('the value', value) : String(await codec.encode(value));
     const token = given === undefined ? undefined : newToken(store);
-    const rest = { failures: 0, addedAt: store.clock.dateMs(), priority: priority || undefined, attempts, token };
+    const randomId = given === undefined || undefined;
+    const rest = {
+      failures: 0,
+      addedAt: store.clock.dateMs(),
+      priority: priority || undefined,
+      attempts,
+      token,
+      randomId,
+    };
     const success = [
       ...this.#queueing(id, `{"value":${json},${JSON.stringify(rest).slice(1)}`, priority),
       ...delaying(store, keys, id, delayMs),
     ];
-    return { id, added: await addJob(store, keys, { id, token, success }, call) };
+    return (await addJobs(store, keys, [{ id, token, success }], call))[0] as AddResult;
   }
 
   /**
@@ -170,7 +178,10 @@ export class Queue<Type> {
     const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
     const queued = firstOf(read.results[0]);
     const deletions = [...homes, ...others].map((key) => op.delete(key));
-    deletions.push(...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority));
+    deletions.push(
+      op.delete(keys.receipt(id)),
+      ...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority),
+    );
     const { results } = await commit(this.#store, [], deletions, [], left());
     return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
   }

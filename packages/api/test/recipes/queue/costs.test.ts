@@ -19,11 +19,12 @@ test('a worker makes at most one write for each job, whatever the length of the 
     const queue = store.queue('q');
     for (let job = 0; job < jobs; job += 1) await queue.add(job);
     const before = await store.kv.range({ countOnly: true });
-    void queue.work(() => {}, { parallel });
+    let done = 0;
+    void queue.work(() => void (done += 1), { parallel });
     await store.clock.advance(10);
-    const after = await store.kv.range({ prefix: 'q/done/', countOnly: true });
+    const after = await store.kv.range({ countOnly: true });
     // The count includes the worker's key, and each slot's first claim and last result, which share no write.
-    assert.deepEqual([after.count, after.revision - before.revision], [jobs, writes]);
+    assert.deepEqual([done, after.revision - before.revision], [jobs, writes]);
     await store.close();
   }
 });

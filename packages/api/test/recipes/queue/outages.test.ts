@@ -52,6 +52,29 @@ test('a repeated add() tells its own job from a duplicate, whether the job waits
   }
 });
 
+test('a job with a random id runs once, although it is done before add() or its caller repeats the write', async (t) => {
+  const store = testStore();
+  const [faults, queue] = [faultsOf(t, store), store.queue<string>('q')];
+  const runs: string[] = [];
+  void store
+    .another()
+    .queue<string>('q')
+    .work(({ value }) => runs.push(value));
+  for (const value of ['first', 'with a shared lease']) {
+    faults.beforeLoss = () => store.clock.advance(10);
+    assert.equal((await queue.add(value)).added, true);
+    await queue.add('plain');
+  }
+  faults.beforeLoss = () => (faults.isAway = true);
+  const message = await queue.add('in doubt').then(String, (error: Error) => error.message);
+  faults.isAway = false;
+  await queue.add('plain');
+  await store.clock.advance(290_000);
+  const id = /with the id '(.*)'/.exec(message)?.[1] ?? assert.fail(message);
+  assert.deepEqual(await queue.add('in doubt', { id }), { id, added: false });
+  assert.deepEqual(runs, ['first', 'plain', 'with a shared lease', 'plain', 'in doubt', 'plain']);
+});
+
 test('a repeated add() has an unknown outcome if a worker of an earlier release has done the job', async (t) => {
   const store = testStore();
   const other = store.another();

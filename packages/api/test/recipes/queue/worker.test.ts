@@ -39,7 +39,7 @@ test('jobs start by priority, and then in the order in which they were added', a
     expected.map(({ index }) => index),
   );
   await store.close();
-  assert.deepEqual(await keysOf(store.another(), 'q/.queue/'), []);
+  assert.deepEqual(await keysOf(store.another(), 'q/.queue/priority/'), []);
 });
 
 test('the pause doubles up to its limit, the hook hears of each failure, and a failed job expires', async () => {

@@ -1,0 +1,54 @@
+/**
+ * A *receipt* is a key that a producer writes together with jobs whose ids are random. If the response is lost, the receipt keeps a
+ * repetition from adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes the receipt. A job with
+ * a random id thus leaves no key behind, however many jobs there are.
+ */
+import type { Operation, OperationResult } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { Period } from '../../store/memory.js';
+import { op } from '../../store/operations.js';
+import { firstOf } from '../results.js';
+
+/** Shortest life in milliseconds of a receipt that is not deleted. The longest is twice as long. */
+const KEPT_MS = 300_000;
+/** Most receipts that one write deletes. With more than one, the receipts of a burst go too. */
+const DELETED_MAX = 4;
+
+const stores = new WeakMap<BasicStore, { readonly period: Period; readonly queues: Map<string, Receipts> }>();
+
+/** The receipts that one store writes for one queue, during one period. */
+export class Receipts {
+  /** The lease of the first receipt, which the others share. */
+  #lease: bigint | undefined;
+  readonly #spent: string[] = [];
+
+  static of(store: BasicStore, queue: string): Receipts {
+    let present = stores.get(store);
+    if (present === undefined || present.period.isOver) {
+      present = { period: new Period(store.clock, KEPT_MS), queues: new Map() };
+      stores.set(store, present);
+    }
+    const receipts = present.queues.get(queue) ?? new Receipts();
+    present.queues.set(queue, receipts);
+    return receipts;
+  }
+
+  /** Returns the operations that write a receipt. */
+  writing(key: string): readonly Operation[] {
+    const deletions = this.#spent.splice(-DELETED_MAX).map((spent) => op.delete(spent));
+    if (this.#lease !== undefined) return [...deletions, op.put(key, '', { lease: this.#lease })];
+    return [...deletions, op.put(key, '', { ttlMs: 2 * KEPT_MS }), op.get(key)];
+  }
+
+  /** Reports that a write was answered at its first attempt. `last` is the result of the last operation of writing(). */
+  confirm(key: string, last: OperationResult | undefined): void {
+    // The first receipt stays, because its lease would end with it.
+    if (this.#lease === undefined) this.#lease = firstOf(last)?.lease;
+    else this.#spent.push(key);
+  }
+
+  /** Reports that the store does not know the shared lease. */
+  loseLease(): void {
+    this.#lease = undefined;
+  }
+}
