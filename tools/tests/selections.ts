@@ -51,6 +51,7 @@ const SECOND_TIER = [
       'recipes/lock-costs.',
       'recipes/lock-faults.',
       'recipes/queue/costs.',
+      'recipes/queue/long-queues.stores.',
       'recipes/queue/operations.',
       'recipes/rate-limit.',
       'recipes/schedule.',
@@ -122,6 +123,8 @@ export const ALONE = [
   '/hung-disk.',
   'test/member/process.',
   '/deploy/',
+  // These files shorten the pages of every worker in their process.
+  'recipes/queue/long-queues.',
   // This file has a `before` hook at its top level, whose failure would fail the other files too.
   'migrate/revisions.',
 ];

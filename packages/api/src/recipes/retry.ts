@@ -42,6 +42,12 @@ export function isGap(error: unknown): boolean {
   return error.code === 'compacted' || ('etcdName' in error && error.etcdName === 'ClusterIdMismatch');
 }
 
+/** Whether a request was refused for its size or its number of operations. A server may have lower limits than etcd's defaults. */
+export function isTooLarge(error: unknown): boolean {
+  if (!(error instanceof StoreError) || error.outcome === 'unknown') return false;
+  return error.code === 'request-too-large' || error.message.includes('too many operations');
+}
+
 /** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */
 export function isPassingSomeDay(error: unknown): boolean {
   return isPassing(error) || (error instanceof StoreError && error.kind === 'no-space');

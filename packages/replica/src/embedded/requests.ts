@@ -40,6 +40,10 @@ export function rangeOperation(request: MessageInit<RangeRequest>): RangeOperati
     sortTarget: SORT_TARGETS[sortTarget] ?? 'key',
     keysOnly: request.keysOnly ?? false,
     countOnly: request.countOnly ?? false,
+    minModRevision: request.minModRevision ?? 0,
+    maxModRevision: request.maxModRevision ?? 0,
+    minCreateRevision: request.minCreateRevision ?? 0,
+    maxCreateRevision: request.maxCreateRevision ?? 0,
   });
 }
 

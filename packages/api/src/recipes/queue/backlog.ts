@@ -1,18 +1,21 @@
 /**
  * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A worker chooses its next job
  * from the copy. The copy lags behind the store, so a claim compares everything that the choice relied on.
+ *
+ * Of a long queue, the copy holds only the front: the waiting jobs before its *horizon*, and the jobs with a claim or a crash. The horizon
+ * moves on when few jobs are ready (pages.ts), and back when many are. Any other job is read when an event shows that it may be ready.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
-import { textOf } from '../../arguments/values.js';
-import type { KeyValue, WatchEvent } from '../../store/backend.js';
+import type { WatchEvent } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import type { KeyName, QueueKeys } from './keys.js';
-import { NOT_READY, type Ranked, ReadyJobs } from './ready-jobs.js';
+import { type KeyName, type KeyState, type QueueKeys, stateOf } from './keys.js';
+import { Pages } from './pages.js';
+import { byTurn, NOT_READY, type Rank, type Ranked, ReadyJobs } from './ready-jobs.js';
 
-/** A claim or a mark. Unlike a KeyValue, it keeps no response in memory. */
-export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
-  readonly key: string;
-}
+/** Most jobs that are read at a time with their values. */
+const LOOKUPS_MAX = 16;
+/** The horizon before the first job. */
+const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, turn: 0 };
 
 /** The keys of one job. */
 export class Entry implements Ranked {
@@ -36,9 +39,16 @@ export class Entry implements Ranked {
   skippedRevision = 0;
   /** True while the worker claims or runs the job. */
   isBusy = false;
+  /** False if only the claim and the crashes are certain, because the job's other keys have not been read. */
+  isKnown: boolean;
 
-  constructor(id: string) {
+  constructor(id: string, isKnown: boolean) {
     this.id = id;
+    this.isKnown = isKnown;
+  }
+
+  get turn(): number {
+    return this.ranked?.modRevision ?? this.addedRevision;
   }
 
   get isWaiting(): boolean {
@@ -54,38 +64,100 @@ export interface Changes {
 }
 
 export class Backlog {
+  /** Number of jobs in a page. The store sorts the whole queue for each page, so pages are large. Tests lower the number. */
+  static pageJobs = 10_000;
   /** Revision up to which the copy is complete. */
   revision = 0;
   isPaused = false;
   /** The jobs that the worker may claim. An entry is taken out before it changes, because a change may alter its rank. */
   readonly ready: ReadyJobs<Entry> = new ReadyJobs();
   readonly #keys: QueueKeys;
+  readonly #pageJobs: number;
+  readonly #isOwn: (claim: KeyState) => boolean;
   readonly #entries = new Map<string, Entry>();
+  /** The entries that must be read, because the worker may be able to run them. */
+  readonly #unknown = new Set<Entry>();
   #leftovers: KeyState[] = [];
+  /** True once a job may have no entry. */
+  #isPartial = false;
+  /** The rank from which waiting jobs may have no entry. */
+  #horizon: Rank | undefined;
+  /** Number of ready jobs beyond which the horizon moves back. */
+  #readyMax: number;
 
-  constructor(keys: QueueKeys) {
+  /** With Infinity as `pageJobs`, the copy is always whole. */
+  constructor(keys: QueueKeys, isOwn: (claim: KeyState) => boolean, pageJobs: number = Backlog.pageJobs) {
     this.#keys = keys;
+    this.#isOwn = isOwn;
+    this.#pageJobs = pageJobs;
+    this.#readyMax = 2 * pageJobs;
   }
 
   /** Reads the present state. The entries keep their identity, so that a worker can read again while it runs jobs. */
   async read(store: BasicStore, call: CallOptions): Promise<Changes> {
     const keys = this.#keys;
-    // The claims are read with their values, because etcd 3.7 leaves out the lease together with the value.
-    const claims = await store.kv.range({ prefix: keys.of('claims', ''), ...call });
+    const [claims, jobs] = await Promise.all([
+      // The claims are read with their values, because etcd 3.7 leaves out the lease together with the value.
+      store.kv.range({ prefix: keys.of('claims', ''), ...call }),
+      store.kv.range({ prefix: keys.of('jobs', ''), countOnly: true, ...call }),
+    ]);
     const { revision } = claims;
+    const isLong = jobs.count > this.#pageJobs;
+    const prefixes = isLong
+      ? [keys.mark('alone', ''), keys.mark('shared', ''), keys.paused]
+      : [keys.of('jobs', ''), keys.of('delays', ''), keys.own];
     const others = await Promise.all(
-      [keys.of('jobs', ''), keys.of('delays', ''), keys.own].map((prefix) =>
-        store.kv.range({ prefix, revision, keysOnly: true, ...call }),
-      ),
+      prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call })),
     );
     for (const entry of this.#entries.values()) {
       this.ready.delete(entry);
-      Object.assign(entry, { addedRevision: 0, priority: 0, isDelayed: false });
+      Object.assign(entry, { addedRevision: 0, priority: 0, isDelayed: false, isKnown: !isLong });
       entry.claim = entry.ranked = entry.alone = entry.shared = undefined;
+      // The pages bring back the jobs that are still there.
+      if (!entry.isBusy && isLong) this.#entries.delete(entry.id);
     }
+    this.#unknown.clear();
     this.isPaused = false;
-    for (const { keyValues } of [claims, ...others]) for (const found of keyValues) this.#see(found, true);
+    this.#isPartial = isLong;
+    this.#horizon = isLong ? FRONT : undefined;
+    for (const { keyValues } of [claims, ...others]) for (const found of keyValues) this.#see(stateOf(found), true);
     return this.#changed(revision, undefined);
+  }
+
+  /** Whether lookUp() or extend() has something to read. */
+  get isLacking(): boolean {
+    return this.#unknown.size > 0 || (this.#horizon !== undefined && this.ready.size < this.#pageJobs / 4);
+  }
+
+  /** Reads the jobs that events have named. No event may be applied meanwhile. */
+  async lookUp(store: BasicStore, call: CallOptions, see: (changes: Changes) => void): Promise<void> {
+    const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
+    while (this.#unknown.size > 0) {
+      const entries: Entry[] = [];
+      for (const entry of this.#unknown) if (entries.push(entry) === LOOKUPS_MAX) break;
+      const jobs = await Promise.all(entries.map(({ id }) => pages.job(id)));
+      for (const entry of entries) Object.assign(entry, { addedRevision: 0, isDelayed: false, isKnown: true });
+      for (const found of jobs.flat()) this.#see(found, true);
+      see(this.#loaded(entries));
+    }
+  }
+
+  /** Moves the horizon on until enough jobs are ready, if few are. No event may be applied meanwhile. */
+  async extend(store: BasicStore, call: CallOptions, see: (changes: Changes) => void): Promise<void> {
+    if (this.#horizon === undefined || !this.isLacking) return;
+    const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
+    const priorities = await pages.priorities(this.#horizon.priority);
+    for (const priority of priorities) {
+      let from: number | undefined = this.#horizon.priority === priority ? this.#horizon.turn : 0;
+      while (from !== undefined) {
+        if (this.ready.size >= this.#pageJobs / 2) return;
+        const { jobs, next } = await pages.page(priority, from, priorities);
+        this.#horizon = next === undefined ? { priority: priority - 1, turn: 0 } : { priority, turn: next };
+        see(this.#loaded(jobs.flatMap((job) => this.#admit(job) ?? [])));
+        from = next;
+      }
+    }
+    if (priorities.length < this.#pageJobs) this.#horizon = undefined;
   }
 
   /** Forgets which jobs the worker leaves alone. After a restore, the revisions that say so may lie far in the future. */
@@ -95,52 +167,88 @@ export class Backlog {
 
   /** Applies the events of whole revisions. */
   apply(events: readonly WatchEvent[], revision: number): Changes {
+    if (this.ready.size > this.#readyMax) this.#shorten();
     const changed = new Set<Entry>();
     let hasPauseChanged = false;
     for (const { type, keyValue } of events) {
-      const entry = this.#see(keyValue, type === 'put');
+      const entry = this.#see(stateOf(keyValue), type === 'put');
       if (entry === 'pause') hasPauseChanged = true;
       else if (entry !== undefined) changed.add(entry);
     }
     return this.#changed(revision, hasPauseChanged ? undefined : changed);
   }
 
-  /** Drops an entry that has no keys left. */
+  /** Drops an entry that has no keys left, or whose turn is far away. */
   prune(entry: Entry): void {
-    const isUsed = entry.addedRevision > 0 || entry.claim !== undefined || entry.isDelayed || entry.isBusy;
-    if (!isUsed) this.#entries.delete(entry.id);
+    if (entry.isBusy || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unknown.has(entry)) return;
+    if (entry.isKnown && (entry.addedRevision > 0 || entry.isDelayed)) {
+      const isBeyond = this.#horizon !== undefined && byTurn(entry, this.#horizon) >= 0;
+      if (!(entry.isDelayed ? this.#entries.size > this.#pageJobs : isBeyond)) return;
+      this.#isPartial = true;
+    }
+    this.ready.delete(entry);
+    this.#entries.delete(entry.id);
+  }
+
+  /** Moves the horizon back, so that about one page of jobs is ready. */
+  #shorten(): void {
+    const ready = this.ready.sorted();
+    const { priority, turn } = ready[this.#pageJobs - 1] as Entry;
+    const horizon = { priority, turn: turn + 1 };
+    if (this.#horizon === undefined || byTurn(horizon, this.#horizon) < 0) this.#horizon = horizon;
+    this.#isPartial = true;
+    for (const entry of ready) this.prune(entry);
+    this.#readyMax = this.ready.size + this.#pageJobs;
+  }
+
+  /** Makes the entry for the keys of a job in a page, unless the job has one. */
+  #admit(job: readonly KeyState[]): Entry | undefined {
+    const id = this.#keys.parse(job[0]?.key ?? '')?.id;
+    if (id === undefined || this.#entries.has(id)) return undefined;
+    const entry = new Entry(id, true);
+    this.#entries.set(id, entry);
+    for (const found of job) this.#see(found, true);
+    return entry;
+  }
+
+  #loaded(entries: readonly Entry[]): Changes {
+    for (const entry of entries) entry.changedRevision = this.revision;
+    return this.#changed(this.revision, entries);
   }
 
   /** Completes a change of `some` entries, or of all. */
-  #changed(revision: number, some: ReadonlySet<Entry> | undefined): Changes {
+  #changed(revision: number, some: Iterable<Entry> | undefined): Changes {
     this.revision = revision;
     const entries = some ?? [...this.#entries.values()];
     for (const entry of entries) {
       if (some === undefined) entry.changedRevision = revision;
-      this.#dropLeftovers(entry);
+      if (entry.isKnown) this.#dropLeftovers(entry);
+      const mayRun = entry.claim === undefined ? !entry.isDelayed : this.#isOwn(entry.claim);
+      if (!entry.isKnown && mayRun) this.#unknown.add(entry);
+      else this.#unknown.delete(entry);
     }
     const leftovers = this.#leftovers;
     this.#leftovers = [];
     return { entries, leftovers };
   }
 
-  #see(found: KeyValue, exists: boolean): Entry | 'pause' | undefined {
-    const key = textOf(found.key);
-    if (key === this.#keys.paused) {
+  #see(found: KeyState, exists: boolean): Entry | 'pause' | undefined {
+    if (found.key === this.#keys.paused) {
       this.isPaused = exists;
       return 'pause';
     }
-    const name = this.#keys.parse(key);
+    const name = this.#keys.parse(found.key);
     if (name === undefined) return undefined;
     let entry = this.#entries.get(name.id);
     if (entry === undefined) {
-      entry = new Entry(name.id);
+      entry = new Entry(name.id, !this.#isPartial);
       this.#entries.set(name.id, entry);
     }
     this.ready.delete(entry);
     entry.changedRevision = found.modRevision;
-    const { createRevision, modRevision, version, lease } = found;
-    this.#record(entry, name, exists ? { key, createRevision, modRevision, version, lease } : undefined);
+    // The revision that adds or deletes a job writes all its other keys too.
+    if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isKnown = true;
+    this.#record(entry, name, exists ? found : undefined);
     return entry;
   }
 

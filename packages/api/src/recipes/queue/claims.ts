@@ -8,8 +8,8 @@ import type { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 import { isPassingSomeDay, persist, warn } from '../retry.js';
-import type { Entry, KeyState } from './backlog.js';
-import { type Company, CRASHED, jobIn, type QueueKeys, type StoredJob } from './keys.js';
+import type { Entry } from './backlog.js';
+import { type Company, CRASHED, jobIn, type KeyState, type QueueKeys, type StoredJob } from './keys.js';
 
 /** The attempts at a job that have ended without a result. */
 export interface Crashes {

@@ -141,7 +141,7 @@ export async function* jobsOf<Type>(
 /** Returns the ids of all jobs in a state, in the order of a listing. */
 export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
   if (state === 'waiting') {
-    const { entries } = await new Backlog(keys).read(store, call);
+    const { entries } = await new Backlog(keys, () => false, Number.POSITIVE_INFINITY).read(store, call);
     const waiting = [...entries].filter((entry) => entry.isWaiting);
     return waiting.toSorted(byRank).map(({ id }) => id);
   }

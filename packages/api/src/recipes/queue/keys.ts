@@ -22,6 +22,7 @@
  */
 import { textOf } from '../../arguments/values.js';
 import { clipped, isNumber, outlineOf } from '../../common/records.js';
+import type { KeyValue } from '../../store/backend.js';
 
 /** A job as it is stored. */
 export interface StoredJob {
@@ -90,6 +91,15 @@ function parsed(text: string): StoredJob | undefined {
   }
 }
 
+/** A key without its value. Unlike a KeyValue, it keeps no response in memory. */
+export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
+  readonly key: string;
+}
+
+export function stateOf({ key, createRevision, modRevision, version, lease }: KeyValue): KeyState {
+  return { key: textOf(key), createRevision, modRevision, version, lease };
+}
+
 /** The two marks that count a job's crashes. */
 export type Company = 'alone' | 'shared';
 
@@ -111,6 +121,7 @@ export class QueueKeys {
   readonly own: string;
   readonly paused: string;
   readonly workers: string;
+  readonly priorities: string;
 
   constructor(name: string) {
     this.name = name;
@@ -118,6 +129,7 @@ export class QueueKeys {
     this.own = `${name}/.queue/`;
     this.paused = `${this.own}paused`;
     this.workers = `${this.own}workers/`;
+    this.priorities = `${this.own}priority/`;
   }
 
   of(kind: 'jobs' | 'claims' | 'delays' | 'failed' | 'done', id: string): string {
@@ -133,7 +145,7 @@ export class QueueKeys {
   }
 
   priority(priority: number, id: string): string {
-    return `${this.own}priority/${priority}/${id}`;
+    return `${this.priorities}${priority}/${id}`;
   }
 
   /** Reads the name of a key below the prefix. Returns undefined unless the key decides when a job runs. */

@@ -1,17 +1,26 @@
 /** The jobs that are ready to run, as a binary heap: the highest priority first, and the oldest job within a priority. */
 
-export interface Ranked {
-  priority: number;
+export interface Rank {
+  readonly priority: number;
   /** Revision at which the job was added. */
-  addedRevision: number;
+  readonly turn: number;
+}
+
+export interface Ranked extends Rank {
+  /** Orders the jobs that one transaction has added. */
+  readonly id: string;
   /** Index in the heap, or NOT_READY. */
   place: number;
 }
 
 export const NOT_READY = -1;
 
+export function byTurn(one: Rank, other: Rank): number {
+  return other.priority - one.priority || one.turn - other.turn;
+}
+
 export function byRank(one: Ranked, other: Ranked): number {
-  return other.priority - one.priority || one.addedRevision - other.addedRevision;
+  return byTurn(one, other) || (one.id < other.id ? -1 : 1);
 }
 
 export class ReadyJobs<Job extends Ranked> {
@@ -24,6 +33,10 @@ export class ReadyJobs<Job extends Ranked> {
   /** Returns the first job for index 0. Other small indexes have jobs near the front. */
   at(index: number): Job | undefined {
     return this.#heap[index];
+  }
+
+  sorted(): readonly Job[] {
+    return this.#heap.toSorted(byRank);
   }
 
   /** Adds a job unless it is there. Its rank must not change until it is deleted. */

@@ -13,10 +13,10 @@ import type { Lease } from '../../store/leases.js';
 import { deadlineOf } from '../deadline.js';
 import { isGap, persist, warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
-import { Backlog, type Changes, type Entry, type KeyState } from './backlog.js';
+import { Backlog, type Changes, type Entry } from './backlog.js';
 import { type Choice, type Claim, Claims, type Crashes } from './claims.js';
 import { Isolation, type Neighbour } from './isolation.js';
-import { jobIn, type StoredJob } from './keys.js';
+import { jobIn, type KeyState, type StoredJob } from './keys.js';
 import { type JobWork, WORK, type WorkedQueue, type WorkOptions } from './options.js';
 import { Presence } from './presence.js';
 import { Steps, type Taken } from './steps.js';
@@ -77,7 +77,7 @@ class Worker<Type> implements Neighbour {
     this.parallel = parallel;
     this.#place = place;
     this.#ends = ends;
-    this.#backlog = new Backlog(place.queue.keys);
+    this.#backlog = new Backlog(place.queue.keys, (claim) => claim.lease === this.#presence.lease?.id);
     this.#presence = new Presence(place, { parallel, ttlMs });
     this.#steps = new Steps(place.claims);
     this.#isolation = Isolation.of(place.store);
@@ -120,7 +120,11 @@ class Worker<Type> implements Neighbour {
     const { lease } = this.#presence;
     if (!claims.mayHoldUnknown || lease === undefined || this.#problem !== undefined) return;
     const { signal } = lease;
-    const read = await persist(store, signal, () => this.#backlog.read(store, { signal }));
+    const read = await persist(store, signal, async () => {
+      const changes = await this.#backlog.read(store, { signal });
+      await this.#backlog.lookUp(store, { signal }, () => {});
+      return changes;
+    });
     for (const entry of read?.entries ?? []) {
       const claim = entry.claim?.lease === lease.id && (await claims.take(choiceOf(entry, lease, false), signal));
       if (claim) await claims.giveBack(claim);
@@ -143,6 +147,7 @@ class Worker<Type> implements Neighbour {
         if (read === undefined) return;
         reached();
         this.#see(read);
+        await this.#readMore();
         await this.#watch();
       } catch (error) {
         if (!isGap(error)) throw error;
@@ -164,11 +169,23 @@ class Worker<Type> implements Neighbour {
       )) {
         const last = events.at(-1);
         if (last !== undefined) this.#see(backlog.apply(events, last.keyValue.modRevision));
+        if (backlog.isLacking) await this.#readMore();
       }
     } finally {
       ends.abort();
       ends.end();
     }
+  }
+
+  /** Reads what the backlog lacks of a long queue. The slots go on meanwhile, and the events wait. */
+  async #readMore(): Promise<void> {
+    const { store } = this.#place;
+    const { signal } = this.#ends;
+    const see = (changes: Changes): void => this.#see(changes);
+    await persist(store, signal, async () => {
+      await this.#backlog.lookUp(store, { signal }, see);
+      while (this.#backlog.isLacking) await this.#backlog.extend(store, { signal }, see);
+    });
   }
 
   #see({ entries, leftovers }: Changes): void {
@@ -193,7 +210,7 @@ class Worker<Type> implements Neighbour {
     // A claim with this worker's lease stems from a request whose response was lost. No other worker can run that job.
     const isFree = claim === undefined ? !entry.isDelayed : claim.lease === this.#presence.lease?.id;
     const isNew = entry.changedRevision > entry.afterRevision && entry.modRevision !== entry.skippedRevision;
-    if (entry.addedRevision > 0 && isFree && isNew) this.#backlog.ready.add(entry);
+    if (entry.isKnown && entry.addedRevision > 0 && isFree && isNew) this.#backlog.ready.add(entry);
     else this.#backlog.ready.delete(entry);
     this.#backlog.prune(entry);
   }

@@ -1,0 +1,203 @@
+/**
+ * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
+ * would not maintain one. So the store sorts: the marks of one priority, or the jobs' own keys for the priority 0.
+ */
+import type { MessageInit, RangeRequest } from '@quorate/proto';
+import type { CallOptions } from '../../arguments/call-options.js';
+import { prefixRange } from '../../arguments/selection.js';
+import { textOf } from '../../arguments/values.js';
+import { idOf, octets } from '../../common/octets.js';
+import type { KeyValue, RangeResult } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
+import { firstOf } from '../results.js';
+import { isTooLarge } from '../retry.js';
+import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from './keys.js';
+
+/** Most keys that one transaction reads. etcd allows 128 operations. */
+const GETS_MAX = 100;
+/** Fewest keys in one read of the priorities. */
+const MARKS_MIN = 16;
+/** Number of pages of jobs to pass over, beyond which one scan of the queue costs less than sorting it for each page. */
+const PASSED_PAGES_MAX = 8;
+/** Most negative priorities whose marks a scan follows side by side. */
+const SCANNED_PRIORITIES_MAX = 16;
+
+/** Jobs of one priority, from one revision up to another. */
+export interface Page {
+  /** The keys of each job that has no delay: its own, and its mark. A mark may have outlived its job. */
+  readonly jobs: readonly (readonly KeyState[])[];
+  /** Revision from which the next page begins; undefined for the last page. */
+  readonly next: number | undefined;
+}
+
+/** Keys in the order of their revisions. */
+interface Sorted {
+  readonly found: readonly KeyState[];
+  readonly more: boolean;
+}
+
+/** The reads of one queue at one revision. */
+export class Pages {
+  readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
+  readonly #size: number;
+  readonly #call: CallOptions;
+  readonly #revision: number;
+  #getsMax = GETS_MAX;
+
+  constructor(store: BasicStore, keys: QueueKeys, size: number, revision: number, call: CallOptions) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#size = size;
+    this.#revision = revision;
+    this.#call = call;
+  }
+
+  /** Returns the priorities in use from `highest` downwards, as many as a page has jobs. */
+  async priorities(highest: number): Promise<readonly number[]> {
+    const range = prefixRange(octets(this.#keys.priorities));
+    let found = highest < 0 ? [] : [0];
+    const cut = (): number[] => found.toSorted((one, other) => other - one).slice(0, this.#size);
+    for (let [key, limit] = [range.key, MARKS_MIN]; ; ) {
+      // A priority that has gone since the revision has no job left, and the present is cheaper to read.
+      const { keyValues, more } = await this.#range({ ...range, key, limit, revision: 0 });
+      const names = keyValues.map((mark) => this.#keys.parse(textOf(mark.key)));
+      const seen = new Set(names.map((name) => name?.priority ?? 0));
+      for (const priority of seen) if (priority !== 0 && priority <= highest) found.push(priority);
+      if (found.length > 2 * this.#size) found = cut();
+      const last = keyValues.at(-1);
+      if (!more || last === undefined) return cut();
+      // The marks of a priority end at the next slash after its number.
+      const slash = last.key.indexOf(0x2f, range.key.length);
+      key = slash === -1 ? Uint8Array.of(...last.key, 0) : prefixRange(last.key.subarray(0, slash + 1)).rangeEnd;
+      limit = Math.min(Math.max(MARKS_MIN, 2 * seen.size), this.#size);
+    }
+  }
+
+  /** Reads the oldest jobs of a priority, from a revision on. `priorities` is the result of priorities(). */
+  async page(priority: number, from: number, priorities: readonly number[]): Promise<Page> {
+    const sorted = await this.#sorted(priority, from, this.#size);
+    const page = await this.#pageOf(priority, sorted, priority === 0);
+    if (page.jobs.length > 0 || page.next === undefined) return page;
+    const lower = priority === 0 ? priorities.filter((each) => each < 0) : [];
+    if (lower.length > SCANNED_PRIORITIES_MAX || priorities.length === this.#size) return page;
+    const passed = [this.#keys.of('delays', ''), ...lower.map((each) => this.#keys.priority(each, ''))];
+    const counts = await Promise.all(passed.map((prefix) => this.#count(prefix)));
+    if (counts.reduce((sum, count) => sum + count) <= PASSED_PAGES_MAX * this.#size) return page;
+    return await this.#pageOf(priority, await this.#scanned(priority, page.next, passed), false);
+  }
+
+  /** Reads the keys of one job, except for its claim and its crashes. Only the job's value tells where its mark is. */
+  async job(id: string): Promise<readonly KeyState[]> {
+    const keys = this.#keys;
+    const options = { revision: this.#revision, ...this.#call };
+    const job = await this.#store.kv.get(keys.of('jobs', id), options);
+    if (job === undefined) return [];
+    const priority = unparsedJobIn(job.value)?.priority ?? 0;
+    const others = [keys.of('delays', id), ...(priority === 0 ? [] : [keys.priority(priority, id)])];
+    return [stateOf(job), ...(await this.#get(others)).filter((found) => found !== undefined)];
+  }
+
+  async #pageOf(priority: number, { found, more }: Sorted, mayHaveLower: boolean): Promise<Page> {
+    const keys = this.#keys;
+    const [first, last] = [found[0], found.at(-1)].map((state) => state && turnOf(priority, state));
+    if (first === undefined || last === undefined) return { jobs: [], next: undefined };
+    if (more && first === last) {
+      // One transaction has added more jobs than a page holds.
+      const whole = await this.#pageOf(priority, await this.#sorted(priority, first, 0, last), priority === 0);
+      return { jobs: whole.jobs, next: last + 1 };
+    }
+    const lower = mayHaveLower ? await this.#lowerBetween(first, last) : undefined;
+    const start = this.#prefixOf(priority).length;
+    let own = found.map((state) => ({ id: state.key.slice(start), state })).filter(({ id }) => !lower?.has(id));
+    if ((await this.#count(keys.of('delays', ''))) > 0) {
+      const delays = await this.#get(own.map(({ id }) => keys.of('delays', id)));
+      own = own.filter((_, index) => delays[index] === undefined);
+    }
+    const jobs = priority === 0 ? [] : await this.#get(own.map(({ id }) => keys.of('jobs', id)));
+    return {
+      jobs: own.map(({ state }, index) => (jobs[index] === undefined ? [state] : [state, jobs[index]])),
+      next: more ? last : undefined,
+    };
+  }
+
+  /** Returns the ids of the jobs with a negative priority that were added between two revisions. Higher priorities have had their turn. */
+  async #lowerBetween(minModRevision: number, maxModRevision: number): Promise<ReadonlySet<string | undefined>> {
+    const range = prefixRange(octets(`${this.#keys.priorities}-`));
+    const { keyValues } = await this.#range({ ...range, minModRevision, maxModRevision });
+    return new Set(keyValues.map(({ key }) => this.#keys.parse(textOf(key))?.id));
+  }
+
+  async #sorted(priority: number, from: number, limit: number, to = 0): Promise<Sorted> {
+    const order =
+      priority === 0
+        ? ({ sortTarget: 'CREATE', minCreateRevision: from, maxCreateRevision: to } as const)
+        : ({ sortTarget: 'MOD', minModRevision: from, maxModRevision: to } as const);
+    const range = prefixRange(octets(this.#prefixOf(priority)));
+    const { keyValues, more } = await this.#range({ ...range, ...order, sortOrder: 'ASCEND', limit });
+    return { found: keyValues.map(stateOf), more };
+  }
+
+  /** Like #sorted(), but sorts here, and leaves out each job whose id is also found below one of the prefixes `passed`. */
+  async #scanned(priority: number, from: number, passed: readonly string[]): Promise<Sorted> {
+    const others = passed.map((prefix) => ({ ids: this.#ids(prefix), id: '' as string | undefined }));
+    let [found, more] = [[] as KeyState[], false];
+    const cut = (): void => {
+      more ||= found.length > this.#size;
+      found = found.toSorted((one, other) => turnOf(priority, one) - turnOf(priority, other)).slice(0, this.#size);
+    };
+    for await (const { id, keyValue } of this.#ids(this.#prefixOf(priority))) {
+      for (const other of others) {
+        while (other.id !== undefined && other.id < id) other.id = (await other.ids.next()).value?.id;
+      }
+      if (turnOf(priority, keyValue) < from || others.some((other) => other.id === id)) continue;
+      if (found.push(stateOf(keyValue)) > 2 * this.#size) cut();
+    }
+    cut();
+    return { found, more };
+  }
+
+  /** Yields the keys below a prefix. The ids have one character for each byte, so that they compare as the keys do. */
+  async *#ids(prefix: string): AsyncGenerator<{ readonly id: string; readonly keyValue: KeyValue }, undefined> {
+    const start = octets(prefix).length;
+    const options = { prefix, revision: this.#revision, keysOnly: true, pageKeys: this.#size, ...this.#call };
+    for await (const keyValue of this.#store.kv.scan(options)) yield { id: idOf(keyValue.key).slice(start), keyValue };
+  }
+
+  async #get(names: readonly string[]): Promise<readonly (KeyState | undefined)[]> {
+    const found: (KeyState | undefined)[] = [];
+    while (found.length < names.length) {
+      const success = names
+        .slice(found.length, found.length + this.#getsMax)
+        .map((name) => ({ requestRange: { key: octets(name), revision: this.#revision, keysOnly: true } }));
+      try {
+        const { results } = await BasicStore.backendOf(this.#store).txn({ success }, this.#call);
+        for (const read of results.map(firstOf)) found.push(read && stateOf(read));
+      } catch (error) {
+        if (!isTooLarge(error) || success.length === 1) throw error;
+        this.#getsMax = success.length >> 1;
+      }
+    }
+    return found;
+  }
+
+  async #count(prefix: string): Promise<number> {
+    return (await this.#store.kv.range({ prefix, countOnly: true, ...this.#call })).count;
+  }
+
+  #range(request: MessageInit<RangeRequest>): Promise<RangeResult> {
+    return BasicStore.backendOf(this.#store).range(
+      { revision: this.#revision, keysOnly: true, ...request },
+      this.#call,
+    );
+  }
+
+  #prefixOf(priority: number): string {
+    return priority === 0 ? this.#keys.of('jobs', '') : this.#keys.priority(priority, '');
+  }
+}
+
+/** Returns the revision that decides a job's turn within its priority. */
+function turnOf(priority: number, found: Pick<KeyValue, 'createRevision' | 'modRevision'>): number {
+  return priority === 0 ? found.createRevision : found.modRevision;
+}

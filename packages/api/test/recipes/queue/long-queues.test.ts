@@ -1,0 +1,156 @@
+/** Tests workers on queues that are longer than what a worker keeps of them. A page has few jobs here. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { op, Store } from '@quorate/api';
+import { Backlog } from '@quorate/api/recipes/queue/backlog';
+import { testStore } from '@quorate/replica/test-store';
+import { PAGE_JOBS, shortenPages } from './short-pages.js';
+
+shortenPages();
+
+const JOB = JSON.stringify({ value: 0, failures: 0 });
+
+/** Counts the keys that a store receives in responses to its reads. */
+function keysReadBy(t: TestContext, store: Store): () => number {
+  const backend = Store.backendOf(store);
+  const [range, txn] = [backend.range.bind(backend), backend.txn.bind(backend)];
+  let keys = 0;
+  t.mock.method(backend, 'range', async (...given: Parameters<typeof range>) => {
+    const result = await range(...given);
+    keys += result.keyValues.length;
+    return result;
+  });
+  t.mock.method(backend, 'txn', async (...given: Parameters<typeof txn>) => {
+    const result = await txn(...given);
+    keys += result.results.filter(({ kind }) => kind === 'range').length;
+    return result;
+  });
+  return () => keys;
+}
+
+test('a worker reads the same number of keys before its first job, whatever the length of the queue', async (t) => {
+  const counts: number[] = [];
+  for (const jobs of [300, 3_000]) {
+    const store = testStore();
+    for (let job = 0; job < jobs; job += 1) {
+      await store.queue('q').add(job, { priority: (job % 3) - 1, delayMs: job % 5 === 0 ? 3_600_000 : 0 });
+    }
+    const worker = store.another();
+    const keysRead = keysReadBy(t, worker);
+    void worker.queue('q').work(() => new Promise(() => counts.push(keysRead())));
+    await store.clock.advance(10);
+  }
+  assert.ok(counts.length === 2 && counts[0] === counts[1] && (counts[0] ?? 0) < 100, counts.join());
+});
+
+test('a worker keeps few of the jobs that are added while it is busy', async (t) => {
+  const { mock } = t.mock.method(Backlog.prototype, 'prune');
+  const store = testStore();
+  void store.queue('q').work(() => new Promise(() => {}));
+  await store.clock.advance(10);
+  for (let job = 0; job < 500; job += 1) await store.queue('q').add(job, { priority: job });
+  await store.clock.advance(10);
+  const { size } = (mock.calls[0]?.this as Backlog).ready;
+  assert.ok(size > 0 && size <= 3 * PAGE_JOBS, String(size));
+});
+
+const SHAPES: Readonly<Record<string, (job: number, random: number) => { priority?: number; delayMs?: number }>> = {
+  'few priorities': (_, random) => ({ priority: [-10, -1, 0, 0, 9, 10][Math.floor(random * 6)] ?? 0 }),
+  'a priority for each job': (_, random) => ({ priority: Math.floor(random * 2_000) - 1_000 }),
+  'many old delays': (job) => ({ delayMs: job < 150 || job % 7 === 0 ? 60_000 : 0 }),
+  'many old delays with a priority': (job) => ({ priority: job < 180 ? 5 : 0, delayMs: job < 150 ? 60_000 : 0 }),
+  'many old jobs with low priorities': (job) => ({ priority: job < 150 ? -1 - (job % 2) : 0 }),
+};
+
+for (const [shape, optionsOf] of Object.entries(SHAPES)) {
+  for (const start of ['before', 'after']) {
+    test(`jobs with ${shape} start in order, if the worker starts ${start} they are added`, async () => {
+      const store = testStore();
+      const queue = store.queue<number>('q');
+      const started: number[] = [];
+      const work = (): void => void queue.work(({ value }) => started.push(value));
+      await queue.pause();
+      if (start === 'before') work();
+      const jobs = Array.from({ length: 200 }, (_, job) => ({ job, ...optionsOf(job, store.random()) }));
+      for (const { job, ...options } of jobs) await queue.add(job, options);
+      if (start === 'after') work();
+      await queue.resume();
+      await store.clock.advance(1_000);
+      const ranked = jobs.toSorted((one, other) => (other.priority ?? 0) - (one.priority ?? 0));
+      const idsOf = (isDelayed: boolean): number[] =>
+        ranked.filter(({ delayMs = 0 }) => delayMs > 0 === isDelayed).map(({ job }) => job);
+      assert.deepEqual(started.splice(0), idsOf(false));
+      await store.clock.advance(61_000);
+      assert.deepEqual(started.toSorted(), idsOf(true).toSorted());
+      await store.close();
+    });
+  }
+}
+
+test('a job whose delay ends takes its old turn and its priority in a long queue', async () => {
+  const store = testStore();
+  const queue = store.queue<string>('q');
+  await queue.add('old', { delayMs: 10_500 });
+  for (let job = 0; job < 100; job += 1) await queue.add('plain');
+  await queue.add('urgent', { delayMs: 20_500, priority: 1 });
+  await queue.add('new', { delayMs: 500 });
+  const started: string[] = [];
+  void queue.work(
+    ({ value }) => new Promise((resolve) => store.clock.after(1_000, () => resolve(started.push(value)))),
+  );
+  await store.clock.advance(110_000);
+  assert.deepEqual(
+    ['old', 'urgent', 'new'].map((value) => started.indexOf(value)),
+    [11, 21, 102],
+  );
+  await store.close();
+});
+
+test('one transaction may add more jobs than a page holds, and more foreign keys', async (t) => {
+  t.mock.method(process, 'emitWarning', () => {});
+  const store = testStore();
+  const ids = Array.from({ length: 5 * PAGE_JOBS }, (_, job) => String(job).padStart(3, '0'));
+  await store
+    .txn()
+    .do(...ids.map((id) => op.put(`q/jobs/foreign-${id}`, 'text')))
+    .commit();
+  await store
+    .txn()
+    .do(...ids.map((id) => op.put(`q/jobs/${id}`, JOB)))
+    .commit();
+  await store.kv.put('q/.queue/priority/3/gone', '');
+  const started: string[] = [];
+  void store.queue('q').work(({ id }) => started.push(id));
+  await store.clock.advance(1_000);
+  assert.deepEqual([started, await store.kv.get('q/.queue/priority/3/gone')], [ids, undefined]);
+  await store.close();
+});
+
+test('workers finish each job of a long queue, despite crashes, failures, compactions and lost responses', async () => {
+  for (let seed = 1; seed <= 3; seed += 1) {
+    const store = testStore({ seed });
+    const options = { attempts: 100, retryAfterMs: 300 };
+    const done = new Set<number>();
+    const start = (): ReturnType<typeof testStore> => {
+      const process = store.another({ losses: 0.02, delayMs: 5 });
+      const handler = ({ value }: { readonly value: number }): void => {
+        assert.ok(store.random() > 0.2);
+        done.add(value);
+      };
+      void process.queue<number>('q', options).work(handler, { parallel: 3, ttlMs: 2_000 });
+      return process;
+    };
+    const processes = [start(), start()];
+    for (let job = 0; job < 300; job += 1) {
+      await store.queue('q').add(job, { priority: (job % 4) - 1, delayMs: job % 3 === 0 ? 500 : 0 });
+      if (job % 60 !== 59) continue;
+      await store.clock.advance(150);
+      await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
+      processes.shift()?.crash();
+      processes.push(start());
+    }
+    const left = async (): Promise<number> => (await store.kv.range({ prefix: 'q/jobs/', countOnly: true })).count;
+    for (let step = 0; step < 100 && (await left()) > 0; step += 1) await store.clock.advance(2_000);
+    assert.deepEqual([done.size, await left()], [300, 0], `seed ${seed}`);
+  }
+});
