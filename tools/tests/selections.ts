@@ -53,6 +53,7 @@ const SECOND_TIER = [
       'recipes/queue/costs.',
       'recipes/queue/long-queues.stores.',
       'recipes/queue/operations.',
+      'recipes/queue/transactions.',
       'recipes/rate-limit.',
       'recipes/schedule.',
     )

@@ -22,8 +22,19 @@ export type { Cache, CacheOptions } from './recipes/cache.js';
 export type { Schema } from './recipes/codecs.js';
 export type { Leader, LeaderOptions, LeaderWork, LeadOptions } from './recipes/election.js';
 export type { Lock, LockedWork, LockOptions } from './recipes/lock.js';
+export type { AddResult } from './recipes/queue/adding.js';
+export type { Completion } from './recipes/queue/completion.js';
 export type { JobState, QueueCounts, QueuedJob } from './recipes/queue/inspection.js';
-export type { FailedAttempt, Job, JobWork, NewJobOptions, QueueOptions, WorkOptions } from './recipes/queue/options.js';
+export { JobError, type JobErrorOptions } from './recipes/queue/job-error.js';
+export type {
+  FailedAttempt,
+  Job,
+  JobWork,
+  NewJob,
+  NewJobOptions,
+  QueueOptions,
+  WorkOptions,
+} from './recipes/queue/options.js';
 export type { QueueWorker } from './recipes/queue/presence.js';
 export type { FailedJob, Queue } from './recipes/queue/queue.js';
 export type { RateLimitOptions, RateLimitResult } from './recipes/rate-limit.js';

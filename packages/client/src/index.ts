@@ -1,11 +1,13 @@
 /** The client for Quorate and etcd v3. */
 
 export type {
+  AddResult,
   BarrierOptions,
   BytesValue,
   Cache,
   CacheOptions,
   Comparison,
+  Completion,
   Condition,
   DeleteSettings,
   EndedRun,
@@ -15,6 +17,7 @@ export type {
   Fence,
   Initial,
   Job,
+  JobErrorOptions,
   JobState,
   KeyValue,
   Leader,
@@ -22,6 +25,7 @@ export type {
   LeadOptions,
   Lock,
   LockOptions,
+  NewJob,
   NewJobOptions,
   Operation,
   OperationResult,
@@ -55,7 +59,7 @@ export type {
   WatchEvent,
   WorkOptions,
 } from '@quorate/api';
-export { StoreError } from '@quorate/api';
+export { JobError, StoreError } from '@quorate/api';
 export type { Bytes } from '@quorate/api/arguments/index';
 export type { ClientOptions, Credentials, TlsOptions } from './arguments/client-options.js';
 export type { CallOptions } from './arguments/options.js';

@@ -1,10 +1,12 @@
 /** @quorate/replica: a member of a Quorate cluster inside your own process. */
 
 export type {
+  AddResult,
   BarrierOptions,
   BytesValue,
   Cache,
   CacheOptions,
+  Completion,
   EndedRun,
   ErrorKind,
   FailedAttempt,
@@ -12,6 +14,7 @@ export type {
   Fence,
   Initial,
   Job,
+  JobErrorOptions,
   JobState,
   Leader,
   LeaderOptions,
@@ -20,6 +23,7 @@ export type {
   Leases,
   Lock,
   LockOptions,
+  NewJob,
   NewJobOptions,
   Queue,
   QueueCounts,
@@ -44,7 +48,7 @@ export type {
   Value,
   WorkOptions,
 } from '@quorate/api';
-export { op, StoreError, when } from '@quorate/api';
+export { JobError, op, StoreError, when } from '@quorate/api';
 export type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 export {
   type Alarm,

@@ -37,7 +37,7 @@ export const PAGES: readonly Page[] = [
       'Typed values': ['AnyStore.value'],
       Locks: ['AnyStore.lock', 'AnyStore.semaphore', 'AnyStore.barrier'],
       Elections: ['AnyStore.lead', 'AnyStore.leader'],
-      Queues: ['AnyStore.queue', 'AnyStore.queues'],
+      Queues: ['AnyStore.queue', 'AnyStore.queues', 'JobError'],
       Schedules: ['AnyStore.schedule', 'AnyStore.scheduled', 'AnyStore.schedules'],
       'Rate limits': ['AnyStore.rateLimit'],
       Caches: ['AnyStore.cache'],

@@ -32,22 +32,19 @@ export class Txn {
 
   /** Adds conditions. */
   when(...conditions: readonly Condition[]): this {
-    for (const condition of conditions) {
-      if (!isUint8Array(condition?.key)) throw checks.wrong('a condition', condition, 'one made with `when`');
-    }
-    this.#compare.push(...conditions);
+    this.#compare.push(...conditions.map(checkedCondition));
     return this;
   }
 
   /** Adds operations that run if every condition is true. */
   do(...operations: readonly Operation[]): this {
-    this.#success.push(...operations.map(checked));
+    this.#success.push(...operations.map(checkedOperation));
     return this;
   }
 
   /** Adds operations that run if a condition is false. */
   otherwise(...operations: readonly Operation[]): this {
-    this.#failure.push(...operations.map(checked));
+    this.#failure.push(...operations.map(checkedOperation));
     return this;
   }
 
@@ -64,7 +61,12 @@ export class Txn {
   }
 }
 
-function checked(operation: Operation): Operation {
+export function checkedCondition(condition: Condition): Condition {
+  if (!isUint8Array(condition?.key)) throw checks.wrong('a condition', condition, 'one made with `when`');
+  return condition;
+}
+
+export function checkedOperation(operation: Operation): Operation {
   if (!OPERATIONS.some((name) => operation?.[name] !== undefined)) {
     throw checks.wrong('an operation', operation, 'one made with `op`');
   }

@@ -11,7 +11,7 @@ import { HttpCalls, type HttpOptions } from './http-calls.js';
 import { watchOf } from './http-watch.js';
 import { HttpWatches } from './http-watches.js';
 
-export { op, StoreError, when } from '@quorate/api';
+export { JobError, op, StoreError, when } from '@quorate/api';
 export { ClientError } from '../common/errors.js';
 export type { HttpOptions } from './http-calls.js';
 

@@ -21,6 +21,7 @@ export interface Addition {
   readonly success: readonly Operation[];
 }
 
+/** The result of adding a job. */
 export interface AddResult {
   readonly id: string;
   /** False if a job with this id exists already, or was recently completed. */

@@ -1,5 +1,6 @@
 /** One attempt at a claimed job: calls the handler, and records a failure. */
 
+import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type Linked, linked } from '../../common/signals.js';
 import { JOBS } from '../../common/tracing.js';
@@ -7,6 +8,8 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { messageOf } from '../messages.js';
 import { tell } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
+import { Effects } from './completion.js';
+import { isJobError } from './job-error.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
 import type { JobWork, WorkedQueue, WorkOptions } from './options.js';
 
@@ -29,6 +32,8 @@ export class Attempt<Type> {
   #ends: Linked | undefined;
   #isLost = false;
   #hasStarted = false;
+  /** Set once the time limit has passed. */
+  #timeout: StoreError | undefined;
 
   constructor(place: Workplace<Type>, claim: Claim) {
     this.#place = place;
@@ -42,7 +47,7 @@ export class Attempt<Type> {
     this.#ends?.abort();
   }
 
-  /** Runs the job and records its result, a success through `finish`. close() waits for both. */
+  /** Runs the job and records its result, a success without writes through `finish`. close() waits for both. */
   async run(job: StoredJob, finish: () => Promise<void>): Promise<void> {
     const { store, queue, claims } = this.#place;
     const { alone, shared, wasAlone } = this.claim.crashes;
@@ -52,15 +57,17 @@ export class Attempt<Type> {
     if (attempts === 1 ? earlier > 0 : job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
       return await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
     }
+    const record = (error: unknown): Promise<boolean> => this.#fail(error, earlier + 1, 1).then(() => true);
     const failed = async (error: unknown): Promise<boolean> => {
       // An error after an abort is no failure of the job: handlers often throw when their signal fires. The only attempt is excused by a
       // stop alone, since a lost claim is a crash to every other worker.
       const isCrash = attempts === 1 && this.#hasStarted && (this.#isLost || this.#leased.aborted);
-      if (this.#isAborted && !isCrash) return false;
-      await this.#fail(error, earlier + 1, 1);
-      return true;
+      return this.#isAborted && !isCrash && this.#timeout === undefined ? false : await record(error);
     };
-    const isRecorded = await store.running(this.#call(job, earlier + 1).then(() => finish().then(() => true), failed));
+    // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
+    const done = (effects: Effects): Promise<boolean> =>
+      effects.isEmpty ? finish().then(() => true) : claims.finishWith(this.claim, job, effects).catch(record);
+    const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
     if (!isRecorded) await claims.giveBack(this.claim);
   }
 
@@ -68,22 +75,40 @@ export class Attempt<Type> {
     return this.#isLost || this.#leased.aborted || this.#place.interrupted.aborted;
   }
 
-  async #call(job: StoredJob, attempt: number): Promise<void> {
+  /** Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are dropped. */
+  #inTime(job: StoredJob, attempt: number): Promise<Effects> {
+    const { store, queue } = this.#place;
+    const timeoutMs = job.timeoutMs ?? queue.timeoutMs;
+    if (timeoutMs === undefined) return this.#call(job, attempt);
+    return new Promise((resolve, reject) => {
+      const stopTimer = store.clock.after(timeoutMs, () => {
+        this.#timeout = new StoreError('timeout', 'rejected', `the job has exceeded its time limit of ${timeoutMs} ms`);
+        reject(this.#timeout);
+        this.#ends?.abort(this.#timeout);
+        this.#ends?.end();
+      });
+      void this.#call(job, attempt).then(resolve, reject).finally(stopTimer);
+    });
+  }
+
+  async #call(job: StoredJob, attempt: number): Promise<Effects> {
     const { queue, handler, interrupted } = this.#place;
     const { entry, revision } = this.claim;
     const { id } = entry;
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
-    if (this.#isAborted) throw new Error('the worker has lost the job, or stops');
+    if (this.#isAborted || this.#timeout !== undefined) throw new Error('the worker has lost the job, or stops');
     this.#hasStarted = true;
     let hasEnded = false;
     const signalOf = (): AbortSignal => {
       this.#ends ??= linked(this.#leased, interrupted);
-      if (this.#isLost) this.#ends.abort();
-      if (hasEnded) this.#ends.end();
+      if (this.#isLost || this.#timeout !== undefined) this.#ends.abort(this.#timeout);
+      if (hasEnded || this.#timeout !== undefined) this.#ends.end();
       return this.#ends.signal;
     };
+    const completion = new Effects();
     const context = {
+      completion,
       get signal() {
         return signalOf();
       },
@@ -91,7 +116,9 @@ export class Attempt<Type> {
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
       await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
+      return completion;
     } finally {
+      completion.close();
       hasEnded = true;
       this.#ends?.end();
       this.#ends = undefined;
@@ -105,9 +132,10 @@ export class Attempt<Type> {
     // The job is parsed again, because the handler may have changed its value.
     const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
     const failures = Math.max(1, before.failures + added);
-    const isLast = added === 0 || failures >= (before.attempts ?? queue.attempts);
+    const asked = isJobError(error) ? error : undefined;
+    const isLast = added === 0 || asked?.retry === false || failures >= (before.attempts ?? queue.attempts);
     const job = { ...before, failures, error: messageOf(error), failedAt: store.clock.dateMs() };
-    const retryAfterMs = isLast ? undefined : pauseOf(queue, failures);
+    const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseOf(queue, failures));
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     if (!(await claims.record(claim, job, outcome))) return;
     const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };

@@ -2,13 +2,16 @@
 import { shown } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
-import type { BasicStore } from '../../store/basic-store.js';
+import { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
-import type { Memory } from '../../store/memory.js';
+import { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
-import { isPassingSomeDay, persist, warn } from '../retry.js';
+import { firstOf } from '../results.js';
+import { isPassing, isPassingSomeDay, persist, warn } from '../retry.js';
+import { newToken } from './adding.js';
 import type { Entry } from './backlog.js';
+import type { Effects } from './completion.js';
 import { type Company, CRASHED, jobIn, type KeyState, type QueueKeys, type StoredJob } from './keys.js';
 
 /** The attempts at a job that have ended without a result. */
@@ -91,20 +94,31 @@ export class Claims {
 
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
   async finish(done: Claim, job: StoredJob): Promise<void> {
-    const keys = this.#keys;
-    const { entry, company, crashes, modRevision, revision } = done;
-    const other = company === 'alone' ? 'shared' : 'alone';
-    const isUntouched = [
-      when.absent(keys.of('claims', entry.id)),
-      when.modRevision(keys.of('jobs', entry.id), '=', modRevision),
-      when.modRevision(keys.mark(company, entry.id), '=', revision),
-      when.version(keys.mark(other, entry.id), '=', crashes[other]),
-    ];
     const write = (lease: bigint): Promise<TxnResult> => {
       const finishing = this.#finishing(done, job, lease);
-      return commit(this.#store, [this.#isMine(done)], finishing, [op.txn(isUntouched, finishing)]);
+      return commit(this.#store, [this.#isMine(done)], finishing, [op.txn(this.#isUntouched(done), finishing)]);
     };
     await this.#recording(done, () => this.#remembering([{ job }], write));
+  }
+
+  /**
+   * Like finish(), with the handler's writes, which get no reserve. Rejects if the store refuses them, or if one of their conditions is
+   * false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
+   */
+  async finishWith(done: Claim, job: StoredJob, { conditions, operations }: Effects): Promise<boolean> {
+    const write = (lease: bigint): Promise<TxnResult> => {
+      const success = [op.txn(conditions, [...operations, ...this.#finishing(done, job, lease)])];
+      return BasicStore.writesOf(this.#store).run({ compare: this.#isUntouched(done), success, failure: [] }, {});
+    };
+    const written = await this.#recording(done, () => this.#remembering([{ job }], write), isPassing);
+    const [inner] = written?.results ?? [];
+    if (inner?.kind !== 'txn') return written === undefined;
+    if (inner.succeeded) return true;
+    throw new StoreError(
+      'conflict',
+      'rejected',
+      "a condition of the job's completion is false, so nothing was written",
+    );
   }
 
   /** Ends a claim without counting its attempt. */
@@ -165,14 +179,19 @@ export class Claims {
   }
 
   /** Repeats a write while the store is unreachable or full. Returns undefined once the signal is aborted. */
-  persist<Result>(signal: AbortSignal, write: () => Promise<Result>): Promise<Result | undefined> {
+  persist<Result>(
+    signal: AbortSignal,
+    write: () => Promise<Result>,
+    mayPass: (error: unknown) => boolean = isPassingSomeDay,
+  ): Promise<Result | undefined> {
     return persist(this.#store, signal, write, (error) => {
+      if (!mayPass(error)) return false;
       const nowMs = this.#store.clock.nowMs();
       if (error instanceof StoreError && error.kind === 'no-space' && nowMs >= this.#nextWarningMs) {
         this.#nextWarningMs = nowMs + WARNING_MS;
         warn(`a worker of ${this.#keys.name} waits for space in the store`, error.message);
       }
-      return isPassingSomeDay(error);
+      return true;
     });
   }
 
@@ -239,17 +258,46 @@ export class Claims {
   }
 
   /** Repeats the write of an attempt's result until the store is closed, and warns if that was too soon. */
-  async #recording({ entry }: Claim, write: () => Promise<TxnResult>): Promise<TxnResult | undefined> {
-    const written = await this.persist(this.#store.closed, write);
+  async #recording(
+    { entry }: Claim,
+    write: () => Promise<TxnResult>,
+    mayPass?: (error: unknown) => boolean,
+  ): Promise<TxnResult | undefined> {
+    const written = await this.persist(this.#store.closed, write, mayPass);
     if (written !== undefined) return written;
     const job = `the job ${shown(entry.id)} of ${this.#keys.name}`;
     warn(`${job} may count as crashed and run again`, 'the store was closed before the result was recorded');
     return undefined;
   }
 
+  /** True while the worker holds the claim, and after its loss until the job changes or another worker claims it. */
+  #isUntouched({ entry: { id }, company, crashes, modRevision, revision }: Claim): readonly Condition[] {
+    const keys = this.#keys;
+    const other = company === 'alone' ? 'shared' : 'alone';
+    return [
+      when.createRevision(keys.of('claims', id), '<', revision + 1),
+      when.modRevision(keys.of('jobs', id), '=', modRevision),
+      when.modRevision(keys.mark(company, id), '=', revision),
+      when.version(keys.mark(other, id), '=', crashes[other]),
+    ];
+  }
+
   #isMine({ entry, revision }: Claim): Condition {
     return when.createRevision(this.#keys.of('claims', entry.id), '=', revision);
   }
+}
+
+/**
+ * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which follows the date. A granted lease would stand
+ * still while the store is closed.
+ */
+export function memoryOf(store: BasicStore, keys: QueueKeys, rememberMs: number): Memory {
+  const grant = async (ttlMs: number): Promise<bigint> => {
+    const key = `${keys.own}remembered/${newToken(store)}`;
+    const { results } = await commit(store, [], [op.put(key, '', { ttlMs }), op.get(key)]);
+    return firstOf(results[1])?.lease as bigint;
+  };
+  return new Memory(grant, store.clock, rememberMs);
 }
 
 /** Moves the crashes from a job's marks into the job. */

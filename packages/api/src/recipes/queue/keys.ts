@@ -36,6 +36,8 @@ export interface StoredJob {
   readonly priority?: number | undefined;
   /** The job's own limit of attempts. */
   readonly attempts?: number | undefined;
+  /** The job's own time limit in milliseconds. */
+  readonly timeoutMs?: number | undefined;
   /** Milliseconds since 1970, by the producer's clock. */
   readonly addedAt?: number | undefined;
   /** Milliseconds since 1970, by the worker's clock. */
@@ -80,7 +82,7 @@ function parsed(text: string): StoredJob | undefined {
   try {
     const job = JSON.parse(text) as Record<keyof StoredJob, unknown>;
     if (job.value === undefined || !Number.isInteger(job.failures)) return undefined;
-    for (const name of ['excused', 'priority', 'attempts', 'addedAt', 'failedAt'] as const) {
+    for (const name of ['excused', 'priority', 'attempts', 'timeoutMs', 'addedAt', 'failedAt'] as const) {
       if (name in job && !isNumber(job[name])) job[name] = undefined;
     }
     if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;

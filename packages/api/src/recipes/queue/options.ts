@@ -5,6 +5,7 @@ import { checks } from '../../arguments/kinds.js';
 import type { Memory } from '../../store/memory.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
+import type { Completion } from './completion.js';
 import type { QueueKeys } from './keys.js';
 
 export interface QueueOptions<Type> {
@@ -16,6 +17,8 @@ export interface QueueOptions<Type> {
   readonly retryAfterMaxMs?: number;
   /** Maximum attempts per job. Jobs that use up their attempts are listed by failed(). Default: 5. */
   readonly attempts?: number;
+  /** Time limit of an attempt in milliseconds. The handler's signal is then aborted, and the attempt fails. Default: none. */
+  readonly timeoutMs?: number;
   /** How long the given `id` of a completed job is kept for deduplication, in milliseconds. Default: one hour. */
   readonly rememberMs?: number;
   /** How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed. */
@@ -27,11 +30,12 @@ export const QUEUE: Table<QueueOptions<unknown>> = {
   retryAfterMs: checks.storedTime(0),
   retryAfterMaxMs: checks.storedTime(0),
   attempts: checks.integer(1),
+  timeoutMs: checks.storedTime(1),
   rememberMs: checks.storedTime(1_000),
   keepFailedMs: checks.storedTime(1),
 };
 
-export interface NewJobOptions extends CallOptions {
+export interface JobSettings {
   /**
    * An id for deduplication: adding another job with the same id has no effect. After the job is done, the id is remembered for at least
    * `rememberMs` and at most twice as long. Default: a random UUID, which is not remembered.
@@ -43,15 +47,28 @@ export interface NewJobOptions extends CallOptions {
   readonly priority?: number;
   /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
   readonly attempts?: number;
+  /** Time limit of an attempt at this job in milliseconds. Default: the `timeoutMs` of the worker's queue. */
+  readonly timeoutMs?: number;
 }
 
-export const ADD: Table<NewJobOptions> = {
-  ...CALL,
+export interface NewJobOptions extends CallOptions, JobSettings {}
+
+/** A job for addMany(). */
+export interface NewJob<Type> extends JobSettings {
+  readonly value: Type;
+}
+
+export const JOB: Table<JobSettings> = {
   id: checks.name,
   delayMs: checks.storedTime(0),
   priority: checks.integer(-1_000_000, 1_000_000),
   attempts: QUEUE.attempts,
+  timeoutMs: QUEUE.timeoutMs,
 };
+
+export const ADD: Table<NewJobOptions> = { ...CALL, ...JOB };
+
+export const NEW_JOB: Table<NewJob<unknown>> = { value: (_, value) => value, ...JOB };
 
 /** One attempt at a job. Pass this object as a write's `fence` option, so that the write fails if this worker has lost the job. */
 export interface Job<Type> {
@@ -65,8 +82,11 @@ export interface Job<Type> {
   readonly revision: number;
 }
 
-/** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping. */
-export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSignal }) => unknown;
+/** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping, and at the job's time limit. */
+export type JobWork<Type> = (
+  job: Job<Type>,
+  context: { readonly signal: AbortSignal; readonly completion: Completion },
+) => unknown;
 
 /** An attempt that has failed. */
 export interface FailedAttempt<Type> {
@@ -113,6 +133,7 @@ export interface WorkedQueue<Type> {
   /** The leases of the `done` keys. */
   readonly memory: Memory;
   readonly attempts: number;
+  readonly timeoutMs: number | undefined;
   readonly retryAfterMs: number;
   readonly retryAfterMaxMs: number;
   readonly keepFailedMs: number | undefined;

@@ -13,6 +13,8 @@ import { firstOf } from '../results.js';
 import { isTooLarge } from '../retry.js';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from './keys.js';
 
+/** Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated for ever. */
+const DEADLINE_MS = 120_000;
 /** Most keys that one transaction reads. etcd allows 128 operations. */
 const GETS_MAX = 100;
 /** Fewest keys in one read of the priorities. */
@@ -50,7 +52,7 @@ export class Pages {
     this.#keys = keys;
     this.#size = size;
     this.#revision = revision;
-    this.#call = call;
+    this.#call = { deadlineMs: DEADLINE_MS, ...call };
   }
 
   /** Returns the priorities in use from `highest` downwards, as many as a page has jobs. */

@@ -18,8 +18,9 @@ import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
-import { type AddResult, addJobs, newToken } from './adding.js';
-import { delaying, unranking } from './claims.js';
+import { type Addition, type AddResult, addJobs, isUnused, newToken } from './adding.js';
+import { addInBatches } from './batches.js';
+import { delaying, memoryOf, unranking } from './claims.js';
 import {
   countsOf,
   errorOf,
@@ -34,7 +35,10 @@ import {
 import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
   ADD,
+  type JobSettings,
   type JobWork,
+  NEW_JOB,
+  type NewJob,
   type NewJobOptions,
   QUEUE,
   type QueueOptions,
@@ -43,7 +47,6 @@ import {
 } from './options.js';
 import type { QueueWorker } from './presence.js';
 import { queueBelow, register, unregistering } from './registry.js';
-import { memoryOf } from './remembering.js';
 import { work } from './worker.js';
 
 /** A job that failed on every attempt. */
@@ -63,6 +66,10 @@ const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf(...JOB_STATES) }
 
 const HOUR_MS = 3_600_000;
 
+function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
+  return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+}
+
 export class Queue<Type> {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
@@ -71,7 +78,14 @@ export class Queue<Type> {
   /** Created by Store.queue(). */
   constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
     const taken = checks.optionsOf('queue', options, QUEUE);
-    const { schema, attempts = 5, retryAfterMs = 10_000, retryAfterMaxMs = retryAfterMs, keepFailedMs } = taken;
+    const {
+      schema,
+      attempts = 5,
+      retryAfterMs = 10_000,
+      retryAfterMaxMs = retryAfterMs,
+      keepFailedMs,
+      timeoutMs,
+    } = taken;
     if (retryAfterMaxMs < retryAfterMs) {
       throw checks.wrong('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
     }
@@ -80,30 +94,44 @@ export class Queue<Type> {
     const memory = memoryOf(store, keys, taken.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
-    this.#queue = { keys, codec, memory, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs };
+    this.#queue = { keys, codec, memory, attempts, timeoutMs, retryAfterMs, retryAfterMaxMs, keepFailedMs };
   }
 
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
   async add(value: Type, options?: NewJobOptions): Promise<AddResult> {
-    const { id: given, delayMs = 0, priority = 0, attempts, ...call } = checks.optionsOf('add', options, ADD);
-    const [store, keys, { codec }] = [this.#store, this.#keys, this.#queue];
-    const id = given ?? crypto.randomUUID();
-    const json = codec === undefined ? jsonOf('the value', value) : String(await codec.encode(value));
-    const token = given === undefined ? undefined : newToken(store);
-    const randomId = given === undefined || undefined;
-    const rest = {
-      failures: 0,
-      addedAt: store.clock.dateMs(),
-      priority: priority || undefined,
-      attempts,
-      token,
-      randomId,
-    };
-    const success = [
-      ...this.#queueing(id, `{"value":${json},${JSON.stringify(rest).slice(1)}`, priority),
-      ...delaying(store, keys, id, delayMs),
-    ];
-    return (await addJobs(store, keys, [{ id, token, success }], call))[0] as AddResult;
+    const taken = checks.optionsOf('add', options, ADD);
+    const json = this.#encode('the value', value);
+    const job = this.#additionOf(typeof json === 'string' ? json : await json, taken);
+    return (await addJobs(this.#store, this.#keys, [job], boundsOf(taken)))[0] as AddResult;
+  }
+
+  /**
+   * Adds any number of jobs, and returns one result for each. All jobs are checked first, and then written in transactions of up to 100.
+   * If a later transaction fails, the error has the outcome `unknown` and says how many jobs are in the queue.
+   */
+  async addMany(jobs: readonly NewJob<Type>[], options?: CallOptions): Promise<readonly AddResult[]> {
+    const call = checks.optionsOf('addMany', options, CALL);
+    if (!Array.isArray(jobs)) throw checks.wrong('jobs', jobs, 'a list of jobs, each as { value, ...options }');
+    const taken = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB));
+    // The jobs of one transaction start in the order of their ids.
+    const randomIds = taken.map(() => crypto.randomUUID()).toSorted();
+    const additions: Addition[] = [];
+    for (const [index, { value, ...settings }] of taken.entries()) {
+      const json = await this.#encode(`the value of jobs[${index}]`, value as Type);
+      additions.push(this.#additionOf(json, settings, randomIds[index]));
+    }
+    return await addInBatches(this.#store, this.#keys, additions, call);
+  }
+
+  /**
+   * Returns an operation that adds a job, for a transaction or a completion: `txn.do(await queue.prepare(value))`. Its result is that of a
+   * nested transaction, whose `succeeded` is false if the id is known. The transaction's other operations run either way.
+   */
+  async prepare(value: Type, options?: NewJobOptions): Promise<Operation> {
+    const taken = checks.optionsOf('prepare', options, ADD);
+    const job = this.#additionOf(await this.#encode('the value', value), taken);
+    await register(this.#store, this.#keys.name, boundsOf(taken));
+    return op.txn(isUnused(this.#keys, job.id), job.success);
   }
 
   /**
@@ -221,6 +249,29 @@ export class Queue<Type> {
     await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
     });
+  }
+
+  /** Returns a value's JSON, at once unless a schema must check it. */
+  #encode(name: string, value: Type): string | Promise<string> {
+    const { codec } = this.#queue;
+    return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
+  }
+
+  #additionOf(json: string, settings: JobSettings, fallbackId?: string): Addition {
+    const { id: given, delayMs = 0, priority = 0, attempts, timeoutMs } = settings;
+    const store = this.#store;
+    const id = given ?? fallbackId ?? crypto.randomUUID();
+    const token = given === undefined ? undefined : newToken(store);
+    const own = {
+      priority: priority || undefined,
+      attempts,
+      timeoutMs,
+      token,
+      randomId: given === undefined || undefined,
+    };
+    const rest = JSON.stringify({ failures: 0, addedAt: store.clock.dateMs(), ...own });
+    const queueing = this.#queueing(id, `{"value":${json},${rest.slice(1)}`, priority);
+    return { id, token, success: [...queueing, ...delaying(store, this.#keys, id, delayMs)] };
   }
 
   /** Returns the operations that put a job into the queue. */

@@ -1,7 +1,7 @@
 /** Tests what producers and workers report and record when responses are lost or the store is away. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { STORE_CLOSED, Store, StoreError } from '@quorate/api';
+import { op, STORE_CLOSED, Store, StoreError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
 const LOST = new StoreError('unavailable', 'unknown', 'the connection was lost');
@@ -80,6 +80,69 @@ test('a repeated add() has an unknown outcome if a worker of an earlier release 
   const other = store.another();
   faultsOf(t, store).beforeLoss = () => Promise.all([other.kv.delete('q/jobs/a'), other.kv.put('q/done/a', '')]);
   await assert.rejects(store.queue('q').add(1, { id: 'a' }), { kind: 'outcome-unknown' });
+});
+
+test('addMany() adds each job once after a lost response, and says how far it has come after an error', async (t) => {
+  const store = testStore();
+  const [faults, queue] = [faultsOf(t, store), store.queue<number>('q')];
+  const runs: number[] = [];
+  await queue.add(0, { id: 'known' });
+  void store
+    .another()
+    .queue<number>('q')
+    .work(({ value }) => runs.push(value));
+  faults.beforeLoss = () => store.clock.advance(10);
+  const results = await queue.addMany([
+    { value: 1 },
+    { value: -1, id: 'known' },
+    { value: 2, id: 'new' },
+    { value: 3 },
+  ]);
+  await store.clock.advance(10);
+  assert.deepEqual(
+    [results.map(({ added }) => added), runs.toSorted()],
+    [
+      [true, false, true, true],
+      [0, 1, 2, 3],
+    ],
+  );
+  faults.beforeLoss = () => (faults.isAway = true);
+  await assert.rejects(queue.addMany(Array.from({ length: 150 }, (_, value) => ({ value }))), {
+    kind: 'outcome-unknown',
+    message: /the first 0 of 150 jobs are in the queue, the next 100 may be, and the others are not/,
+  });
+});
+
+test('the writes of each job commit once, despite lost responses, pauses and crashes', async () => {
+  const store = testStore({ seed: 3 });
+  const queue = store.queue('q');
+  await queue.addMany(Array.from({ length: 100 }, (_, value) => ({ value })));
+  let starts = 0;
+  const start = (): ReturnType<typeof testStore> => {
+    const process = store.another({ losses: 0.1, delayMs: 5 });
+    void process.queue('q', { attempts: 100, retryAfterMs: 0 }).work(
+      async ({ id }, { completion }) => {
+        starts += 1;
+        completion.do(op.increment(`effects/${id}`));
+        await new Promise<void>((resolve) => void process.clock.after(1_000, resolve));
+      },
+      { parallel: 4, ttlMs: 2_000 },
+    );
+    return process;
+  };
+  start();
+  for (let round = 0; round < 200 && (await store.kv.range({ prefix: 'q/jobs/' })).count > 0; round += 1) {
+    const process = start();
+    await store.clock.advance(500);
+    process.pause();
+    await store.clock.advance(4_000);
+    process.resume();
+    await store.clock.advance(1_000);
+    process.crash();
+  }
+  const { keyValues } = await store.kv.range({ prefix: 'effects/' });
+  assert.deepEqual(keyValues.map(({ value }) => value.toString()).join(''), '1'.repeat(100));
+  assert.ok(starts > 100);
 });
 
 /** Closes like a real store. A test store waits only for a moment. */

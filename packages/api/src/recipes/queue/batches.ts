@@ -1,0 +1,56 @@
+/** Adds any number of jobs, in as few transactions as the store's limits allow. */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { budget } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { isTooLarge } from '../retry.js';
+import { type Addition, type AddResult, addJobs } from './adding.js';
+import type { QueueKeys } from './keys.js';
+
+/** Most jobs in one transaction, and most operations. etcd allows 128, and the receipt needs a few. */
+const OPERATIONS_MAX = 100;
+/** Most bytes of jobs in one transaction, unless a single job has more. */
+const BYTES_MAX = 512 * 1024;
+
+export async function addInBatches(
+  store: BasicStore,
+  keys: QueueKeys,
+  jobs: readonly Addition[],
+  call: CallOptions,
+): Promise<AddResult[]> {
+  const left = budget(store.clock, call);
+  const results: AddResult[] = [];
+  let jobsMax = OPERATIONS_MAX;
+  while (results.length < jobs.length) {
+    const batch = batchOf(jobs.slice(results.length, results.length + jobsMax));
+    try {
+      results.push(...(await addJobs(store, keys, batch, left())));
+    } catch (error) {
+      if (!isTooLarge(error) || batch.length === 1)
+        throw withProgress(error, results.length, batch.length, jobs.length);
+      jobsMax = batch.length >> 1;
+    }
+  }
+  return results;
+}
+
+/** Returns the first jobs that fit into a transaction. A transaction may write a key only once, so a repeated id begins the next. */
+function batchOf(jobs: readonly Addition[]): readonly Addition[] {
+  const ids = new Set<string>();
+  let [operations, bytes] = [0, 0];
+  for (const { id, success } of jobs) {
+    operations += success.length;
+    for (const { requestPut } of success) bytes += requestPut?.value?.length ?? 0;
+    if (ids.size > 0 && (ids.has(id) || operations > OPERATIONS_MAX || bytes > BYTES_MAX)) break;
+    ids.add(id);
+  }
+  return jobs.slice(0, ids.size);
+}
+
+/** Any other outcome than `unknown` says that nothing was written, so it holds only for the first transaction. */
+function withProgress(error: unknown, done: number, sent: number, all: number): unknown {
+  if (!(error instanceof StoreError) || (done === 0 && error.outcome !== 'unknown')) return error;
+  const doubt = error.outcome === 'unknown' ? `, the next ${sent} may be` : '';
+  const progress = `the first ${done} of ${all} jobs are in the queue${doubt}, and the others are not`;
+  return new StoreError(error.code, 'unknown', `${error.message}; ${progress}`, { cause: error });
+}

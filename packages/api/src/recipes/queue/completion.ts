@@ -1,0 +1,46 @@
+/** Collects the writes that commit together with a job's completion. */
+import { invalid } from '../../common/errors.js';
+import type { Condition, Operation } from '../../store/backend.js';
+import { checkedCondition, checkedOperation } from '../../store/txn.js';
+
+/**
+ * The transaction that records a job as done. It commits after the handler has returned, and at most once for a job. If a condition is
+ * false or the store refuses a write, nothing is written and the attempt fails.
+ */
+export interface Completion {
+  /** Adds conditions. */
+  when(...conditions: readonly Condition[]): this;
+  /** Adds operations. */
+  do(...operations: readonly Operation[]): this;
+}
+
+export class Effects implements Completion {
+  readonly conditions: Condition[] = [];
+  readonly operations: Operation[] = [];
+  #isClosed = false;
+
+  when(...conditions: readonly Condition[]): this {
+    this.#checkOpen();
+    this.conditions.push(...conditions.map(checkedCondition));
+    return this;
+  }
+
+  do(...operations: readonly Operation[]): this {
+    this.#checkOpen();
+    this.operations.push(...operations.map(checkedOperation));
+    return this;
+  }
+
+  get isEmpty(): boolean {
+    return this.conditions.length + this.operations.length === 0;
+  }
+
+  /** Refuses further writes, which would be dropped in silence. Call it when the handler has ended. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed) throw invalid("the handler has ended; add to a job's completion before the handler returns");
+  }
+}

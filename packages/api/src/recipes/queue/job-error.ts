@@ -1,0 +1,43 @@
+/** The error with which a handler decides what becomes of its job. */
+import type { Table } from '../../arguments/checks.js';
+import { checks } from '../../arguments/kinds.js';
+import { invalid } from '../../common/errors.js';
+
+export interface JobErrorOptions {
+  /** False makes the job fail for good, whatever attempts it has left. Default: true. */
+  readonly retry?: boolean;
+  /** Pause before the next attempt in milliseconds. Default: the pause of the worker's queue. */
+  readonly retryAfterMs?: number;
+  /** The error that led to this one. */
+  readonly cause?: unknown;
+}
+
+const JOB_ERROR: Table<JobErrorOptions> = {
+  retry: checks.flag,
+  retryAfterMs: checks.storedTime(0),
+  cause: (_, value) => value,
+};
+
+/** A process may hold several copies of the class, so a worker does not rely on `instanceof`. */
+const IS_JOB_ERROR = Symbol.for('quorate.JobError');
+
+/** A failure of a job that is not retried, or names its own pause: `throw new JobError('no such account', { retry: false })`. */
+export class JobError extends Error {
+  readonly retry: boolean;
+  readonly retryAfterMs: number | undefined;
+
+  constructor(message: string, options?: JobErrorOptions) {
+    const { retry = true, retryAfterMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR);
+    if (!retry && retryAfterMs !== undefined) throw invalid('a JobError has either retry: false, or retryAfterMs');
+    super(message, cause === undefined ? undefined : { cause });
+    this.name = 'JobError';
+    this.retry = retry;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+Object.defineProperty(JobError.prototype, IS_JOB_ERROR, { value: true });
+
+export function isJobError(error: unknown): error is JobError {
+  return typeof error === 'object' && error !== null && IS_JOB_ERROR in error;
+}

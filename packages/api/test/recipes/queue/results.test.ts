@@ -1,0 +1,112 @@
+/** Tests time limits, JobError and completions in detail, under a virtual clock. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { type Completion, JobError, op, type StoreError } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+
+test('a handler that ignores its time limit frees its slot, and can write nothing more', async () => {
+  const store = testStore();
+  const queue = store.queue<number>('q', { timeoutMs: 1_000, attempts: 1 });
+  await queue.add(5_000, { id: 'late' });
+  await queue.add(2_000, { id: 'patient', timeoutMs: 3_000 });
+  const events: string[] = [];
+  void queue.work(async (job, context) => {
+    await new Promise<void>((resolve) => void store.clock.after(job.value, resolve));
+    context.completion.do(op.put(`done/${job.id}`, ''));
+    const write = await store.kv.put('fenced', '', { fence: job }).then(
+      () => 'written',
+      (error: StoreError) => error.code,
+    );
+    events.push(`${job.id} ${write} ${(context.signal.reason as StoreError | undefined)?.code}`);
+  });
+  await store.clock.advance(6_000);
+  assert.deepEqual(events, ['patient written undefined', 'late lock-lost timeout']);
+  assert.deepEqual(await queue.failed(), [
+    { id: 'late', value: 5_000, error: 'the job has exceeded its time limit of 1000 ms' },
+  ]);
+  assert.deepEqual(
+    (await store.kv.range({ prefix: 'done/' })).keyValues.map(({ key }) => key.toString()),
+    ['done/patient'],
+  );
+  await store.close();
+});
+
+test('a stopped worker waits for a handler that never ends only until the time limit', async () => {
+  const store = testStore();
+  const [queue, stopping] = [store.queue('q', { timeoutMs: 1_000 }), new AbortController()];
+  await queue.add(1, { id: 'a' });
+  const working = queue.work(() => new Promise(() => {}), { signal: stopping.signal });
+  await store.clock.advance(10);
+  stopping.abort();
+  await Promise.all([working, store.clock.advance(1_000)]);
+  assert.equal((await queue.get('a'))?.failures, 1);
+});
+
+test("a JobError's own pause replaces the queue's, and uses up attempts", async () => {
+  const store = testStore();
+  const queue = store.queue('q', { attempts: 3, retryAfterMs: 10 });
+  await queue.add(1);
+  const pauses: unknown[] = [];
+  void queue.work(({ attempt }) => Promise.reject(new JobError('429', { retryAfterMs: attempt * 5_000 })), {
+    onFailure: (_, { retryAfterMs }) => pauses.push(retryAfterMs),
+  });
+  await store.clock.advance(14_000);
+  assert.deepEqual(pauses, [5_000, 10_000]);
+  await store.clock.advance(2_000);
+  assert.deepEqual([pauses.length, (await queue.counts()).failed], [3, 1]);
+  await store.close();
+});
+
+test('a worker that has lost its claim commits its writes only if no other worker has started the job', async () => {
+  for (const hasRival of [false, true]) {
+    const store = testStore();
+    const slow = store.another();
+    await store.queue('q').add(1, { id: 'a' });
+    const work = (process: typeof store, name: string, durationMs: number): void =>
+      void process.queue('q').work(async (_, { completion }) => {
+        await new Promise<void>((resolve) => void process.clock.after(durationMs, resolve));
+        completion.do(op.append('log', name));
+      });
+    work(slow, 'slow', 100);
+    await store.clock.advance(10);
+    slow.pause();
+    if (hasRival) work(store, 'rival', 20_000);
+    await store.clock.advance(15_000);
+    slow.resume();
+    await store.clock.advance(30_000);
+    assert.deepEqual(
+      [(await store.kv.get('log'))?.value.toString(), await store.queue('q').get('a')],
+      [hasRival ? 'rival' : 'slow', undefined],
+    );
+  }
+});
+
+test('the writes of a job that throws, or that is removed while it runs, are dropped', async () => {
+  const store = testStore();
+  const queue = store.queue('q', { attempts: 1 });
+  for (const id of ['throws', 'removed']) await queue.add(1, { id });
+  let late: Completion | undefined;
+  void queue.work(async ({ id }, { completion }) => {
+    late = completion.do(op.put('effect', id));
+    assert.ok(id !== 'throws' && (await queue.remove(id)));
+  });
+  await store.clock.advance(10);
+  assert.deepEqual([await store.kv.get('effect'), (await queue.counts()).failed], [undefined, 1]);
+  assert.throws(() => late?.do(op.put('effect', '')), /the handler has ended/);
+  await store.close();
+});
+
+test('wrong jobs and errors are refused before anything is written', async () => {
+  const store = testStore();
+  const queue = store.queue('q');
+  await assert.rejects(queue.addMany('a' as never), /a list of jobs/);
+  await assert.rejects(queue.addMany([{ value: 1 }, 2 as never]), /jobs\[1\] takes an object/);
+  await assert.rejects(queue.addMany([{ value: 1 }, { data: 2 } as never]), /jobs\[1\] has no option/);
+  await assert.rejects(queue.addMany([{ value: 1 }, { value: undefined }]), /the value of jobs\[1\]/);
+  await assert.rejects(queue.add(1, { timeoutMs: 0 }), /timeoutMs is 0/);
+  assert.throws(() => store.txn().do(queue.prepare(1) as never), /an operation/);
+  assert.throws(() => new JobError('', { retry: false, retryAfterMs: 1 }), /either/);
+  assert.throws(() => new JobError('', { retryAfterMs: Number.NaN }), /retryAfterMs is NaN/);
+  assert.deepEqual([await queue.addMany([]), (await queue.counts()).waiting], [[], 0]);
+  await store.close();
+});

@@ -1,0 +1,140 @@
+/** Tests adding many jobs, adding in a transaction, completions and time limits, at every kind of store. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { JobError, type Operation, op, type StoreError, when } from '@quorate/api';
+import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { type Opened, openClients, openMember, STORES, type StoreKind } from '../../stores.js';
+
+async function addsMany({ store, other }: Opened): Promise<void> {
+  const queue = store.queue<number | string>('app/many');
+  const numbers = Array.from({ length: 230 }, (_, value) => value);
+  const large = 'x'.repeat(400_000);
+  const results = await queue.addMany([
+    ...numbers.map((value) => ({ value })),
+    ...['a', 'b', 'a'].map((id) => ({ value: id, id, priority: 1 })),
+    ...numbers.slice(0, 5).map(() => ({ value: large, delayMs: 3_600_000 })),
+    ...numbers.slice(0, 70).map((value) => ({ value, delayMs: 3_600_000 })),
+  ]);
+  assert.deepEqual(
+    results.flatMap(({ added }, index) => (added ? [] : [index])),
+    [232],
+  );
+  assert.equal((await queue.get(results[7]?.id ?? ''))?.value, 7);
+  const started: unknown[] = [];
+  void other.queue('app/many').work(({ value }) => started.push(value), { parallel: 1 });
+  await waitUntil(() => started.length === 232, 'the waiting jobs start');
+  assert.deepEqual([started, (await queue.counts()).delayed], [['a', 'b', ...numbers], 75]);
+}
+
+async function addsInTransaction({ store }: Opened): Promise<void> {
+  const queue = store.queue<string>('app/mails');
+  const order = async (id: string): Promise<readonly unknown[]> => {
+    const { succeeded, results } = await store
+      .txn()
+      .when(when.absent(`app/orders/${id}`))
+      .do(
+        await queue.prepare(id, { id: 'same', delayMs: 3_600_000 }),
+        await queue.prepare(id),
+        op.put(`app/orders/${id}`, ''),
+      )
+      .commit();
+    return [succeeded, results[0]?.kind === 'txn' && results[0].succeeded];
+  };
+  assert.deepEqual(
+    [await order('1'), await order('1'), await order('2')],
+    [
+      [true, true],
+      [false, false],
+      [true, false],
+    ],
+  );
+  const { waiting, delayed } = await queue.counts();
+  assert.deepEqual([waiting, delayed, await store.queues({ prefix: 'app/mails' })], [2, 1, ['app/mails']]);
+}
+
+async function completes({ store, other }: Opened, kind: StoreKind): Promise<void> {
+  const refused: Readonly<Record<string, readonly Operation[]>> = {
+    twice: [op.put('app/twice', ''), op.put('app/twice', '')],
+    lease: [op.put('app/leased', '', { lease: 77n })],
+    large: [op.put('app/large', 'x'.repeat(1.6 * 2 ** 20))],
+    ...(kind.hasServer && { many: Array.from({ length: 130 }, (_, key) => op.put(`app/key${key}`, '')) }),
+    // etcd 3.4 checks no permissions in nested transactions.
+    ...(kind.name.includes('of Quorate with users') && { denied: [op.put('foreign', '')] }),
+  };
+  const failing = [...Object.keys(refused), 'condition', 'hopeless', 'slow'];
+  const ids = [...failing, ...Array.from({ length: 12 }, (_, job) => `good${job}`), 'plain'];
+  const queue = store.queue('app/work');
+  await queue.addMany(
+    ids.map((id) => ({ value: 0, id, attempts: id === 'hopeless' ? 5 : 1, ...(id === 'slow' && { timeoutMs: 1 }) })),
+  );
+  const errors: Record<string, string> = {};
+  void other.queue('app/work').work(
+    async ({ id }, { completion, signal }) => {
+      if (id === 'plain') return;
+      completion.do(op.increment('app/count'), await other.queue('app/next').prepare(id), ...(refused[id] ?? []));
+      if (id === 'condition') completion.when(when.exists('app/missing'));
+      if (id === 'hopeless') throw new JobError('no such account', { retry: false });
+      if (id === 'slow' && !signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve));
+    },
+    { parallel: 32, onFailure: (error, { id }) => (errors[id] = (error as StoreError).code) },
+  );
+  await waitUntil(async () => {
+    if (kind.name.includes('for tests'))
+      await (store.clock as unknown as { advance(ms: number): Promise<void> }).advance(5);
+    return (
+      Object.keys(errors).length === failing.length && (await store.kv.range({ prefix: 'app/work/jobs/' })).count === 0
+    );
+  }, 'all jobs end');
+  assert.deepEqual(
+    (await queue.failed()).map(({ id }) => id),
+    failing.toSorted(),
+  );
+  assert.deepEqual([errors.condition, errors.slow], ['conflict', 'timeout']);
+  assert.deepEqual(
+    [(await store.kv.get('app/count'))?.value.toString(), (await store.queue('app/next').counts()).waiting],
+    ['12', 12],
+  );
+}
+
+for (const kind of STORES) {
+  test(`jobs are added and completed together with other writes at ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    await addsInTransaction(opened);
+    await completes(opened, kind);
+    await addsMany(opened);
+  });
+}
+
+test('addMany() keeps to a lower limit of operations, and names its progress if a later job is too large', async (t) => {
+  const opened = await openClients(QUORATE_ETCD, 'plain', { 'max-txn-ops': '16' });
+  t.after(() => opened.close());
+  const queue = opened.store.queue<string>('q');
+  const jobs = Array.from({ length: 60 }, (_, job) => ({ value: '', ...(job % 2 === 0 && { id: String(job) }) }));
+  await assert.rejects(queue.addMany([...jobs, { value: 'x'.repeat(1.6 * 2 ** 20) }, { value: '' }]), {
+    code: 'request-too-large',
+    outcome: 'unknown',
+    message: /the first 60 of 62 jobs are in the queue, and the others are not/,
+  });
+  assert.equal((await queue.counts()).waiting, 60);
+});
+
+test("a completion's writes fail in a full store, and leave the reserve to the other jobs", async (t) => {
+  const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
+  t.after(() => opened.close());
+  const { store } = opened;
+  const queue = store.queue('q', { attempts: 1 });
+  await queue.addMany(['effect', 'plain'].map((id) => ({ value: 0, id })));
+  await assert.rejects(
+    async () => {
+      for (let key = 0; ; key += 1) await store.kv.put(`full/${key}`, 'x'.repeat(500_000));
+    },
+    { kind: 'no-space' },
+  );
+  const kinds: string[] = [];
+  void queue.work(({ id }, { completion }) => id === 'effect' && completion.do(op.put('effect', '')), {
+    onFailure: (error) => kinds.push((error as StoreError).kind),
+  });
+  await waitUntil(async () => (await queue.get('plain')) === undefined, 'the plain job is done');
+  assert.deepEqual([kinds, await store.kv.get('effect')], [['no-space'], undefined]);
+});
