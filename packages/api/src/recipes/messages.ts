@@ -28,12 +28,12 @@ function partsOf(error: unknown): { readonly text: string; readonly causes: read
   }
 }
 
-function ownTextOf(error: Partial<Error>): string {
+function ownTextOf(error: { readonly name?: unknown; readonly message?: unknown; toString(): string }): string {
   const { name, message } = error;
-  if (typeof message !== 'string') {
-    return error.toString === Object.prototype.toString ? JSON.stringify(error) : String(error);
-  }
-  return message === '' ? String(name ?? '') : message;
+  if (message === '' && typeof name === 'string') return name;
+  if (typeof message === 'string') return message;
+  const text = error.toString();
+  return text === '[object Object]' ? JSON.stringify(error) : text;
 }
 
 /** Joins texts within the limit. The longest are cut, so that a long message does not push its cause out. */

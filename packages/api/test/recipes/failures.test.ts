@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/replica/test-store';
 
-const HOOKS = {
+const HOOKS: Readonly<Record<string, () => unknown>> = {
   throws: () => assert.fail('the pager is down'),
   rejects: () => Promise.reject(new Error('the pager is down')),
 };

@@ -50,7 +50,7 @@ test('a worker keeps few of the jobs that are added while it is busy', async (t)
   await store.clock.advance(10);
   for (let job = 0; job < 500; job += 1) await store.queue('q').add(job, { priority: job });
   await store.clock.advance(10);
-  const { size } = (mock.calls[0]?.this as Backlog).ready;
+  const { size } = ((mock.calls[0] ?? assert.fail()).this as Backlog).ready;
   assert.ok(size > 0 && size <= 3 * PAGE_JOBS, String(size));
 });
 
@@ -81,7 +81,7 @@ for (const [shape, optionsOf] of Object.entries(SHAPES)) {
         ranked.filter(({ delayMs = 0 }) => delayMs > 0 === isDelayed).map(({ job }) => job);
       assert.deepEqual(started.splice(0), idsOf(false));
       await store.clock.advance(61_000);
-      assert.deepEqual(started.toSorted(), idsOf(true).toSorted());
+      assert.deepEqual(started.map(String).toSorted(), idsOf(true).map(String).toSorted());
       await store.close();
     });
   }

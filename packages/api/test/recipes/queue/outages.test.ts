@@ -100,7 +100,7 @@ test('addMany() adds each job once after a lost response, and says how far it ha
   ]);
   await store.clock.advance(10);
   assert.deepEqual(
-    [results.map(({ added }) => added), runs.toSorted()],
+    [results.map(({ added }) => added), runs.toSorted((one, other) => one - other)],
     [
       [true, false, true, true],
       [0, 1, 2, 3],
