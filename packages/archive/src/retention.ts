@@ -6,9 +6,9 @@ import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
 import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
-import { type Full, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
-import { type Question, restorable, type Verdict } from './read/restorable.js';
+import { type Question, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 
 const FULLS_MIN = 2;
 /** Deletions at a time. The number is small, because the uploads share the connection. */
@@ -54,8 +54,13 @@ function baseOf(
 /** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A doubted full does not count. */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
+  // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
+  const replacesLater = (full: UsableFull): boolean =>
+    usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
+  // Every full after a dispute may have the same wrong state, and only an operator can tell.
+  const disputedIndex = fulls.find(isDisputed)?.index ?? Infinity;
   const base = baseOf(
-    usable.filter((full) => !isDoubted(full)),
+    usable.filter((full) => full.index < disputedIndex && !isDoubted(full) && !replacesLater(full)),
     window,
   );
   const isAbandoned = (full: Full): boolean =>
@@ -74,6 +79,7 @@ export async function proveRetention(
   archive: Archive,
   id: string,
   plan: RetentionPlan,
+  checkState?: StateCheck,
   signal?: AbortSignal,
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
@@ -84,12 +90,14 @@ export async function proveRetention(
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
+  if (timeline.fulls.some((one) => isDisputed(one) && one.index <= (plan.earliest?.index ?? 0)))
+    throw new ArchiveError('ambiguous', 'a full has come into dispute');
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
   // Only the whole log shows a stray, so the plan may not know of it.
   const full = oldest.find((one) => !isDoubted(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
-  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, signal });
+  await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });
 }
 
 /** A key file that was replaced by mistake must not cost the files that the key in safe keeping restores. */
@@ -201,7 +209,12 @@ function replacedBefore(catalog: Catalog, startMs: number): string[] {
  * Returns the timelines that no moment of the window needs, ancestors first. Rejects unless they are certainly replaced, and the remaining
  * files restore both the start of the window and the latest moment. A longer `keepMs` that a leader has noted in the bucket prevails.
  */
-export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, keepMs }: Window): Promise<string[]> {
+export async function planPrune(
+  archive: Archive,
+  catalog: Catalog,
+  { nowMs, keepMs }: Window,
+  checkState?: StateCheck,
+): Promise<string[]> {
   const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
   const ids = replacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
@@ -210,12 +223,15 @@ export async function planPrune(archive: Archive, catalog: Catalog, { nowMs, kee
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
   requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
-  const latest = await requireRestorable(archive, remaining, { evidence: 'read' });
+  const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
+  const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
+  const ended = reading?.doubts.find((doubt) => latest.reading?.doubts.includes(doubt) !== true);
+  if (ended !== undefined) throw new ArchiveError('ambiguous', ended, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
   if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;
   const start = { timeline: oldest.timeline, full: oldest.name };
-  await requireRestorable(archive, remaining, { evidence: 'read', ...start, isFullAlone: true });
+  await requireRestorable(archive, remaining, { evidence: 'read', ...start, isFullAlone: true, checkState });
   return ids;
 }
 

@@ -8,9 +8,11 @@ import {
   inheritedDisputes,
   kinOf,
   listFulls,
+  noteBad,
   noteEnd,
   noteSuspicion,
   noteUnchosen,
+  noteUnproven,
   planPrune,
   planRetention,
   proveRetention,
@@ -369,4 +371,63 @@ test("moments before a stray warn too, and a chosen writer's stray is not passed
   const { archive } = await withStray();
   assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
+});
+
+test("retention keeps the original's later full, although a copy of the disks is further in its log", async () => {
+  const { archive } = inMemory();
+  const copy = new Writer(archive, 'a');
+  await copy.full(0);
+  await copy.log(1, 30);
+  await copy.full(30);
+  await copy.log(31, 40);
+  await copy.full(40);
+  const original = new Writer(archive, 'b');
+  original.momentAt = (index) => ({ ...momentAt(index), timeMs: 45_000 });
+  await original.full(20, true, OF_COPY);
+  const deletedAt = async (nowMs: number): Promise<number[]> =>
+    planRetention(await listFulls(archive, id('1')), { nowMs, keepMs: 10_000 }).fulls.map(({ index }) => index);
+  assert.deepEqual(await deletedAt(50_000), []);
+  await copy.log(41, 60);
+  await copy.full(50);
+  await copy.full(60);
+  assert.deepEqual(await deletedAt(60_000), [0, 20, 30, 40]);
+});
+
+test("a restored cluster's timeline inherits the doubt about a copy of the disks", async () => {
+  const { archive } = await withStray();
+  await fill(archive, childOf('1', '2', 50, 40, 40));
+  assert.match((await restore(archive)).reading.doubts.join(), /restored from timeline 1{16}, where .*other copy/);
+});
+
+test('a second restore, which goes back to the first timeline, inherits its doubt too', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await noteUnproven(archive, id('1'), 10);
+  await new Writer(archive).full(20);
+  await fill(archive, childOf('1', '2', 100, 20));
+  assert.deepEqual((await restore(archive)).reading.doubts, []);
+  await fill(archive, childOf('2', '3', 200, 0, 120));
+  assert.match((await restore(archive)).reading.doubts.join(), /after entry 10 could not compare/);
+});
+
+test('neither retention nor pruning relies on a full that a rehearsal has found bad', async () => {
+  const { archive } = await withChild();
+  const writer = new Writer(archive, 'a', childOf('1', '2', 100, 10));
+  await noteBad(archive, await writer.full(110));
+  const newest = await writer.full(120);
+  const plan = planRetention(await listFulls(archive, id('2')), { nowMs: 130_000, keepMs: 15_000 });
+  await assert.rejects(proveRetention(archive, id('2'), plan), /110-a.*verify` has failed at it/);
+  await noteBad(archive, newest);
+  await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
+});
+
+test('retention keeps the full before a dispute, however many follow, and pruning keeps its timeline', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  for (const index of [10, 20]) await new Writer(archive).full(index);
+  await noteSuspicion(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
+  await new Writer(archive).full(30);
+  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
+  await fill(archive, childOf('1', '2', 100, 30, 30));
+  await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });

@@ -1,16 +1,19 @@
 /** `quorate backup list`, `verify` and `prune`. */
+import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
   type Catalog,
   deleteTimeline,
   type Moment,
+  notedDamage,
   planPrune,
   readCatalog,
   restorable,
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { parsing } from '@quorate/replica/rebuild/read-full';
 import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
 import { verify } from '@quorate/replica/rebuild/verify';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -46,7 +49,8 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
     const timelines = catalog.timelines.map((timeline) => described(timeline, timeline === current));
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
-    const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
+    const { problem, reading } = await restorable(archive, catalog, { evidence: 'listed' });
+    warn(io, reading?.doubts ?? []);
     if (problem !== undefined) throw problem;
   });
 }
@@ -67,7 +71,7 @@ function described(timeline: Timeline, isCurrent: boolean): Described {
       ? []
       : [{ name, index: full.index, revision: full.revision, timeMs: full.timeMs, bytes: fullBytes }],
   );
-  const problems = timeline.problems.map(({ message }) => message);
+  const problems = [...timeline.problems, ...notedDamage(timeline)].map(({ message }) => message);
   const about = {
     clusterId: record?.clusterId,
     parent: record?.parent?.timeline,
@@ -145,6 +149,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const timelines = ids.map((id) => timelineIn(catalog, id));
     if (flags.timeline !== undefined) {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));
+      warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
       warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
     }
     for (const { id, earliest, latest, bytes } of timelines) {
@@ -166,7 +171,9 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
 async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: number): Promise<string[]> {
   try {
     const window = { nowMs: Date.now(), keepMs };
-    return await withProgress(io, { label: 'reading what remains' }, () => planPrune(archive, catalog, window));
+    return await withProgress(io, { label: 'reading what remains' }, () =>
+      planPrune(archive, catalog, window, parsing(setImmediate)),
+    );
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
     const advice = ['ambiguous', 'wrong-key'].includes(cause.kind) ? '. Here, --timeline names the one to delete' : '';
@@ -177,7 +184,10 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
 
 /** The operator has chosen the timeline, so the state of what remains is only a warning. */
 async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
-  const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), { evidence: 'read' });
+  const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), {
+    evidence: 'read',
+    checkState: parsing(setImmediate),
+  });
   if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
   const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);
   return isOlder ? [`without timeline ${id}, a restore gives an older state: ${momentText(reading.reached)}`] : [];

@@ -1,4 +1,5 @@
 /** Verifies a backup: rehearses the restore of its timelines (rehearsal.ts), and notes the findings in the bucket. */
+import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
@@ -8,13 +9,17 @@ import {
   deleteBad,
   isFinished,
   isUsable,
+  type Moment,
   noteBad,
+  notedDamage,
   noteSuspicion,
+  parseLogName,
   readCatalog,
   restorable,
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { parsing } from './read-full.js';
 import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
 
 export interface VerifiedLine extends Verified {
@@ -96,9 +101,18 @@ async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOpti
     if (error instanceof ArchiveError) await ifWritable(noteFailure(archive, catalog, options, error));
     throw error;
   });
-  for (const file of catalog.timelines.find(({ id }) => id === verified.timeline)?.notes.bad ?? [])
-    await ifWritable(deleteBad(archive, file));
-  return verified;
+  const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
+  const unread = notedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
+  for (const name of timeline.notes.bad)
+    if (!unread.some(({ file }) => file === name)) await ifWritable(deleteBad(archive, name));
+  const warnings = unread.map(({ message }) => `${message}, and only a rehearsal with --all reads that file again`);
+  return { ...verified, warnings: [...verified.warnings, ...warnings] };
+}
+
+function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment): boolean {
+  const full = fulls.find(({ name }) => name === file);
+  if (full === undefined) return (parseLogName(file)?.last ?? 0) <= index;
+  return full.index < index || (full.index === index && (full.record?.timeMs ?? 0) < timeMs);
 }
 
 /** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */
@@ -112,7 +126,8 @@ async function noteFailure(
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
     if (error.choices.includes(full.name))
       await noteSuspicion(archive, full, error.choices.length > 1 ? 'dispute' : 'doubt');
-  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read' });
+  const checkState = parsing(setImmediate);
+  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
     // Sound files have derailed the replay, so the cluster's state differed from that of the last full before.
     const { index } = error.lastGood;

@@ -25,12 +25,14 @@ import {
   isUsable,
   type Moment,
   noteClock,
+  notedDamage,
   noteUnchosen,
   planRetention,
   proveRetention,
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
+import { parsing } from '../../rebuild/read-full.js';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
@@ -55,6 +57,7 @@ import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './ta
 type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock' | 'doubt';
 type Subject =
   | 'gap'
+  | 'damage'
   | 'rehearsal'
   | 'key'
   | 'parent-key'
@@ -472,6 +475,7 @@ export class Uploader {
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));
     this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
+    this.#warn('damage', notedDamage(timeline).at(-1)?.message);
     this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;
@@ -555,8 +559,9 @@ export class Uploader {
     this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
-      if (plan.earliest?.index !== this.#provenIndex) {
-        await attempts.once((signal) => proveRetention(archive, id, plan, signal), limits.surveyMs);
+      if (plan.earliest?.index !== this.#provenIndex || timeline.notes.bad.length > 0) {
+        const checkState = parsing(() => attempts.breathe());
+        await attempts.once((signal) => proveRetention(archive, id, plan, checkState, signal), limits.surveyMs);
         if (plan.fulls.some(isFinished)) this.#provenIndex = plan.earliest?.index;
       }
       const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);
