@@ -248,6 +248,8 @@ export class Backlog {
     entry.changedRevision = found.modRevision;
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isKnown = true;
+    // A page that was read after the delay had ended may have taken the job for one without a priority.
+    if (name.kind === 'delays' && !exists && !entry.isDelayed && entry.addedRevision > 0) entry.isKnown = false;
     this.#record(entry, name, exists ? found : undefined);
     return entry;
   }

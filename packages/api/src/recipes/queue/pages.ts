@@ -38,7 +38,10 @@ interface Sorted {
   readonly more: boolean;
 }
 
-/** The reads of one queue at one revision. */
+/**
+ * The reads of the jobs that one queue had at one revision. They see those jobs as they are now, because a compaction may pass the revision
+ * long before the reads end. The events after the revision bring every later job, and repeat every later change.
+ */
 export class Pages {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
@@ -61,8 +64,7 @@ export class Pages {
     let found = highest < 0 ? [] : [0];
     const cut = (): number[] => found.toSorted((one, other) => other - one).slice(0, this.#size);
     for (let [key, limit] = [range.key, MARKS_MIN]; ; ) {
-      // A priority that has gone since the revision has no job left, and the present is cheaper to read.
-      const { keyValues, more } = await this.#range({ ...range, key, limit, revision: 0 });
+      const { keyValues, more } = await this.#range({ ...range, key, limit });
       const names = keyValues.map((mark) => this.#keys.parse(textOf(mark.key)));
       const seen = new Set(names.map((name) => name?.priority ?? 0));
       for (const priority of seen) if (priority !== 0 && priority <= highest) found.push(priority);
@@ -92,12 +94,11 @@ export class Pages {
   /** Reads the keys of one job, except for its claim and its crashes. Only the job's value tells where its mark is. */
   async job(id: string): Promise<readonly KeyState[]> {
     const keys = this.#keys;
-    const options = { revision: this.#revision, ...this.#call };
-    const job = await this.#store.kv.get(keys.of('jobs', id), options);
-    if (job === undefined) return [];
+    const job = await this.#store.kv.get(keys.of('jobs', id), this.#call);
+    if (job === undefined || job.createRevision > this.#revision) return [];
     const priority = unparsedJobIn(job.value)?.priority ?? 0;
-    const others = [keys.of('delays', id), ...(priority === 0 ? [] : [keys.priority(priority, id)])];
-    return [stateOf(job), ...(await this.#get(others)).filter((found) => found !== undefined)];
+    const others = await this.#get([keys.of('delays', id), ...(priority === 0 ? [] : [keys.priority(priority, id)])]);
+    return [stateOf(job), ...others.flatMap((found) => (found && found.modRevision <= this.#revision ? [found] : []))];
   }
 
   async #pageOf(priority: number, { found, more }: Sorted, mayHaveLower: boolean): Promise<Page> {
@@ -130,7 +131,7 @@ export class Pages {
     return new Set(keyValues.map(({ key }) => this.#keys.parse(textOf(key))?.id));
   }
 
-  async #sorted(priority: number, from: number, limit: number, to = 0): Promise<Sorted> {
+  async #sorted(priority: number, from: number, limit: number, to = this.#revision): Promise<Sorted> {
     const order =
       priority === 0
         ? ({ sortTarget: 'CREATE', minCreateRevision: from, maxCreateRevision: to } as const)
@@ -152,7 +153,8 @@ export class Pages {
       for (const other of others) {
         while (other.id !== undefined && other.id < id) other.id = (await other.ids.next()).value?.id;
       }
-      if (turnOf(priority, keyValue) < from || others.some((other) => other.id === id)) continue;
+      const turn = turnOf(priority, keyValue);
+      if (turn < from || turn > this.#revision || others.some((other) => other.id === id)) continue;
       if (found.push(stateOf(keyValue)) > 2 * this.#size) cut();
     }
     cut();
@@ -161,9 +163,14 @@ export class Pages {
 
   /** Yields the keys below a prefix. The ids have one character for each byte, so that they compare as the keys do. */
   async *#ids(prefix: string): AsyncGenerator<{ readonly id: string; readonly keyValue: KeyValue }, undefined> {
-    const start = octets(prefix).length;
-    const options = { prefix, revision: this.#revision, keysOnly: true, pageKeys: this.#size, ...this.#call };
-    for await (const keyValue of this.#store.kv.scan(options)) yield { id: idOf(keyValue.key).slice(start), keyValue };
+    const range = prefixRange(octets(prefix));
+    for (let { key } = range; ; ) {
+      const { keyValues, more } = await this.#range({ ...range, key, limit: this.#size });
+      for (const keyValue of keyValues) yield { id: idOf(keyValue.key).slice(range.key.length), keyValue };
+      const last = keyValues.at(-1);
+      if (!more || last === undefined) return;
+      key = Uint8Array.of(...last.key, 0);
+    }
   }
 
   async #get(names: readonly string[]): Promise<readonly (KeyState | undefined)[]> {
@@ -171,7 +178,7 @@ export class Pages {
     while (found.length < names.length) {
       const success = names
         .slice(found.length, found.length + this.#getsMax)
-        .map((name) => ({ requestRange: { key: octets(name), revision: this.#revision, keysOnly: true } }));
+        .map((name) => ({ requestRange: { key: octets(name), keysOnly: true } }));
       try {
         const { results } = await BasicStore.backendOf(this.#store).txn({ success }, this.#call);
         for (const read of results.map(firstOf)) found.push(read && stateOf(read));
@@ -188,10 +195,7 @@ export class Pages {
   }
 
   #range(request: MessageInit<RangeRequest>): Promise<RangeResult> {
-    return BasicStore.backendOf(this.#store).range(
-      { revision: this.#revision, keysOnly: true, ...request },
-      this.#call,
-    );
+    return BasicStore.backendOf(this.#store).range({ keysOnly: true, ...request }, this.#call);
   }
 
   #prefixOf(priority: number): string {

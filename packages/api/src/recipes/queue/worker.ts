@@ -147,7 +147,6 @@ class Worker<Type> implements Neighbour {
         if (read === undefined) return;
         reached();
         this.#see(read);
-        await this.#readMore();
         await this.#watch();
       } catch (error) {
         if (!isGap(error)) throw error;
@@ -169,6 +168,7 @@ class Worker<Type> implements Neighbour {
       )) {
         const last = events.at(-1);
         if (last !== undefined) this.#see(backlog.apply(events, last.keyValue.modRevision));
+        // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap.
         if (backlog.isLacking) await this.#readMore();
       }
     } finally {

@@ -106,6 +106,28 @@ test('a job whose delay ends takes its old turn and its priority in a long queue
   await store.close();
 });
 
+test('a job keeps its priority if its delay ends while a worker reads a page', async (t) => {
+  const store = testStore();
+  const queue = store.queue<string>('q');
+  for (let job = 0; job < 30; job += 1) {
+    if (job === 5) await queue.add('urgent', { id: 'urgent', priority: 1, delayMs: 3_600_000 });
+    else await queue.add('plain');
+  }
+  const worker = store.another();
+  const backend = Store.backendOf(worker);
+  const range = backend.range.bind(backend);
+  t.mock.method(backend, 'range', async (...given: Parameters<typeof range>) => {
+    if (given[0].sortTarget === 'CREATE') await queue.promote('urgent');
+    return await range(...given);
+  });
+  const started: string[] = [];
+  void worker
+    .queue<string>('q')
+    .work(({ value }) => new Promise((resolve) => store.clock.after(100, () => resolve(started.push(value)))));
+  await store.clock.advance(250);
+  assert.deepEqual(started.toSorted(), ['plain', 'urgent']);
+});
+
 test('one transaction may add more jobs than a page holds, and more foreign keys', async (t) => {
   t.mock.method(process, 'emitWarning', () => {});
   const store = testStore();
@@ -124,6 +146,23 @@ test('one transaction may add more jobs than a page holds, and more foreign keys
   await store.clock.advance(1_000);
   assert.deepEqual([started, await store.kv.get('q/.queue/priority/3/gone')], [ids, undefined]);
   await store.close();
+});
+
+test('a worker gets past many delayed jobs, although the history is compacted faster than it reads them', async () => {
+  const store = testStore();
+  const queue = store.queue<number>('q');
+  for (let job = 0; job < 190; job += 1) await queue.add(job, { delayMs: job < 150 ? 3_600_000 : 0 });
+  const started: number[] = [];
+  void store
+    .another({ delayMs: 10 })
+    .queue<number>('q')
+    .work(({ value }) => started.push(value));
+  for (let step = 0; step < 50; step += 1) {
+    await store.clock.advance(100);
+    await store.kv.put('other', '');
+    await store.kv.compact((await store.kv.put('other', '')).revision);
+  }
+  assert.equal(started.length, 40);
 });
 
 test('workers finish each job of a long queue, despite crashes, failures, compactions and lost responses', async () => {
