@@ -29,6 +29,7 @@ export { JobError, type JobErrorOptions } from './recipes/queue/job-error.js';
 export type {
   FailedAttempt,
   Job,
+  JobHandler,
   JobWork,
   NewJob,
   NewJobOptions,

@@ -1,6 +1,6 @@
 /** Writes new jobs, and finds out after a lost response whether this call has added them. */
 import { shown, textOf } from '../../arguments/values.js';
-import type { Bounds } from '../../common/bounds.js';
+import { type Bounds, budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
@@ -9,7 +9,7 @@ import type { Transaction } from '../../store/writes.js';
 import { firstOf } from '../results.js';
 import { type Certain, certain } from '../retry.js';
 import { type QueueKeys, unparsedJobIn } from './keys.js';
-import { Receipts } from './receipts.js';
+import { Receipts, whileKept } from './receipts.js';
 import { register } from './registry.js';
 
 /** A job that is ready to be written. */
@@ -19,6 +19,8 @@ export interface Addition {
   readonly token: string | undefined;
   /** The operations that put the job into the queue. */
   readonly success: readonly Operation[];
+  /** True if the write must not look for a receipt with the job's id. */
+  readonly ignoresReceipt?: true;
 }
 
 /** The result of adding a job. */
@@ -41,6 +43,28 @@ export function isUnused(keys: QueueKeys, id: string): readonly Condition[] {
 
 function homesOf(keys: QueueKeys, id: string): readonly string[] {
   return [keys.of('jobs', id), keys.of('failed', id), keys.of('done', id)];
+}
+
+/**
+ * Adds one job. A producer's user may have permissions on the job's homes alone, and so none on receipts. `named` then returns the job as
+ * if the caller had given its id, which a worker remembers.
+ */
+export async function addJob(
+  store: BasicStore,
+  keys: QueueKeys,
+  job: Addition,
+  named: () => Addition,
+  call: Bounds,
+): Promise<AddResult> {
+  const [receipts, left] = [Receipts.of(store, keys.name), budget(store.clock, call)];
+  try {
+    if (!receipts.areDenied) return (await addJobs(store, keys, [job], call))[0] as AddResult;
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
+  }
+  const [result] = await addJobs(store, keys, [{ ...named(), ignoresReceipt: true }], left());
+  receipts.areDenied = true;
+  return result as AddResult;
 }
 
 /** Adds jobs with different ids in one transaction. Unlike commit(), the write leaves the store's reserve to workers. */
@@ -75,9 +99,10 @@ async function write(
 ): Promise<Certain<readonly PartResult[]>> {
   const named = jobs.filter(({ token }) => token !== undefined);
   const namedParts = (isRepeated: boolean): Transaction[] =>
-    named.map(({ id, success }) => {
-      const failure = isRepeated ? homesOf(keys, id).map((key) => op.get(key)) : [];
-      return { compare: isUnused(keys, id), success, failure };
+    named.map(({ id, success, ignoresReceipt }) => {
+      const homes = homesOf(keys, id);
+      const compare = ignoresReceipt ? homes.map((key) => when.absent(key)) : isUnused(keys, id);
+      return { compare, success, failure: isRepeated ? homes.map((key) => op.get(key)) : [] };
     });
   const random = jobs.filter(({ token }) => token === undefined);
   const id = random[0]?.id;
@@ -86,7 +111,10 @@ async function write(
   const withReceipt = (): Promise<Certain<readonly PartResult[]>> => {
     const success = [...random.flatMap((job) => job.success), ...receipts.writing(receipt)];
     const last = { compare: [when.absent(receipt), when.absent(keys.of('jobs', id))], success, failure: [] };
-    return certain(store, call, (bounds, again) => send(store, [...namedParts(again), last], bounds));
+    const limited = whileKept(store);
+    return certain(store, call, (bounds, again) =>
+      send(store, [...namedParts(again), last], again ? limited(bounds) : bounds),
+    );
   };
   const written = await withReceipt().catch((error: unknown) => {
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;

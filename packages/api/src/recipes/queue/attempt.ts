@@ -11,14 +11,14 @@ import { type Claim, type Claims, withCrashes } from './claims.js';
 import { Effects } from './completion.js';
 import { isJobError } from './job-error.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
-import type { JobWork, WorkedQueue, WorkOptions } from './options.js';
+import type { JobHandler, WorkedQueue, WorkOptions } from './options.js';
 
 /** The state that the attempts of one worker share. */
 export interface Workplace<Type> {
   readonly store: BasicStore;
   readonly queue: WorkedQueue<Type>;
   readonly claims: Claims;
-  readonly handler: JobWork<Type>;
+  readonly handler: JobHandler<Type>;
   readonly onFailure: WorkOptions<Type>['onFailure'];
   /** Aborted when the handlers must end, because the worker stops. */
   readonly interrupted: AbortSignal;
@@ -113,6 +113,8 @@ export class Attempt<Type> {
         return signalOf();
       },
     };
+    // Handlers pass their context on as the options of a call, which refuses any enumerable property that is no option.
+    Object.defineProperty(context, 'completion', { enumerable: false });
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
       await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));

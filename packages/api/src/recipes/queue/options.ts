@@ -83,10 +83,13 @@ export interface Job<Type> {
 }
 
 /** Job handler. `signal` is aborted when the worker loses its claim on the job or is stopping, and at the job's time limit. */
-export type JobWork<Type> = (
+export type JobHandler<Type> = (
   job: Job<Type>,
   context: { readonly signal: AbortSignal; readonly completion: Completion },
 ) => unknown;
+
+/** Job handler that uses no completion. */
+export type JobWork<Type> = (job: Job<Type>, context: { readonly signal: AbortSignal }) => unknown;
 
 /** An attempt that has failed. */
 export interface FailedAttempt<Type> {

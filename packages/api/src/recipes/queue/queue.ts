@@ -18,7 +18,7 @@ import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
-import { type Addition, type AddResult, addJobs, isUnused, newToken } from './adding.js';
+import { type Addition, type AddResult, addJob, isUnused, newToken } from './adding.js';
 import { addInBatches } from './batches.js';
 import { delaying, memoryOf, unranking } from './claims.js';
 import {
@@ -35,6 +35,7 @@ import {
 import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
   ADD,
+  type JobHandler,
   type JobSettings,
   type JobWork,
   NEW_JOB,
@@ -101,8 +102,10 @@ export class Queue<Type> {
   async add(value: Type, options?: NewJobOptions): Promise<AddResult> {
     const taken = checks.optionsOf('add', options, ADD);
     const json = this.#encode('the value', value);
-    const job = this.#additionOf(typeof json === 'string' ? json : await json, taken);
-    return (await addJobs(this.#store, this.#keys, [job], boundsOf(taken)))[0] as AddResult;
+    const text = typeof json === 'string' ? json : await json;
+    const job = this.#additionOf(text, taken);
+    const named = (): Addition => this.#additionOf(text, { ...taken, id: job.id });
+    return await addJob(this.#store, this.#keys, job, named, boundsOf(taken));
   }
 
   /**
@@ -138,7 +141,10 @@ export class Queue<Type> {
    * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and is retried later if
    * `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
    */
-  async work(handler: JobWork<Type>, options?: WorkOptions<Type>): Promise<void> {
+  work(handler: JobHandler<Type>, options?: WorkOptions<Type>): Promise<void>;
+  /** Processes jobs with a handler that uses no completion. A type that is derived from this method takes this signature. */
+  work(handler: JobWork<Type>, options?: WorkOptions<Type>): Promise<void>;
+  async work(handler: JobHandler<Type>, options?: WorkOptions<Type>): Promise<void> {
     await this.#store.task(work(this.#store, this.#queue, handler, options));
   }
 

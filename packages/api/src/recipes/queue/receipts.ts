@@ -3,6 +3,8 @@
  * repetition from adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes the receipt. A job with
  * a random id thus leaves no key behind, however many jobs there are.
  */
+import type { Bounds } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
 import type { Operation, OperationResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { Period } from '../../store/memory.js';
@@ -16,8 +18,19 @@ const DELETED_MAX = 4;
 
 const stores = new WeakMap<BasicStore, { readonly period: Period; readonly queues: Map<string, Receipts> }>();
 
+/** Returns the function that bounds each repetition of a write that begins now. A repetition that outlasts the receipt adds the jobs again. */
+export function whileKept(store: BasicStore): (bounds: Bounds) => Bounds {
+  const period = new Period(store.clock, KEPT_MS);
+  return (bounds) => {
+    if (period.isOver) throw new StoreError('timeout', 'rejected', 'it is too late to repeat the write');
+    return { ...bounds, deadlineMs: Math.min(bounds.deadlineMs ?? KEPT_MS, KEPT_MS) };
+  };
+}
+
 /** The receipts that one store writes for one queue, during one period. */
 export class Receipts {
+  /** True once the store has denied a receipt. Each denial adds a line to the audit log. */
+  areDenied = false;
   /** The lease of the first receipt, which the others share. */
   #lease: bigint | undefined;
   readonly #spent: string[] = [];

@@ -17,19 +17,19 @@ import { Backlog, type Changes, type Entry } from './backlog.js';
 import { type Choice, type Claim, Claims, type Crashes } from './claims.js';
 import { Isolation, type Neighbour } from './isolation.js';
 import { jobIn, type KeyState, type StoredJob } from './keys.js';
-import { type JobWork, WORK, type WorkedQueue, type WorkOptions } from './options.js';
+import { type JobHandler, WORK, type WorkedQueue, type WorkOptions } from './options.js';
 import { Presence } from './presence.js';
 import { Steps, type Taken } from './steps.js';
 
 export async function work<Type>(
   store: BasicStore,
   queue: WorkedQueue<Type>,
-  given: JobWork<Type>,
+  given: JobHandler<Type>,
   options?: WorkOptions<Type>,
 ): Promise<void> {
   const taken = checks.optionsOf('work', options, WORK);
   const { parallel = 1, ttlMs = 10_000, graceMs = 0, signal, deadlineMs, onFailure } = taken;
-  const handler = checks.callback<JobWork<Type>>()('handler', given);
+  const handler = checks.callback<JobHandler<Type>>()('handler', given);
   const ends = linked(signal, store.draining);
   const interrupted = linked(store.closing);
   const cleanUps = [() => ends.end(), () => interrupted.end()];

@@ -75,6 +75,19 @@ test('a job with a random id runs once, although it is done before add() or its 
   assert.deepEqual(runs, ['first', 'plain', 'with a shared lease', 'plain', 'in doubt', 'plain']);
 });
 
+test('add() does not repeat a job with a random id once its receipt may have expired', async (t) => {
+  const store = testStore();
+  let runs = 0;
+  void store
+    .another()
+    .queue('q')
+    .work(() => void (runs += 1), { ttlMs: 3_600_000 });
+  faultsOf(t, store).beforeLoss = () => store.clock.advance(660_000);
+  await assert.rejects(store.queue('q').add(1, { deadlineMs: 3_600_000 }), { kind: 'outcome-unknown' });
+  await store.clock.advance(10);
+  assert.equal(runs, 1);
+});
+
 test('a repeated add() has an unknown outcome if a worker of an earlier release has done the job', async (t) => {
   const store = testStore();
   const other = store.another();

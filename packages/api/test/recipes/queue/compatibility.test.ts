@@ -1,0 +1,37 @@
+/** Tests that queues ask no more of a program, or of its user, than they did in release 0.6.0. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Queue } from '@quorate/api';
+import { TestStore, testStore } from '@quorate/replica/test-store';
+import { userWorld } from '@quorate/testkit';
+
+test("a handler's context serves as the options of a call", async () => {
+  const store = testStore();
+  await store.queue('q').add(1);
+  void store.queue('q').work(async (job, context) => {
+    await store.kv.get('key', context);
+    await store.kv.put('key', 'written', { ...context, fence: job });
+  });
+  await store.clock.advance(10);
+  assert.equal(String((await store.kv.get('key'))?.value), 'written');
+  await store.close();
+});
+
+test('a handler with the type of the parameter of work() can be called with a signal alone', () => {
+  const handler: Parameters<Queue<number>['work']>[0] = ({ value }, { signal }) => (signal.aborted ? 0 : value);
+  const job = { id: 'a', value: 7, attempt: 1, key: 'q/claims/a', revision: 1 };
+  assert.equal(handler(job, { signal: new AbortController().signal }), 7);
+});
+
+test("a producer needs no permission on the queue's own keys", async () => {
+  const ranges = ['jobs', 'failed', 'done'].map((kind) => ({ key: `q/${kind}/`, rangeEnd: `q/${kind}0` }));
+  const store = new TestStore(userWorld(ranges), {});
+  const results = [await store.queue('q').add(1), await store.queue('q').add(2)];
+  for (const producer of [store.another(), store]) results.push(await producer.queue('q').add(3, { id: 'a' }));
+  assert.deepEqual(
+    results.map(({ added }) => added),
+    [true, true, true, false],
+  );
+  assert.equal((await store.kv.range({ prefix: 'q/jobs/' })).count, 3);
+  await assert.rejects(store.queue('foreign').add(1), { kind: 'denied' });
+});
