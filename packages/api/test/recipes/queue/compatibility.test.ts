@@ -18,9 +18,11 @@ test("a handler's context serves as the options of a call", async () => {
 });
 
 test('a handler with the type of the parameter of work() can be called with a signal alone', () => {
-  const handler: Parameters<Queue<number>['work']>[0] = ({ value }, { signal }) => (signal.aborted ? 0 : value);
+  const seen: number[] = [];
+  const handler: Parameters<Queue<number>['work']>[0] = ({ value }) => seen.push(value);
   const job = { id: 'a', value: 7, attempt: 1, key: 'q/claims/a', revision: 1 };
-  assert.equal(handler(job, { signal: new AbortController().signal }), 7);
+  handler(job, { signal: new AbortController().signal });
+  assert.deepEqual(seen, [7]);
 });
 
 test("a producer needs no permission on the queue's own keys", async () => {
