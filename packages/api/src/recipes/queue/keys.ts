@@ -5,7 +5,7 @@
  *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
  *     <queue>/delays/<id>    the time at which the job is due; expires then
  *     <queue>/failed/<id>    the job, after its last attempt has failed
- *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids
+ *     <queue>/done/<id>      the job's token, if it has one; kept for `rememberMs` to detect duplicate ids. A random id has none
  *
  * Processes of release 0.3.0 share a queue through the keys above. They ignore the keys below, and keep fields that they do not know.
  *
@@ -14,12 +14,15 @@
  *     <queue>/.queue/shared/<id>              put with each other claim
  *     <queue>/.queue/paused                   workers start no job
  *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
+ *     <queue>/.queue/added/<id>               a producer's receipt (receipts.ts)
+ *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
  *
  * The first three are a job's *marks*. Workers read no values until they claim a job, so a mark says everything in its name and version.
  * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
 import { clipped, isNumber, outlineOf } from '../../common/records.js';
+import type { KeyValue } from '../../store/backend.js';
 
 /** A job as it is stored. */
 export interface StoredJob {
@@ -33,12 +36,16 @@ export interface StoredJob {
   readonly priority?: number | undefined;
   /** The job's own limit of attempts. */
   readonly attempts?: number | undefined;
+  /** The job's own time limit in milliseconds. */
+  readonly timeoutMs?: number | undefined;
   /** Milliseconds since 1970, by the producer's clock. */
   readonly addedAt?: number | undefined;
   /** Milliseconds since 1970, by the worker's clock. */
   readonly failedAt?: number | undefined;
   /** Random text by which a repeated add() recognises its own job. Only a job with the caller's id has it. */
   readonly token?: string | undefined;
+  /** True if the id need not be remembered. Earlier releases do not say whether their ids are random. */
+  readonly randomId?: true | undefined;
 }
 
 export const CRASHED = 'the process ended before the job did';
@@ -75,7 +82,7 @@ function parsed(text: string): StoredJob | undefined {
   try {
     const job = JSON.parse(text) as Record<keyof StoredJob, unknown>;
     if (job.value === undefined || !Number.isInteger(job.failures)) return undefined;
-    for (const name of ['excused', 'priority', 'attempts', 'addedAt', 'failedAt'] as const) {
+    for (const name of ['excused', 'priority', 'attempts', 'timeoutMs', 'addedAt', 'failedAt'] as const) {
       if (name in job && !isNumber(job[name])) job[name] = undefined;
     }
     if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;
@@ -84,6 +91,15 @@ function parsed(text: string): StoredJob | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** A key without its value. Unlike a KeyValue, it keeps no response in memory. */
+export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
+  readonly key: string;
+}
+
+export function stateOf({ key, createRevision, modRevision, version, lease }: KeyValue): KeyState {
+  return { key: textOf(key), createRevision, modRevision, version, lease };
 }
 
 /** The two marks that count a job's crashes. */
@@ -107,6 +123,7 @@ export class QueueKeys {
   readonly own: string;
   readonly paused: string;
   readonly workers: string;
+  readonly priorities: string;
 
   constructor(name: string) {
     this.name = name;
@@ -114,6 +131,7 @@ export class QueueKeys {
     this.own = `${name}/.queue/`;
     this.paused = `${this.own}paused`;
     this.workers = `${this.own}workers/`;
+    this.priorities = `${this.own}priority/`;
   }
 
   of(kind: 'jobs' | 'claims' | 'delays' | 'failed' | 'done', id: string): string {
@@ -124,8 +142,12 @@ export class QueueKeys {
     return `${this.own}${company}/${id}`;
   }
 
+  receipt(id: string): string {
+    return `${this.own}added/${id}`;
+  }
+
   priority(priority: number, id: string): string {
-    return `${this.own}priority/${priority}/${id}`;
+    return `${this.priorities}${priority}/${id}`;
   }
 
   /** Reads the name of a key below the prefix. Returns undefined unless the key decides when a job runs. */

@@ -13,14 +13,14 @@ import { StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
-import { commit, leasesOf } from '../reserve.js';
+import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
-import { addJob, newToken } from './adding.js';
-import { delaying, unranking } from './claims.js';
+import { type Addition, type AddResult, addJob, isUnused, newToken } from './adding.js';
+import { addInBatches } from './batches.js';
+import { delaying, memoryOf, unranking } from './claims.js';
 import {
   countsOf,
   errorOf,
@@ -35,7 +35,11 @@ import {
 import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
   ADD,
+  type JobHandler,
+  type JobSettings,
   type JobWork,
+  NEW_JOB,
+  type NewJob,
   type NewJobOptions,
   QUEUE,
   type QueueOptions,
@@ -63,6 +67,10 @@ const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf(...JOB_STATES) }
 
 const HOUR_MS = 3_600_000;
 
+function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
+  return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+}
+
 export class Queue<Type> {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
@@ -71,38 +79,72 @@ export class Queue<Type> {
   /** Created by Store.queue(). */
   constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
     const taken = checks.optionsOf('queue', options, QUEUE);
-    const { schema, attempts = 5, retryAfterMs = 10_000, retryAfterMaxMs = retryAfterMs, keepFailedMs } = taken;
+    const {
+      schema,
+      attempts = 5,
+      retryAfterMs = 10_000,
+      retryAfterMaxMs = retryAfterMs,
+      keepFailedMs,
+      timeoutMs,
+    } = taken;
     if (retryAfterMaxMs < retryAfterMs) {
       throw checks.wrong('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
     }
     const keys = new QueueKeys(checks.name('name', name));
     const codec = schema && (checkedBy(schema) as Codec<Type, Type>);
-    const memory = new Memory(leasesOf(store), store.clock, taken.rememberMs ?? HOUR_MS);
+    const memory = memoryOf(store, keys, taken.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
-    this.#queue = { keys, codec, memory, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs };
+    this.#queue = { keys, codec, memory, attempts, timeoutMs, retryAfterMs, retryAfterMaxMs, keepFailedMs };
   }
 
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
-  async add(value: Type, options?: NewJobOptions): Promise<{ readonly id: string; readonly added: boolean }> {
-    const { id: given, delayMs = 0, priority = 0, attempts, ...call } = checks.optionsOf('add', options, ADD);
-    const [store, keys, { codec }] = [this.#store, this.#keys, this.#queue];
-    const id = given ?? crypto.randomUUID();
-    const json = codec === undefined ? jsonOf('the value', value) : String(await codec.encode(value));
-    const token = given === undefined ? undefined : newToken(store);
-    const rest = { failures: 0, addedAt: store.clock.dateMs(), priority: priority || undefined, attempts, token };
-    const success = [
-      ...this.#queueing(id, `{"value":${json},${JSON.stringify(rest).slice(1)}`, priority),
-      ...delaying(store, keys, id, delayMs),
-    ];
-    return { id, added: await addJob(store, keys, { id, token, success }, call) };
+  async add(value: Type, options?: NewJobOptions): Promise<AddResult> {
+    const taken = checks.optionsOf('add', options, ADD);
+    const json = this.#encode('the value', value);
+    const text = typeof json === 'string' ? json : await json;
+    const job = this.#additionOf(text, taken);
+    const named = (): Addition => this.#additionOf(text, { ...taken, id: job.id });
+    return await addJob(this.#store, this.#keys, job, named, boundsOf(taken));
+  }
+
+  /**
+   * Adds any number of jobs, and returns one result for each. All jobs are checked first, and then written in transactions of up to 100.
+   * If a later transaction fails, the error has the outcome `unknown` and says how many jobs are in the queue.
+   */
+  async addMany(jobs: readonly NewJob<Type>[], options?: CallOptions): Promise<readonly AddResult[]> {
+    const call = checks.optionsOf('addMany', options, CALL);
+    if (!Array.isArray(jobs)) throw checks.wrong('jobs', jobs, 'a list of jobs, each as { value, ...options }');
+    const taken = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB));
+    // The jobs of one transaction start in the order of their ids.
+    const randomIds = taken.map(() => crypto.randomUUID()).toSorted();
+    const additions: Addition[] = [];
+    for (const [index, { value, ...settings }] of taken.entries()) {
+      const json = await this.#encode(`the value of jobs[${index}]`, value as Type);
+      additions.push(this.#additionOf(json, settings, randomIds[index]));
+    }
+    return await addInBatches(this.#store, this.#keys, additions, call);
+  }
+
+  /**
+   * Returns an operation that adds a job, for a transaction or a completion: `txn.do(await queue.prepare(value))`. Its result is that of a
+   * nested transaction, whose `succeeded` is false if the id is known. The transaction's other operations run either way.
+   */
+  async prepare(value: Type, options?: NewJobOptions): Promise<Operation> {
+    const taken = checks.optionsOf('prepare', options, ADD);
+    const job = this.#additionOf(await this.#encode('the value', value), taken);
+    await register(this.#store, this.#keys.name, boundsOf(taken));
+    return op.txn(isUnused(this.#keys, job.id), job.success);
   }
 
   /**
    * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and is retried later if
    * `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
    */
-  async work(handler: JobWork<Type>, options?: WorkOptions<Type>): Promise<void> {
+  work(handler: JobHandler<Type>, options?: WorkOptions<Type>): Promise<void>;
+  /** Processes jobs with a handler that uses no completion. A type that is derived from this method takes this signature. */
+  work(handler: JobWork<Type>, options?: WorkOptions<Type>): Promise<void>;
+  async work(handler: JobHandler<Type>, options?: WorkOptions<Type>): Promise<void> {
     await this.#store.task(work(this.#store, this.#queue, handler, options));
   }
 
@@ -170,7 +212,10 @@ export class Queue<Type> {
     const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
     const queued = firstOf(read.results[0]);
     const deletions = [...homes, ...others].map((key) => op.delete(key));
-    deletions.push(...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority));
+    deletions.push(
+      op.delete(keys.receipt(id)),
+      ...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority),
+    );
     const { results } = await commit(this.#store, [], deletions, [], left());
     return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
   }
@@ -210,6 +255,29 @@ export class Queue<Type> {
     await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
     });
+  }
+
+  /** Returns a value's JSON, at once unless a schema must check it. */
+  #encode(name: string, value: Type): string | Promise<string> {
+    const { codec } = this.#queue;
+    return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
+  }
+
+  #additionOf(json: string, settings: JobSettings, fallbackId?: string): Addition {
+    const { id: given, delayMs = 0, priority = 0, attempts, timeoutMs } = settings;
+    const store = this.#store;
+    const id = given ?? fallbackId ?? crypto.randomUUID();
+    const token = given === undefined ? undefined : newToken(store);
+    const own = {
+      priority: priority || undefined,
+      attempts,
+      timeoutMs,
+      token,
+      randomId: given === undefined || undefined,
+    };
+    const rest = JSON.stringify({ failures: 0, addedAt: store.clock.dateMs(), ...own });
+    const queueing = this.#queueing(id, `{"value":${json},${rest.slice(1)}`, priority);
+    return { id, token, success: [...queueing, ...delaying(store, this.#keys, id, delayMs)] };
   }
 
   /** Returns the operations that put a job into the queue. */
