@@ -18,21 +18,29 @@ export interface Evidence {
   readonly memberOf: (full: NamedFull) => Promise<number>;
 }
 
-/** Returns the name of the full's member, if the next check of that member has found it to differ. */
-async function suspectOf(full: NamedFull, { checks, memberOf }: Evidence): Promise<string | undefined> {
-  const later = checks.filter(({ index }) => index >= full.index);
-  if (later.every(({ differing }) => differing.length === 0)) return undefined;
-  const id = await memberOf(full);
-  for (const { members, differing } of later) {
+/** Returns the member's name, if the first check that compared it after `index` has found it to differ, with or without a majority. */
+function differingAfter(index: number, id: number, checks: readonly CheckRecord[]): string | undefined {
+  for (const { members, differing } of checks.filter((check) => check.index >= index)) {
     const member = members.find((one) => one.id === id);
-    if (differing.includes(id)) return member?.name ?? String(id);
+    if (member?.result === 'different' || differing.includes(id)) return member?.name ?? String(id);
     if (member?.result === 'equal') break;
   }
   return undefined;
 }
 
+async function suspectOf(full: NamedFull, { checks, memberOf }: Evidence): Promise<string | undefined> {
+  const hasVerdict = checks.some(({ result, differing }) => result === 'different' || differing.length > 0);
+  return hasVerdict ? differingAfter(full.index, await memberOf(full), checks) : undefined;
+}
+
 function from(name: string): string {
   return `comes from the member ${name}, which a check then found to differ`;
+}
+
+/** Returns the warning of a restore that has replayed a verdict on its full. Release 0.6.0 leaves no note of that in the bucket. */
+export function replayedDoubts({ name, index }: NamedFull, memberId: number, checks: readonly CheckRecord[]): string[] {
+  const suspect = differingAfter(index, memberId, checks);
+  return suspect === undefined ? [] : [`${name} ${from(suspect)}, so the restored data may be wrong`];
 }
 
 /** Returns undefined if the fulls agree, and one of them at least is beyond suspicion. The error's `choices` are the suspects. */
@@ -48,7 +56,7 @@ export async function blame(evidence: Evidence): Promise<ArchiveError | undefine
     if (suspect === undefined || suspects.includes(undefined)) return undefined;
     return new ArchiveError('damaged', `${last.name} ${from(suspect)}, and no other full confirms it`, {
       file: last.name,
-      choices: [last.name],
+      choices: agreeing.map(({ name }) => name),
     });
   }
   const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;

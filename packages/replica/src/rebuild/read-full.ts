@@ -65,13 +65,16 @@ export async function readFull(
   return header;
 }
 
-export async function loadFull(reading: Reading, pause: () => Promise<void>): Promise<StateMachine> {
+export async function loadFull(
+  reading: Reading,
+  pause: () => Promise<void>,
+): Promise<{ readonly state: StateMachine; readonly memberId: number }> {
   const { name, parts } = reading.full;
   const loader = StateMachine.loader(nodePlatform);
   loader.expect(parts.reduce((sum, { contentBytes }) => sum + contentBytes, 0));
-  const { metadata } = await readFull(reading, (block) => loader.push(block), pause);
+  const { metadata, ids } = await readFull(reading, (block) => loader.push(block), pause);
   while (understood(name, () => loader.prepare())) await pause();
-  return understood(name, () => loader.finish(metadata));
+  return { state: understood(name, () => loader.finish(metadata)), memberId: ids.memberId };
 }
 
 function understood<T>(file: string, work: () => T): T {

@@ -28,6 +28,7 @@ import { type CheckRecord, decodeCheckResult } from '../core/members/check-recor
 import { containsCommand } from '../core/state/command-version.js';
 import type { StateMachine } from '../core/state/state-machine.js';
 import type { BackupStatus } from '../member/interface/backup.js';
+import { replayedDoubts } from './blame.js';
 import { entriesUntil } from './dates.js';
 import { loadFull, requireKnown } from './read-full.js';
 import { REVISION_GAP } from './revision-gap.js';
@@ -82,9 +83,14 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     await (options.pause ?? setImmediate)();
     options.signal?.throwIfAborted();
   };
-  const state = await loadFull(reading, pause);
+  const { state, memberId } = await loadFull(reading, pause);
+  const checks: CheckRecord[] = [];
+  const checked = (check: CheckRecord): void => {
+    checks.push(check);
+    options.checked?.(check);
+  };
   const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
-  const replay = new Replay(state, lastRevision, pause, options);
+  const replay = new Replay(state, lastRevision, pause, { ...options, checked });
   const marked = await replay.run(reading);
   const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
   state.store.endExpecting();
@@ -93,8 +99,10 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     requireUploaded(options.uploaded, target, moment);
   const left = options.uploaded && leftBehind(catalog, options.timeline, reading, moment);
   if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
+  const doubts = replayedDoubts(reading.full, memberId, checks);
   const warnings = [
     ...reading.warnings,
+    ...doubts,
     ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
   ];
   const current = currentTimeline(catalog);
@@ -112,7 +120,7 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     highestRevision,
     newestTimeMs,
     isPastEnd,
-    isInDoubt: reading.doubts.length > 0,
+    isInDoubt: reading.doubts.length + doubts.length > 0,
     warnings,
   };
 }

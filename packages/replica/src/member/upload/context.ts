@@ -1,5 +1,7 @@
 /** The things that the parts of the uploader share. */
+
 import type { Archive, SealedFile } from '@quorate/archive';
+import type { Entry } from '@quorate/raft';
 import type { Replica } from '../../core/replica.js';
 import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '../../seams/index.js';
 import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
@@ -55,4 +57,6 @@ export interface LeaderContext extends MemberContext {
   readonly attempts: Attempts;
   /** Puts a file, and repeats that until it succeeds. */
   put(file: SealedFile): Promise<void>;
+  /** Notes the verdicts of checks among entries that are about to be uploaded. */
+  noteVerdicts(timeline: string, entries: readonly Entry[]): Promise<void>;
 }

@@ -59,6 +59,7 @@ export class LogUpload {
     const content = await this.#gather(last);
     const mark = content?.marks.at(-1);
     if (content === undefined || mark === undefined) return false;
+    await this.#context.noteVerdicts(this.#timeline, content.entries);
     const previous = this.#end.file;
     const file = await archive.sealLog(this.#timeline, this.#writer, { clusterVersion, previous, ...content });
     // The entries are dropped before the put, which may take hours.

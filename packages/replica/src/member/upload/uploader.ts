@@ -149,6 +149,9 @@ export class Uploader {
         counts.uploadedBytes += file.bytes.length;
         this.#dates = { ...this.#dates, lastUploadMs: Math.floor(calendar.dateMs()) };
       },
+      noteVerdicts: async (timeline, entries) => {
+        if (await this.#doubts.noteAmong(timeline, entries)) this.#surveyDueMs = Number.NEGATIVE_INFINITY;
+      },
     };
     // A note is not worth a second attempt, which would hold up a member that stops.
     this.#notes = new EndNotes({ ...this.#context, archive });

@@ -5,6 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { BackupKey, BucketError, type Interceptor, listFulls, MemoryBucket, planRetention } from '@quorate/archive';
 import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { Doubts } from '../../../src/member/upload/doubts.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import type { VirtualMember } from '../../core/virtual-cluster.js';
@@ -308,6 +309,27 @@ test('a check without a majority disputes the fulls', async () => {
   backed.leader.replica?.checks.request(() => {});
   await backed.until(() => backed.names('/dispute').length === 1);
   assert.match((await rebuild(backed.archive, { kind: 'latest' })).warnings.join(), /may be wrong/);
+  await backed.run(15_000);
+  // Release 0.6.0 writes no note, so only the log has the verdict.
+  for (const name of backed.names('/dispute')) backed.bucket.files.delete(name);
+  assert.ok((await rebuild(backed.archive, { kind: 'latest' })).isInDoubt);
+  await assert.rejects(verify(backed.archive), /which a check then found to differ/);
+});
+
+test('a verdict from an outage of the bucket is noted by a leader that has never seen it in force', async (t) => {
+  // A repair takes the verdict out of the state before the next leader looks.
+  t.mock.method(Doubts.prototype, 'look', () => {});
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const { leader, cluster } = backed;
+  leader.put('key', 'value');
+  await backed.uploaded();
+  backed.bucket.intercept = failing;
+  flip(leader, 'key');
+  leader.halted = () => cluster.after(0, () => leader.kill());
+  leader.replica?.checks.request(() => {});
+  await backed.until(() => cluster.leader !== undefined && cluster.leader !== leader);
+  backed.bucket.intercept = working;
+  await backed.until(() => backed.names('/doubt').length === 1 && backed.fulls === 2);
 });
 
 test('two fulls that disagree stay disputed, whatever later fulls and checks say', async () => {
