@@ -23,10 +23,13 @@ export function* rollingUpgrade(stage: Stage): Plan {
   const member = random.pick(isBack ? upgraded : former);
   const release = releases.of(member) + (isBack ? -1 : 1);
   const { highest: known } = releases.versionsOf(former[0] ?? leader);
-  // The leader must reject a command unless every member supports the command's version.
-  leader.execute(Uint8Array.of(known + 1, 0), (result) =>
-    require(!result.ok, 'upgrade', () => `${leader.name} takes a command of version ${known + 1}`),
-  );
+  // The leader must reject a command unless every member supports the command's version. It holds the command while a member is away,
+  // and rightly takes it if the last old member comes back upgraded.
+  if (isBack || former.length > 1 || release > NEWEST_RELEASE) {
+    leader.execute(Uint8Array.of(known + 1, 0), (result) =>
+      require(!result.ok, 'upgrade', () => `${leader.name} takes a command of version ${known + 1}`),
+    );
+  }
   if (release <= NEWEST_RELEASE) {
     member.crash(world.drawCrashKind(random), `is to run release ${release}`);
     releases.change(member, release);
