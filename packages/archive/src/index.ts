@@ -3,7 +3,14 @@ export type { Bucket, ListedFile } from './bucket/bucket.js';
 export { type BucketOperation, type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
 export { overdue, pauseAfter, RETRY_POLICY, type RetryPolicy, type Waiter } from './bucket/retrying-bucket.js';
 export { type BackupTarget, checkBackupTarget, type S3Settings } from './bucket/target.js';
-export { ArchiveError, type ArchiveErrorKind, asProblem, BucketError, type BucketErrorKind } from './common/errors.js';
+export {
+  ArchiveError,
+  type ArchiveErrorDetails,
+  type ArchiveErrorKind,
+  asProblem,
+  BucketError,
+  type BucketErrorKind,
+} from './common/errors.js';
 export { describeMoment, type Moment } from './common/moment.js';
 export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type StoredFullRecord } from './format/archive.js';
 export type { SealedFile } from './format/envelope.js';

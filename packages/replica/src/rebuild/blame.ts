@@ -2,7 +2,7 @@
  * Decides which full is wrong. A leader whose memory is damaged uploads a full with sound files and a fitting hash, and a replay from that
  * full then misses every sound one. Only the members' checks, whose results are in the log, tell the two sides apart.
  */
-import { ArchiveError, type StoredFullRecord } from '@quorate/archive';
+import { ArchiveError, type ArchiveErrorDetails, type StoredFullRecord } from '@quorate/archive';
 import type { CheckRecord } from '../core/members/check-record.js';
 
 export type NamedFull = StoredFullRecord & { readonly name: string };
@@ -18,63 +18,87 @@ export interface Evidence {
   readonly memberOf: (full: NamedFull) => Promise<number>;
 }
 
-/** Returns the member's name, if the first check that compared it after `index` has found it to differ, with or without a majority. */
-function differingAfter(index: number, id: number, checks: readonly CheckRecord[]): string | undefined {
+/** A member that a check has found to differ. Without a majority, every compared member differs, and the check says nothing of who is right. */
+interface Suspect {
+  readonly name: string;
+  readonly hasMajority: boolean;
+}
+
+/** A rehearsal's finding that some fulls are wrong, or may be. */
+export class Blame extends ArchiveError {
+  /** The fulls of members that a majority has found to differ. */
+  readonly doubted: readonly string[];
+  /** The fulls of which nothing says whether they are right. */
+  readonly disputed: readonly string[];
+
+  constructor(
+    message: string,
+    doubted: readonly NamedFull[],
+    disputed: readonly NamedFull[],
+    details?: ArchiveErrorDetails,
+  ) {
+    super('damaged', message, { ...details, choices: [...disputed, ...doubted].map(({ name }) => name) });
+    this.doubted = doubted.map(({ name }) => name);
+    this.disputed = disputed.map(({ name }) => name);
+  }
+}
+
+/** Only the first check that has compared the member after `index` counts. */
+function suspectAfter(index: number, id: number, checks: readonly CheckRecord[]): Suspect | undefined {
   for (const { members, differing } of checks.filter((check) => check.index >= index)) {
     const member = members.find((one) => one.id === id);
-    if (member?.result === 'different' || differing.includes(id)) return member?.name ?? String(id);
+    const hasMajority = members.some(({ result }) => result === 'equal');
+    if (member?.result === 'different' || differing.includes(id))
+      return { name: member?.name ?? String(id), hasMajority };
     if (member?.result === 'equal') break;
   }
   return undefined;
 }
 
-async function suspectOf(full: NamedFull, { checks, memberOf }: Evidence): Promise<string | undefined> {
-  const hasVerdict = checks.some(({ result, differing }) => result === 'different' || differing.length > 0);
-  return hasVerdict ? differingAfter(full.index, await memberOf(full), checks) : undefined;
+async function suspectsOf({ fulls, checks, memberOf }: Evidence): Promise<ReadonlyMap<NamedFull, Suspect>> {
+  const suspects = new Map<NamedFull, Suspect>();
+  if (checks.every(({ result, differing }) => result !== 'different' && differing.length === 0)) return suspects;
+  for (const full of fulls) {
+    const suspect = suspectAfter(full.index, await memberOf(full), checks);
+    if (suspect !== undefined) suspects.set(full, suspect);
+  }
+  return suspects;
 }
 
-function from(name: string): string {
-  return `comes from the member ${name}, which a check then found to differ`;
+function from(suspect: Suspect | undefined): string {
+  return `comes from the member ${suspect?.name}, which a check then found to differ`;
 }
 
 /** Returns the warning of a restore that has replayed a verdict on its full. Release 0.6.0 leaves no note of that in the bucket. */
 export function replayedDoubts({ name, index }: NamedFull, memberId: number, checks: readonly CheckRecord[]): string[] {
-  const suspect = differingAfter(index, memberId, checks);
+  const suspect = suspectAfter(index, memberId, checks);
   return suspect === undefined ? [] : [`${name} ${from(suspect)}, so the restored data may be wrong`];
 }
 
-/** Returns undefined if the fulls agree, and one of them at least is beyond suspicion. The error's `choices` are the suspects. */
-export async function blame(evidence: Evidence): Promise<ArchiveError | undefined> {
+/** Returns undefined if the fulls agree, and the last one is beyond suspicion or confirmed by one that is. */
+export async function blame(evidence: Evidence): Promise<Blame | undefined> {
   const { fulls, unmatched } = evidence;
   const agreeing = fulls.slice(0, unmatched && fulls.indexOf(unmatched));
   const [first] = fulls as [NamedFull];
   const last = agreeing.at(-1) ?? first;
-  const suspects: (string | undefined)[] = [];
-  for (const full of agreeing) suspects.push(await suspectOf(full, evidence));
-  const suspect = suspects.at(-1);
+  const suspects = await suspectsOf(evidence);
+  const doubted = fulls.filter((full) => suspects.get(full)?.hasMajority === true);
+  const disputed = fulls.filter((full) => suspects.get(full)?.hasMajority === false);
+  const suspect = `${last.name} ${from(suspects.get(last))}`;
   if (unmatched === undefined) {
-    if (suspect === undefined || suspects.includes(undefined)) return undefined;
-    return new ArchiveError('damaged', `${last.name} ${from(suspect)}, and no other full confirms it`, {
-      file: last.name,
-      choices: agreeing.map(({ name }) => name),
-    });
+    if (suspects.size < fulls.length) return undefined;
+    return new Blame(`${suspect}, and no other full confirms it`, doubted, disputed, { file: last.name });
   }
   const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
-  const other = await suspectOf(unmatched, evidence);
-  if (suspect !== undefined && other === undefined) {
-    const problem = `${last.name} ${from(suspect)}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
-    return new ArchiveError('damaged', problem, { file: last.name, choices: [last.name] });
+  if (agreeing.every((full) => doubted.includes(full)) && doubted.includes(last) && !suspects.has(unmatched)) {
+    const problem = `${suspect}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
+    return new Blame(problem, doubted, disputed, { file: last.name });
   }
-  if (other !== undefined && suspect === undefined) {
+  if (doubted.includes(unmatched) && !suspects.has(last)) {
     // The replay has only loaded the first full, and has compared it with nothing.
-    const lastGood = last === first ? undefined : last;
-    return new ArchiveError('damaged', `${difference}, and ${from(other)}`, {
-      file: unmatched.name,
-      lastGood,
-      choices: [unmatched.name],
-    });
+    const details = { file: unmatched.name, lastGood: last === first ? undefined : last };
+    return new Blame(`${difference}, and ${from(suspects.get(unmatched))}`, doubted, disputed, details);
   }
-  return new ArchiveError('damaged', `${difference}: one of the two is wrong, and no check of the members says which`, {
-    choices: [last.name, unmatched.name],
-  });
+  const problem = `${difference}: one of the two is wrong, and no check of the members says which`;
+  return new Blame(problem, doubted, [...new Set([last, unmatched, ...disputed])]);
 }

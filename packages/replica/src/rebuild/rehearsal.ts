@@ -77,10 +77,19 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
     rebuilt = await replay(archive, catalog, stretch, { ...options, timeline: timeline.id });
   const { moment: to, state, warnings: found } = rebuilt as Rebuilt;
   const isRecorded = await record(archive, timeline.id, to, warnings);
-  const fulls = stretches.flatMap((stretch) => stretch.fulls);
-  const { index, revision, timeMs } = fulls[0] as NamedFull;
+  // A full that gaps part from all others has been compared with nothing.
+  const compared = stretches.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
+  const { index, revision, timeMs } = stretches[0]?.fulls[0] as NamedFull;
   const [from, keys] = [{ index, revision, timeMs }, state.store.keyCount];
-  return { timeline: timeline.id, from, to, fulls: fulls.length, keys, isRecorded, warnings: [...warnings, ...found] };
+  return {
+    timeline: timeline.id,
+    from,
+    to,
+    fulls: Math.max(1, compared.length),
+    keys,
+    isRecorded,
+    warnings: [...warnings, ...found],
+  };
 }
 
 /** Returns undefined for a stretch that ends at its gap. */

@@ -19,6 +19,7 @@ import {
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { Blame } from './blame.js';
 import { parsing } from './read-full.js';
 import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
 
@@ -132,9 +133,11 @@ async function noteFailure(
   error: ArchiveError,
 ): Promise<void> {
   if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
-  for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
-    if (error.choices.includes(full.name))
-      await noteSuspicion(archive, full, error.choices.length > 1 ? 'dispute' : 'doubt');
+  const { doubted = [], disputed = [] } = error instanceof Blame ? error : {};
+  for (const full of catalog.timelines.flatMap(({ fulls }) => fulls)) {
+    if (disputed.includes(full.name)) await noteSuspicion(archive, full, 'dispute');
+    if (doubted.includes(full.name)) await noteSuspicion(archive, full, 'doubt');
+  }
   const checkState = parsing(setImmediate);
   const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {

@@ -254,7 +254,7 @@ describe('verify', () => {
     await history.full();
     await history.log(put('b', '2'));
     const { from, fulls } = await verify(history.archive, { isWhole: true });
-    assert.deepEqual([from.revision, fulls], [1, 2]);
+    assert.deepEqual([from.revision, fulls], [1, 1]);
     damage(history, early);
     await assert.rejects(verify(history.archive, { isWhole: true }), { file: early });
     const { files } = bucketOf(history);
