@@ -134,6 +134,10 @@ function readEntry(key: string, { name, line, items }: Entry, reading: Reading):
     errors.push(`${file} line ${line}: ${visible} has an invisible character, such as a no-break space: remove it`);
     return;
   }
+  // Inside braces, `key:value` without a space is a key that has no value.
+  const glued = items?.length === 0 ? keysIn(name)[0] : undefined;
+  if (glued !== undefined) errors.push(`${file} line ${line}: ${glued} needs a space behind its colon`);
+  else if (items?.length === 0 && isProtecting(key)) warnings.push(`${place} is empty, and counts as not set`);
   if (items?.length === 0) return;
   const swallowed = items?.flatMap(({ source }) => keysIn(source))[0];
   if (REFUSED_KEYS.has(key)) errors.push(`${place} is refused: ${REFUSED_KEYS.get(key)}`);
@@ -159,6 +163,11 @@ function keysIn(text: string): readonly string[] {
   return [...KEY_NAMES].filter(
     (key) => spaced.includes(`${key}: `) || (key.includes('-') && spaced.includes(` ${key}:`)),
   );
+}
+
+/** Whether the key is one of those that keep a client or a peer without a certificate out. */
+function isProtecting(key: string): boolean {
+  return /^(?:client|peer)-transport-security(?:\.(?:client-cert-auth|trusted-ca-file))?$/.test(key);
 }
 
 function isSection(key: string): boolean {

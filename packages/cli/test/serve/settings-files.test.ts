@@ -204,6 +204,13 @@ test('a protecting setting that the environment has lost is reported, without it
 const outputOf = (joint: string): string =>
   delivered(Buffer.from(YAML_BLOCKS.join('\n').replace('\n  client-cert-auth', joint)), 'file', ofConfigFile).output;
 
+test('a key of TLS that has lost its value or its space is named', () => {
+  const said = (section: string): string =>
+    delivered(Buffer.from(`client-transport-security: ${section}`), 'file', ofConfigFile).output;
+  assert.match(said('{auto-tls: true, client-cert-auth:true}'), /client-cert-auth needs a space/);
+  assert.match(said('\n  client-cert-auth:\n'), /client-cert-auth is empty/);
+});
+
 test('a key of TLS that has become part of a comment is warned of, unless it begins the comment', () => {
   assert.match(outputOf(' # ours  client-cert-auth'), /line 6: client-cert-auth is part of a comment/);
   assert.doesNotMatch(outputOf('\n  # client-cert-auth'), /comment/);
