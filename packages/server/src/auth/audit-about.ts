@@ -45,6 +45,8 @@ const ABOUT: ReadonlySet<string> = new Set([
 /** Maximum length of a logged text or key. */
 export const TEXT_MAX = 1024;
 const BRIEF_MAX = 2048;
+/** So many operations take more than BRIEF_MAX characters. */
+const BRIEF_ITEMS_MAX = 128;
 /** Most control characters of a key that is logged as text. JSON takes six characters for each. */
 const CONTROLS_MAX = 16;
 
@@ -63,9 +65,24 @@ export function aboutOf(fields: Fields | undefined, response?: TxnResponse): obj
 
 /** Describes a call that changed nothing. */
 export function brieflyAbout(fields: Fields | undefined): object | undefined {
-  const about = aboutOf(fields);
+  const about = aboutOf(startOf(fields) as Fields | undefined);
   const text = JSON.stringify(about ?? {});
   return text.length <= BRIEF_MAX ? about : { truncated: clipped(text, BRIEF_MAX) };
+}
+
+/** Returns the first BRIEF_ITEMS_MAX items of the lists in a request, because describing thousands of operations takes milliseconds. */
+export function startOf(request: unknown, left: { items: number } = { items: BRIEF_ITEMS_MAX }): unknown {
+  if (typeof request !== 'object' || request === null || request instanceof Uint8Array) return request;
+  if (!Array.isArray(request))
+    return Object.fromEntries(
+      Object.entries(request).map(([name, value]) => [name, name === 'compare' ? [] : startOf(value, left)]),
+    );
+  const items: unknown[] = [];
+  for (const item of request) {
+    if (item !== undefined && --left.items < 0) break;
+    items.push(startOf(item, left));
+  }
+  return items;
 }
 
 function partOf(request: unknown): unknown {

@@ -63,6 +63,7 @@ const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
 /** A write is refused if it has found no capacity in this time. */
 const QUEUED_MS_MAX = 30_000;
 const CAPACITY_RETRY_MS = 5;
+const LAST_LINES_MS = 2_000;
 
 function lineOf(fields: object): string {
   return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
@@ -78,6 +79,9 @@ async function append(path: string, text: string): Promise<void> {
     await file.close();
   }
 }
+
+/** Writes a batch of lines. */
+type Append = (text: string) => Promise<void>;
 
 type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
 
@@ -103,7 +107,7 @@ export function whoOf(callers: Callers | undefined, credentials: Credentials): (
 export class AuditLog implements Audit {
   /** Number of lines lost since startup because they could not be written. */
   linesLost = 0;
-  readonly #target: string;
+  readonly #target: string | Append;
   readonly #failed: (error: Error) => void;
   #waiting: string[] = [];
   #waitingLength = 0;
@@ -120,14 +124,14 @@ export class AuditLog implements Audit {
   #isFailing = false;
 
   /**
-   * `target` is a file path or `stderr`. Throws if the file cannot be opened.
+   * `target` is a file path, or writes to standard error. Throws if the file cannot be opened.
    *
    * `failed` is called when a write fails. A run of consecutive failures causes only one call.
    */
-  constructor(target: string, failed: (error: Error) => void) {
+  constructor(target: string | Append, failed: (error: Error) => void) {
     this.#target = target;
     this.#failed = failed;
-    if (target !== 'stderr') appendFileSync(target, '', { mode: FILE_MODE });
+    if (typeof target === 'string') appendFileSync(target, '', { mode: FILE_MODE });
   }
 
   record(entry: AuditEntry, isRefusal = false): void {
@@ -170,10 +174,6 @@ export class AuditLog implements Audit {
   }
 
   #add(line: string): void {
-    if (this.#target === 'stderr') {
-      process.stderr.write(line);
-      return;
-    }
     if (this.#waitingLength > WAITING_MAX) {
       this.#lose(1);
       return;
@@ -186,7 +186,11 @@ export class AuditLog implements Audit {
   /** Resolves once every buffered line has been written or dropped. */
   async close(): Promise<void> {
     this.#refusals.endPeriod();
-    await this.#writing;
+    if (typeof this.#target === 'string') return await this.#writing;
+    // The reader of standard error may never read again.
+    const closed = new AbortController();
+    await Promise.race([this.#writing, delay(LAST_LINES_MS, undefined, closed).catch(() => {})]);
+    closed.abort();
   }
 
   async #write(): Promise<void> {
@@ -195,7 +199,8 @@ export class AuditLog implements Audit {
       const reported = this.#gap;
       this.#batchBeganMs = performance.now();
       try {
-        await append(this.#target, this.#take());
+        const target = this.#target;
+        await (typeof target === 'string' ? append(target, this.#take()) : target(this.#take()));
         this.#gap -= reported;
         this.#isFailing = false;
       } catch (error) {

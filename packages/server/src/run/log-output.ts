@@ -22,10 +22,16 @@ export interface LineTarget {
   readonly blocks: boolean;
 }
 
+interface Waiting {
+  bytes: Buffer;
+  /** Set if the writer waits for its text, and so bounds it by itself. */
+  readonly done?: (error: Error | null) => void;
+}
+
 export class LineOutput {
   readonly #target: LineTarget;
   readonly #onLost: (lines: number) => void;
-  readonly #waiting: Buffer[] = [];
+  readonly #waiting: Waiting[] = [];
   #waitingBytes = 0;
   /** Whether an asynchronous write or a retry timer is pending. */
   #isBusy = false;
@@ -56,9 +62,17 @@ export class LineOutput {
       this.#linesLost += 1;
       return;
     }
-    this.#waiting.push(bytes);
+    this.#waiting.push({ bytes });
     this.#waitingBytes += bytes.length;
     if (!this.#isBusy) this.#writeWaiting();
+  }
+
+  /** Queues whole lines of any length, and settles when they have been written. The caller must await that before its next call. */
+  writeWhole(lines: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ bytes: Buffer.from(lines), done: (error) => (error === null ? resolve() : reject(error)) });
+      if (!this.#isBusy) this.#writeWaiting();
+    });
   }
 
   /** Writes the waiting lines before the process ends. Gives up after LAST_LINES_MS. */
@@ -114,28 +128,30 @@ export class LineOutput {
   }
 
   #next(): Buffer {
-    return this.#isCutOff ? LINE_BREAK : (this.#waiting[0] ?? LINE_BREAK);
+    return this.#isCutOff ? LINE_BREAK : (this.#waiting[0]?.bytes ?? LINE_BREAK);
   }
 
   /** Handles the result of a write. Returns false if the write must be retried later. */
   #takeResult(error: NodeJS.ErrnoException | null, written: number): boolean {
     if (error?.code === 'EAGAIN') return false;
-    const [line = LINE_BREAK] = this.#waiting;
+    const first = this.#waiting[0] ?? { bytes: LINE_BREAK };
+    const { bytes: line, done } = first;
     if (error === null && this.#isCutOff) {
       this.#isCutOff = false;
       return true;
     }
     if (error === null && written < line.length) {
-      this.#waiting[0] = line.subarray(written);
-      this.#waitingBytes -= written;
+      first.bytes = line.subarray(written);
+      if (done === undefined) this.#waitingBytes -= written;
       this.#isPartlyWritten = true;
       return true;
     }
     this.#waiting.shift();
-    this.#waitingBytes -= line.length;
+    if (done === undefined) this.#waitingBytes -= line.length;
+    done?.(error);
     if (error === null) this.#reportLost();
     else {
-      this.#linesLost += 1;
+      if (done === undefined) this.#linesLost += 1;
       this.#isCutOff ||= this.#isPartlyWritten;
     }
     this.#isPartlyWritten = false;

@@ -63,12 +63,22 @@ export function logLinesLost(): number {
   return output?.linesLost ?? 0;
 }
 
-/** Returns a function that writes a line to standard error. All loggers in the process share one output buffer. */
-function writeToStandardError(onLost: (lines: number) => void): (line: string) => void {
+/** All loggers in the process share one output buffer. */
+function sharedOutput(onLost: (lines: number) => void): LineOutput {
   const only = output ?? new LineOutput(standardError(), onLost);
   if (output === undefined) process.on('exit', () => only.writeLast());
   output = only;
+  return only;
+}
+
+function writeToStandardError(onLost: (lines: number) => void): (line: string) => void {
+  const only = sharedOutput(onLost);
   return (line) => only.write(line);
+}
+
+/** Writes lines of the audit log between those of the log. See LineOutput.writeWhole(). */
+export function appendToLog(lines: string): Promise<void> {
+  return sharedOutput(() => {}).writeWhole(lines);
 }
 
 /**

@@ -9,7 +9,7 @@ import { SwitchedAudit } from '../auth/switched-audit.js';
 import { errorFields } from '../common/error-fields.js';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { declaresRoot } from '../config/root-relations.js';
-import type { Log } from './log.js';
+import { appendToLog, type Log } from './log.js';
 
 export interface ServerUsers {
   readonly callers: Callers;
@@ -44,7 +44,7 @@ export async function openUsers(
 export function openAudit({ auditLog }: AuthConfig, log: Log): AuditLog | undefined {
   const failed = (error: Error): void => log.error(errorFields(error), 'QUORATE_AUDIT_LOG cannot be written');
   try {
-    return auditLog === undefined ? undefined : new AuditLog(auditLog, failed);
+    return auditLog === undefined ? undefined : new AuditLog(auditLog === 'stderr' ? appendToLog : auditLog, failed);
   } catch (cause) {
     throw new Error(`QUORATE_AUDIT_LOG: ${(cause as Error).message}`, { cause });
   }

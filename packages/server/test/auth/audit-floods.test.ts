@@ -257,3 +257,11 @@ test('a key of control characters makes no line much longer than its request', (
     rangeEnd: '\0',
   });
 });
+
+test('a standard error that nobody reads costs lines, and neither memory nor the stop', async () => {
+  const auditLog = new AuditLog(() => new Promise(() => {}), assert.ifError);
+  const entry = { user: 'anna', address: 'a:1', call: 'Put', about: LONG, outcome: 'ok' };
+  for (let count = 0; count < 8; count++) auditLog.record(entry);
+  assert.equal(auditLog.linesLost, 3);
+  await auditLog.close();
+});

@@ -143,7 +143,7 @@ test('a large request that changes nothing gets a short line', async (t) => {
 });
 
 test('an entry that cannot be written counts as lost', () => {
-  const audit = new AuditLog('stderr', assert.ifError);
+  const audit = new AuditLog(() => assert.fail('nothing is written'), assert.ifError);
   audit.record({ user: 'anna', address: 'a:1', call: 'Put', about: { lease: 1n }, outcome: 'ok' });
   assert.equal(audit.linesLost, 1);
 });

@@ -7,7 +7,7 @@ import {
   type WatchResponse,
 } from '@quorate/proto';
 import { type Audit, type AuditEntry, whoOf } from '../../auth/audit.js';
-import { aboutOf, brieflyAbout, type Fields, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
+import { aboutOf, brieflyAbout, type Fields, fieldsOf, startOf, TEXT_MAX } from '../../auth/audit-about.js';
 import type { Callers } from '../../auth/callers.js';
 import { INTERNAL } from '../common/errors.js';
 import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
@@ -125,10 +125,12 @@ function auditedUnary(
     handler: (request, call, reply) => {
       // Do not log an unknown user name: it may be a password or token sent in the wrong field.
       const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
-      let fields = fieldsOf(request);
-      // The fields of a transaction are its writes.
-      const isRead = READS.has(name) || (name === 'Txn' && fields === undefined);
       const { record, isAdmitted } = begin(name, call, callers, audit);
+      // A caller without a login gets a brief line, unless its password proves right.
+      let isWhole = isAdmitted();
+      let fields = fieldsOf(isWhole ? request : startOf(request));
+      // The fields of a transaction are its writes.
+      const isRead = (): boolean => READS.has(name) || (name === 'Txn' && fields === undefined);
       const line = new Reservation({
         // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
         // isAdmitted() comes first, because it also remembers the caller before the call can change that caller's password.
@@ -149,27 +151,30 @@ function auditedUnary(
         },
       });
       const recording: typeof reply = {
-        mayRun: (admitted) => line.mayRun(admitted),
+        mayRun: (admitted) => {
+          if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
+          return line.mayRun(admitted);
+        },
         queued: (candidate, mustWait) => {
           fields = { ...fields, ...fieldsOf(candidate) };
           if (mustWait) record('waiting', { about: aboutOf(fields) });
         },
         ok: (message) => {
           line.release();
-          if (!isRead) record('ok', detailsOf(name, fields, message));
+          if (!isRead()) record('ok', detailsOf(name, fields, message));
           reply.ok(message);
         },
         list: (list) => {
           line.release();
           const { response, header } = list;
-          if (!isRead)
+          if (!isRead())
             record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
           reply.list(list);
         },
         fail: (failure) => {
           line.release();
           const isDenied = isDenial(failure);
-          if (!isRead || isDenied) {
+          if (!isRead() || isDenied) {
             const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
             const describe = isRefusal ? brieflyAbout : aboutOf;
             record(failure.message, { about: hidesName ? undefined : describe(fields) }, isRefusal);
