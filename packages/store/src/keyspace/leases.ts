@@ -19,8 +19,10 @@ import { SortedKeys } from './sorted-keys.js';
 
 /** Longest time to live, in seconds [E27]. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** Maximum number of leases. */
+/** Maximum number of leases that count (Leases.countedAt()). */
 export const LEASES_MAX = 1_000_000;
+/** First cluster version in which only the quota limits key leases. */
+export const LIGHT_KEY_LEASE_VERSION = 7;
 
 /** Estimated memory per lease and per attached key, in bytes. */
 export const LEASE_OVERHEAD_BYTES = 384;
@@ -78,6 +80,11 @@ export class Leases {
 
   get size(): number {
     return this.#byId.size;
+  }
+
+  /** Returns the number of leases that count towards LEASES_MAX. */
+  countedAt(clusterVersion: number): number {
+    return clusterVersion < LIGHT_KEY_LEASE_VERSION ? this.size : this.#granted.size;
   }
 
   /** Estimated memory, in bytes. */

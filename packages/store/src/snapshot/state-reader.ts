@@ -19,7 +19,7 @@ import {
   SIXTH_VERSION,
   SKIPPED_MS_MAX,
 } from '../codec/control.js';
-import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
+import { LEASE_TTL_SECONDS_MAX, LEASES_MAX, LIGHT_KEY_LEASE_VERSION } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
 import type { Platform } from '../model/platform.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
@@ -294,7 +294,8 @@ export class StateReader {
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );
-    if (!isTime(timeMs) || date.skippedMs > SKIPPED_MS_MAX || !isOrdered || leases > LEASES_MAX) {
+    const hasTooMany = clusterVersion < LIGHT_KEY_LEASE_VERSION && leases > LEASES_MAX;
+    if (!isTime(timeMs) || date.skippedMs > SKIPPED_MS_MAX || !isOrdered || hasTooMany) {
       throw new StoreCodecError(`time ${timeMs}, alarms out of order, or ${leases} leases`);
     }
     this.#format = format;

@@ -179,7 +179,7 @@ export class Control {
     if (lease === NO_LEASE) return 'lease-not-found';
     if (operation.ttlSeconds > LEASE_TTL_SECONDS_MAX) return 'lease-ttl-too-large';
     if (this.leases.has(lease)) return 'lease-exists';
-    if (this.leases.size >= LEASES_MAX) return 'no-space';
+    if (this.leases.countedAt(this.clusterVersion) >= LEASES_MAX) return 'no-space';
     const ttlSeconds = Math.max(1, operation.ttlSeconds);
     const info = { lease, ttlSeconds, deadlineMs: this.timeMs + 1000 * ttlSeconds };
     const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= LEASE_USER_VERSION;

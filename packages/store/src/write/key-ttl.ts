@@ -1,6 +1,6 @@
 /** Grants and renews the lease that implements a key's time to live. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
+import { LEASES_MAX, LIGHT_KEY_LEASE_VERSION, lastingMs } from '../keyspace/leases.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import {
   type Key,
@@ -19,9 +19,14 @@ export interface LeaseUndo {
 }
 
 /** Returns an error code unless a command may grant `lease` as the last of `grants` new leases. */
-export function grantRefusal({ leases }: Keyspace, lease: LeaseId, grants: number): StoreErrorCode | undefined {
+export function grantRefusal(
+  { leases }: Keyspace,
+  lease: LeaseId,
+  grants: number,
+  clusterVersion: number,
+): StoreErrorCode | undefined {
   if (leases.has(lease)) return 'lease-exists';
-  return leases.size + grants > LEASES_MAX ? 'no-space' : undefined;
+  return clusterVersion < LIGHT_KEY_LEASE_VERSION && leases.size + grants > LEASES_MAX ? 'no-space' : undefined;
 }
 
 /**

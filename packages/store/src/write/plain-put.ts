@@ -17,7 +17,9 @@ export function isUnhindered(keyspace: Keyspace, control: Control, { operation, 
   const { rights } = control;
   if ((validateOperation(operation, 0) ?? control.alarmAgainst(operation)) !== undefined) return false;
   if (rights.state.isEnabled && rights.refusalOf(author, operation) !== undefined) return false;
-  return operation.update === undefined || grantRefusal(keyspace, operation.lease, 1) === undefined;
+  return (
+    operation.update === undefined || grantRefusal(keyspace, operation.lease, 1, control.clusterVersion) === undefined
+  );
 }
 
 /** Writes the key at `revision`. The response lacks the previous pair unless `isRead` says that somebody may read it. */

@@ -62,7 +62,7 @@ export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
-type Time = Pick<Control, 'keyTimeMs' | 'leftMs'>;
+type Time = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion'>;
 
 /** A value precomputed during validation, and the key version that it was computed from. */
 interface Computed {
@@ -252,7 +252,7 @@ export class Writer {
     const { leases } = this.#keyspace;
     if (update === undefined) return leases.has(lease) ? undefined : refusal('lease-not-found');
     this.#grantsMax++;
-    const code = grantRefusal(this.#keyspace, lease, this.#grantsMax);
+    const code = grantRefusal(this.#keyspace, lease, this.#grantsMax, this.#time.clusterVersion);
     return code && refusal(code);
   }
 
