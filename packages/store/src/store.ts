@@ -168,7 +168,7 @@ export class Store {
   /** Estimated memory of keys, values, leases and history, in bytes. Compacted history counts until sweep() has freed or pinned it. */
   get bytes(): number {
     const { bytes, leases, changes } = this.keyspace;
-    return bytes + leases.bytes + changes.bytes - this.pinnedBytes;
+    return bytes + leases.bytesAt(this.clusterVersion) + changes.bytes - this.pinnedBytes;
   }
 
   /** Estimated memory of the compacted history that readers hold, in bytes. It is not part of `bytes`, so readers cannot fill the quota. */
@@ -176,10 +176,10 @@ export class Store {
     return this.keyspace.pins.bytes + this.keyspace.pins.indexBytes;
   }
 
-  /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and leases with their keys. */
+  /** The portion of `bytes` that is on the JavaScript heap: the tree, long keys, and the leases that are not packed, with their keys. */
   get heapBytes(): number {
     const { heapBytes, leases, pins } = this.keyspace;
-    return heapBytes + leases.bytes + leases.copiedBytes - pins.heapBytes;
+    return heapBytes + leases.heapBytesAt(this.clusterVersion) - pins.heapBytes;
   }
 
   /** Estimated number of bytes that a compaction at the current revision would free. These bytes are included in `bytes`. */
@@ -251,9 +251,9 @@ export class Store {
     return this.#control.abandoned(max);
   }
 
-  /** Returns all leases, sorted by deadline and then by id [E30]. O(n log n). */
+  /** Returns the leases (see Leases.listed()), sorted by deadline and then by id [E30]. O(n log n). */
   leases(): LeaseInfo[] {
-    return Array.from(this.#control.leases.freeze(), (info) => this.#control.shown(info)).toSorted(compareByDeadline);
+    return Array.from(this.#control.leases.listed(), (info) => this.#control.shown(info)).toSorted(compareByDeadline);
   }
 
   /** The keys of a lease, sorted; none if the lease does not exist. */

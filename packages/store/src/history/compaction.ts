@@ -122,7 +122,7 @@ export class Sweeper {
         }
         this.#keyspace.pin(head, true);
       }
-      if (keys.isInSparsePage(versions.keyHandle(head))) this.#moveKey(head);
+      if (keys.isInSparsePage(versions.keyHandle(head))) this.#budget -= this.#keyspace.moveKey(head);
       cursor.next();
     }
     return true;
@@ -163,14 +163,6 @@ export class Sweeper {
     this.#budget--;
     if (!this.#keyspace.versions.slab(version).evacuating) return;
     this.#budget -= Math.floor(this.#keyspace.moveRecord(version) / MOVED_BYTES_PER_KEY);
-  }
-
-  /** Moves a key to the page that receives new keys. The chain has all versions that a reader can reach, so the old slot is free at once. */
-  #moveKey(head: Version): void {
-    const { keys, versions } = this.#keyspace;
-    const old = versions.keyHandle(head);
-    this.#budget -= versions.setKey(head, keys.add(keys.text(old)));
-    keys.free(old);
   }
 
   /** Removes a key whose only version is a compacted tombstone. */

@@ -1,5 +1,4 @@
 /** A binary min-heap whose items know their position, so that any item can be moved or removed in O(log n). */
-import { assert } from '@quorate/common/assert';
 
 export interface HeapItem {
   readonly priority: number;
@@ -39,17 +38,6 @@ export class Heap<Item extends HeapItem> {
     this.update(last);
   }
 
-  /** Visits the items with a priority of at most `priorityMax`, in no particular order, while `visit` returns true. */
-  visitUpTo(priorityMax: number, visit: (item: Item) => boolean): void {
-    const positions = [0];
-    for (let position = positions.pop(); position !== undefined; position = positions.pop()) {
-      const item = this.#items[position];
-      if (item === undefined || item.priority > priorityMax) continue;
-      if (!visit(item)) return;
-      positions.push(2 * position + 2, 2 * position + 1);
-    }
-  }
-
   #rise(item: Item): void {
     const items = this.#items;
     const { priority } = item;
@@ -83,14 +71,5 @@ export class Heap<Item extends HeapItem> {
     }
     items[position] = item;
     item.position = position;
-  }
-
-  /** Throws if the heap is out of order, or holds an item that `belongs` rejects. Used by tests. */
-  check(belongs: (item: Item) => boolean): void {
-    this.#items.forEach((item, position) => {
-      const parent = this.#items[(position - 1) >>> 1] ?? item;
-      assert(item.position === position && belongs(item), 'an item knows its position');
-      assert(parent.priority <= item.priority, 'no item is below one with a higher priority');
-    });
   }
 }

@@ -8,7 +8,7 @@ import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
-import { Leases } from './leases.js';
+import { Leases, LIGHT_KEY_LEASE_VERSION } from './leases.js';
 import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { RevisionIndex } from './revision-index.js';
@@ -35,7 +35,7 @@ export class Keyspace {
   readonly keys: KeyTable;
   readonly slabs: Slabs;
   readonly versions: Versions;
-  readonly leases: Leases = new Leases();
+  readonly leases: Leases;
   readonly slots: SlotIndexes = new SlotIndexes(this);
   readonly pins: Pins = new Pins();
   changes: RevisionIndex = new RevisionIndex();
@@ -75,6 +75,7 @@ export class Keyspace {
   constructor(platform: Platform, slabBytes: number) {
     this.slabs = new Slabs(platform, slabBytes);
     this.keys = new KeyTable(platform);
+    this.leases = new Leases(this.keys);
     this.versions = new Versions(this.slabs, this.keys);
     this.tree = new Tree(this.versions);
     this.record = new RecordReader(this.versions);
@@ -118,10 +119,7 @@ export class Keyspace {
     }
     this.changes.push(next, revision);
     this.slots.changed(key, 'written');
-    // Give the lease the table's string, so that a long key is not in memory twice.
-    if (lease !== NO_LEASE || leaseBefore !== NO_LEASE) {
-      this.leases.move(leaseBefore === lease ? key : versions.key(next), leaseBefore, lease, end - offset);
-    }
+    if (lease !== NO_LEASE || leaseBefore !== NO_LEASE) this.leases.move(handle, leaseBefore, lease, end - offset);
     return next;
   }
 
@@ -131,7 +129,7 @@ export class Keyspace {
     this.bytes += VERSION_OVERHEAD_BYTES;
     this.workBytes += DELETE_WORK_BYTES;
     this.historyBytes += deletedBytes(key.length, this.record.recordBytes);
-    this.leases.move(key, this.record.lease, NO_LEASE, 0);
+    this.leases.move(this.versions.keyHandle(head), this.record.lease, NO_LEASE, 0);
     const tombstone = this.versions.addTombstone(this.versions.keyHandle(head), revision, order, head);
     this.changes.push(tombstone, revision);
     this.slots.changed(key, 'deleted');
@@ -149,13 +147,12 @@ export class Keyspace {
   endLeft(): void {
     const { leases, tree } = this;
     for (const lease of leases.left) {
-      const keys = leases.keysNow(lease);
-      for (const key of keys) {
+      for (const key of leases.keysNow(lease)) {
         // Call find() only for its side effect. If a lazy range deletion has deleted the key, the lookup detaches the key from its lease.
         tree.find(key);
-        if (keys.has(key)) break;
+        if (leases.keysNow(lease).has(key)) break;
       }
-      if (keys.size === 0 && leases.has(lease)) leases.end(lease);
+      if (leases.has(lease) && leases.keyCountNow(lease) === 0) leases.end(lease);
     }
     leases.left.length = 0;
   }
@@ -174,7 +171,7 @@ export class Keyspace {
     this.historyBytes += historyBytes;
     this.chargedBytes += VERSION_OVERHEAD_BYTES;
     this.chargedHistoryBytes += historyBytes;
-    if (lease !== NO_LEASE) this.leases.detach(this.keys.text(key), lease);
+    if (lease !== NO_LEASE) this.leases.detach(key, lease);
     return this.versions.addTombstone(key, revision, order, head);
   }
 
@@ -184,7 +181,7 @@ export class Keyspace {
     const head = this.versions.previous(undone);
     if (this.tree.locate(key) !== undone) throw new Error('a change to be undone is not there');
     const [from, to] = [this.#leaseOf(undone), this.#leaseOf(head)];
-    this.leases.move(key, from, to, to === NO_LEASE ? 0 : this.record.recordBytes);
+    this.leases.move(this.versions.keyHandle(undone), from, to, to === NO_LEASE ? 0 : this.record.recordBytes);
     this.changes.pop();
     this.slots.changed(key, 'undone');
     if (head === NO_VERSION) {
@@ -258,6 +255,19 @@ export class Keyspace {
     return bytes;
   }
 
+  /** Moves the key of `head` to the page that receives new keys, and returns the number of the key's versions. */
+  moveKey(head: Version): number {
+    const { keys, versions } = this;
+    const old = versions.keyHandle(head);
+    const key = keys.add(keys.text(old));
+    const lease = this.#leaseOf(head);
+    if (lease !== NO_LEASE) this.leases.rehandle(lease, old, key);
+    const count = versions.setKey(head, key);
+    // The chain has all versions that a reader can reach, so the old slot is free at once.
+    keys.free(old);
+    return count;
+  }
+
   /**
    * Estimated bytes on the JavaScript heap. Values, versions and the bytes of short keys live outside the heap. The objects around their
    * arrays take less than one byte per version.
@@ -269,7 +279,7 @@ export class Keyspace {
   /** See Store.streamBytes. */
   get streamBytes(): number {
     const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
-    return this.leases.bytes + Math.max(0, bytes - this.pins.bytes);
+    return this.leases.bytesAt(LIGHT_KEY_LEASE_VERSION) + Math.max(0, bytes - this.pins.bytes);
   }
 
   keyValue(key: Key, version: Version): KeyValue {

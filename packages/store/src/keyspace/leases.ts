@@ -5,68 +5,85 @@
  * has a heap ordered by deadline. A renewal, the most frequent change, therefore takes O(log n), and finding expired leases needs no full
  * scan. Results are sorted, because a heap's internal order may differ between members.
  *
- * Snapshots omit each lease's set of keys. The loader rebuilds the sets from the keys, whose newest version names their lease. At run time,
- * keyspace.ts updates the sets with every change.
+ * Every lease has a row (lease-rows.ts). A key lease with at most one key is packed: it has nothing but its row, which holds the key's
+ * handle. Any other lease also has a KeySet. The form follows from the lease's present keys alone, so a snapshot does not change it. The row
+ * of a key lease with several keys holds the XOR of their handles, which is the handle of the last key when the others have left.
+ *
+ * Snapshots omit each lease's keys. The loader attaches the keys again, since their newest version names their lease. At run time,
+ * keyspace.ts reports every change.
  */
 import { assert } from '@quorate/common/assert';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from '../model/types.js';
 import { NO_LEASE } from '../model/types.js';
-import { type FrozenGrants, GrantOrder, type GrantPosition } from './grant-order.js';
-import { Heap } from './heap.js';
-import { PACKED_BYTES_MAX } from './key-table.js';
+import { type KeyHandle, type KeyTable, PACKED_BYTES_MAX } from './key-table.js';
+import {
+  ABANDONED_POSITION_FIELD,
+  DEADLINE_POSITION_FIELD,
+  type FrozenGrants,
+  KEYS_FIELD,
+  LeaseRows,
+  NO_ROW,
+  type Row,
+} from './lease-rows.js';
 import { MARKERS, MarkerAccount, type MarkerUse } from './marker-account.js';
+import { RowHeap } from './row-heap.js';
 import { SortedKeys } from './sorted-keys.js';
 
 /** Longest time to live, in seconds [E27]. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 /** Maximum number of leases that count (Leases.countedAt()). */
 export const LEASES_MAX = 1_000_000;
-/** First cluster version in which only the quota limits key leases. */
+/** First cluster version in which only the quota limits key leases, and a packed lease is charged PACKED_LEASE_BYTES. */
 export const LIGHT_KEY_LEASE_VERSION = 7;
 
-/** Estimated memory per lease and per attached key, in bytes. */
+/** Estimated memory per lease that is not packed and per key attached to it, in bytes. */
 export const LEASE_OVERHEAD_BYTES = 384;
-const ATTACHMENT_OVERHEAD_BYTES = 24;
+export const ATTACHMENT_OVERHEAD_BYTES = 24;
+/** Most memory of a packed lease, in bytes: 80 in a block that is half empty, 12 in its heap, 8 in buckets, and the block's objects. */
+export const PACKED_LEASE_BYTES = 108;
+/** The part of PACKED_LEASE_BYTES that is on the heap. */
+const PACKED_LEASE_HEAP_BYTES = 8;
 
-/** A read-only view of a lease's keys. */
+/** No key has this handle. */
+const NO_KEY = 0;
+
+/** A read-only set of a lease's keys. It is outdated by the next change of the lease, including the lookup of a lazily deleted key. */
 type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
 
 const NO_KEYS: AttachedKeys = new SortedKeys();
 
-class Lease {
-  /** The lease's id, TTL and deadline. The object is replaced rather than modified, because read-only views of the store share it. */
-  info: LeaseInfo;
+/** The keys of a lease that is not packed. */
+class KeySet {
   readonly keys: SortedKeys = new SortedKeys();
-  readonly grant: GrantPosition;
-  /** The lease's index in the heap that orders leases by deadline. */
-  position = 0;
-  /** This lease's part of Leases.copiedBytes. */
+  readonly user: string | undefined;
+  /** Total length of the keys that are short. The key table keeps such keys outside the heap, so the set holds its own copy. */
   copiedBytes = 0;
   /** Present once a lease that a user has asked for has had a marker of `once`. */
   markers: MarkerAccount | undefined;
 
-  constructor(info: LeaseInfo, grant: GrantPosition) {
-    this.info = info;
-    this.grant = grant;
-  }
-
-  get priority(): number {
-    return this.info.deadlineMs;
+  constructor(user: string | undefined) {
+    this.user = user;
   }
 }
 
 export class Leases {
-  readonly #byId: Map<LeaseId, Lease> = new Map();
-  readonly #order: GrantOrder = new GrantOrder();
-  readonly #granted: Heap<Lease> = new Heap();
-  readonly #ofKeys: Heap<Lease> = new Heap();
-  /** The leases that were created for a key's TTL and have no key. */
-  readonly #abandoned: Set<LeaseId> = new Set();
+  readonly #keys: KeyTable;
+  readonly #rows: LeaseRows<KeySet> = new LeaseRows((row) => {
+    this.#heapOf(row).moved(row);
+    if (this.#isAbandoned(row)) this.#abandoned.moved(row);
+  });
+  readonly #granted: RowHeap = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+  readonly #ofKeys: RowHeap = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+  /** The key leases that have no key. They all have priority 0, so each change takes O(1). */
+  readonly #abandoned: RowHeap = new RowHeap(this.#rows, ABANDONED_POSITION_FIELD);
   /** Each user who has leases, and their number. All leases of a user share the string in `user`. */
   readonly #holders: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUse }> = new Map();
-  #attachments = 0;
-  /** Total length of the attached keys that are short. The key table keeps such keys outside the heap, so a lease holds its own copy. */
-  copiedBytes = 0;
+  /** Number of KeySets, of their keys, and the sum of their `copiedBytes`. */
+  readonly #sets = { count: 0, keys: 0, copiedBytes: 0 };
+  /** Number of keys of packed leases, and the total length of the short ones. */
+  readonly #packed = { keys: 0, shortBytes: 0 };
+  /** Number of leases that this object has been given. Members differ in it. */
+  grants = 0;
   /**
    * Callback that detaches a key from its lease if a lazy range deletion (lazy-deletion.ts) has deleted the key. Undefined while no such
    * deletion is pending.
@@ -78,8 +95,12 @@ export class Leases {
    */
   readonly left: LeaseId[] = [];
 
+  constructor(keys: KeyTable) {
+    this.#keys = keys;
+  }
+
   get size(): number {
-    return this.#byId.size;
+    return this.#rows.size;
   }
 
   /** Returns the number of leases that count towards LEASES_MAX. */
@@ -87,39 +108,70 @@ export class Leases {
     return clusterVersion < LIGHT_KEY_LEASE_VERSION ? this.size : this.#granted.size;
   }
 
-  /** Estimated memory, in bytes. */
-  get bytes(): number {
-    return this.size * LEASE_OVERHEAD_BYTES + this.#attachments * ATTACHMENT_OVERHEAD_BYTES;
+  /** Returns the bytes that are charged to the quota. Earlier cluster versions charge what their releases, which pack nothing, need. */
+  bytesAt(clusterVersion: number): number {
+    return this.#charge(clusterVersion, PACKED_LEASE_BYTES);
+  }
+
+  /** Like bytesAt(), for the JavaScript heap. */
+  heapBytesAt(clusterVersion: number): number {
+    const shortBytes = clusterVersion < LIGHT_KEY_LEASE_VERSION ? this.#packed.shortBytes : 0;
+    return this.#charge(clusterVersion, PACKED_LEASE_HEAP_BYTES) + this.#sets.copiedBytes + shortBytes;
+  }
+
+  #charge(clusterVersion: number, packedLeaseBytes: number): number {
+    const { count, keys } = this.#sets;
+    const bytes = count * LEASE_OVERHEAD_BYTES + keys * ATTACHMENT_OVERHEAD_BYTES;
+    const packed = this.size - count;
+    if (clusterVersion >= LIGHT_KEY_LEASE_VERSION) return bytes + packed * packedLeaseBytes;
+    return bytes + packed * LEASE_OVERHEAD_BYTES + this.#packed.keys * ATTACHMENT_OVERHEAD_BYTES;
+  }
+
+  /** Memory of the rows and their indexes outside the heap, in bytes. */
+  get allocatedBytes(): number {
+    const parts = [this.#rows, this.#granted, this.#ofKeys, this.#abandoned];
+    return parts.reduce((sum, { allocatedBytes }) => sum + allocatedBytes, 0);
   }
 
   has(lease: LeaseId): boolean {
-    return this.#byId.has(lease);
+    return this.#rows.find(lease) !== NO_ROW;
   }
 
   get(lease: LeaseId): LeaseInfo | undefined {
-    return this.#byId.get(lease)?.info;
+    const row = this.#rows.find(lease);
+    return row === NO_ROW ? undefined : this.#rows.info(row);
   }
 
-  /** Returns a lease's own set of keys, or an empty set if the lease does not exist. */
+  /** Returns a lease's keys, or an empty set if the lease does not exist. */
   keysOf(lease: LeaseId): AttachedKeys {
-    const keys = this.keysNow(lease);
-    if (this.expandAt !== undefined) for (const key of keys) this.expandAt(key);
-    return keys;
+    if (this.expandAt !== undefined) for (const key of this.keysNow(lease)) this.expandAt(key);
+    return this.keysNow(lease);
   }
 
   /** Like keysOf(), but does no work for the keys after the caller stops. Calls `onVisit` for each key, even a deleted one. */
   *visitKeys(lease: LeaseId, onVisit: () => void): Generator<Key, void> {
-    const keys = this.keysNow(lease);
-    for (const key of keys) {
+    for (const key of this.keysNow(lease)) {
       onVisit();
       this.expandAt?.(key);
-      if (this.expandAt === undefined || keys.has(key)) yield key;
+      if (this.expandAt === undefined || this.keysNow(lease).has(key)) yield key;
     }
   }
 
   /** Like keysOf(), but the result may include deleted keys, because a range deletion detaches its keys lazily. */
   keysNow(lease: LeaseId): AttachedKeys {
-    return this.#byId.get(lease)?.keys ?? NO_KEYS;
+    const row = this.#rows.find(lease);
+    if (row === NO_ROW || this.#isAbandoned(row)) return NO_KEYS;
+    const set = this.#rows.extra(row);
+    if (set !== undefined) return set.keys;
+    const keys = new SortedKeys();
+    keys.add(this.#keys.text(this.#handleIn(row)));
+    return keys;
+  }
+
+  /** Returns the size of keysNow(), without creating a set. */
+  keyCountNow(lease: LeaseId): number {
+    const row = this.#rows.find(lease);
+    return row === NO_ROW ? 0 : this.#keyCountOf(row);
   }
 
   /** Returns a range that covers all of the lease's keys, or undefined if the lease has no keys. */
@@ -128,23 +180,30 @@ export class Leases {
     return first === undefined ? undefined : { key: first, rangeEnd: `${last}\0` };
   }
 
-  ids(): Iterable<LeaseId> {
-    return this.#byId.keys();
+  /** Yields the leases that a list shows. Beyond LEASES_MAX it omits the key leases, because their objects might not fit the heap. */
+  *listed(): Generator<LeaseInfo, void> {
+    if (this.size > LEASES_MAX) yield* this.due(Infinity, -Infinity, Infinity);
+    else for (const row of this.#rows) yield this.#rows.info(row);
+  }
+
+  /** The ids of listed(). */
+  *ids(): Iterable<LeaseId> {
+    for (const { lease } of this.listed()) yield lease;
   }
 
   /** Returns all leases in grant order. Later changes do not affect the result. */
   freeze(): FrozenGrants {
-    return this.#order.freeze();
+    return this.#rows.freeze();
   }
 
   /** Earliest deadline of a granted lease, in cluster time. Infinity without such leases. */
   get nextGrantedMs(): number {
-    return this.#granted.first?.priority ?? Number.POSITIVE_INFINITY;
+    return this.#granted.lowest;
   }
 
   /** Earliest deadline of a key lease, in key time. Infinity without such leases. */
   get nextOfKeyMs(): number {
-    return this.#ofKeys.first?.priority ?? Number.POSITIVE_INFINITY;
+    return this.#ofKeys.lowest;
   }
 
   /**
@@ -156,10 +215,10 @@ export class Leases {
   due(timeMs: number, keyTimeMs: number, max: number): LeaseInfo[] {
     const found: LeaseInfo[] = [];
     let left = max;
-    const take = ({ info, keys }: Lease): boolean => {
+    const take = (row: Row): boolean => {
       if (left <= 0) return false;
-      found.push(info);
-      left -= 1 + keys.size;
+      found.push(this.#rows.info(row));
+      left -= 1 + this.#keyCountOf(row);
       return true;
     };
     this.#granted.visitUpTo(timeMs, take);
@@ -170,10 +229,7 @@ export class Leases {
   /** Returns up to `max` leases that were created for a key's TTL and have no key. A lazy deletion adds to them as it detaches its keys. */
   abandoned(max: number): LeaseId[] {
     const found: LeaseId[] = [];
-    for (const lease of this.#abandoned) {
-      if (found.length >= max) break;
-      found.push(lease);
-    }
+    if (max > 0) this.#abandoned.visitUpTo(0, (row) => found.push(this.#rows.id(row)) < max);
     return found;
   }
 
@@ -187,11 +243,11 @@ export class Leases {
     return this.#holders.get(user)?.markers ?? { bytes: 0, heapBytes: 0 };
   }
 
-  /** Returns the account in which a key of this lease counts, if there is one. */
-  #accountOf(lease: Lease | undefined, key: Key): MarkerAccount | undefined {
-    if (lease?.info.user === undefined || !key.startsWith(MARKERS)) return undefined;
-    lease.markers ??= new MarkerAccount(this.markersOf(lease.info.user));
-    return lease.markers;
+  /** Returns the account in which a key of this set counts, if there is one. */
+  #accountOf(set: KeySet, key: Key): MarkerAccount | undefined {
+    if (set.user === undefined || !key.startsWith(MARKERS)) return undefined;
+    set.markers ??= new MarkerAccount(this.markersOf(set.user));
+    return set.markers;
   }
 
   /** Changes a user's number of leases, and returns the shared copy of the name. */
@@ -204,125 +260,231 @@ export class Leases {
   }
 
   /** Adds a lease with a new id. */
-  grant(given: LeaseInfo): void {
-    if (this.#byId.has(given.lease)) throw new Error(`lease ${given.lease} is granted twice`);
-    const info = given.user === undefined ? given : { ...given, user: this.#countFor(given.user, 1) };
-    if (info.ttlMs !== undefined) this.#abandoned.add(info.lease);
-    const lease = new Lease(info, this.#order.push(info));
-    this.#byId.set(info.lease, lease);
-    this.#heapOf(info).add(lease);
+  grant(info: LeaseInfo): void {
+    if (this.has(info.lease)) throw new Error(`lease ${info.lease} is granted twice`);
+    const row = this.#rows.add(info);
+    this.grants++;
+    this.#heapOf(row).add(row, info.deadlineMs);
+    if (info.ttlMs === undefined) this.#addSet(row, info.user === undefined ? undefined : this.#countFor(info.user, 1));
+    else this.#abandoned.add(row, 0);
   }
 
-  #heapOf({ ttlMs }: LeaseInfo): Heap<Lease> {
-    return ttlMs === undefined ? this.#granted : this.#ofKeys;
-  }
-
-  /** Replaces the deadline of an existing lease. */
+  /** Replaces the TTL and deadline of an existing lease. */
   renew(info: LeaseInfo): void {
-    const lease = this.#byId.get(info.lease);
-    if (lease === undefined) throw new Error(`lease ${info.lease} is renewed and not there`);
-    lease.info = info;
-    this.#order.replace(lease.grant, info);
-    this.#heapOf(info).update(lease);
+    const row = this.#rows.find(info.lease);
+    if (row === NO_ROW) throw new Error(`lease ${info.lease} is renewed and not there`);
+    this.#rows.setTerms(row, info);
+    this.#heapOf(row).update(row, info.deadlineMs);
   }
 
   /** Removes a lease. The caller must delete the lease's keys first. */
   end(id: LeaseId): void {
-    const lease = this.#byId.get(id);
-    if (lease === undefined || lease.keys.size > 0) {
-      throw new Error(`lease ${id} cannot end: ${lease?.keys.size ?? 'not there'}`);
+    const row = this.#rows.find(id);
+    if (row === NO_ROW || this.#keyCountOf(row) > 0) {
+      throw new Error(`lease ${id} cannot end: ${row === NO_ROW ? 'not there' : this.#keyCountOf(row)}`);
     }
-    this.#byId.delete(id);
-    this.#abandoned.delete(id);
-    if (lease.info.user !== undefined) this.#countFor(lease.info.user, -1);
-    this.#order.remove(lease.grant);
-    this.#heapOf(lease.info).remove(lease);
+    const set = this.#rows.extra(row);
+    if (set === undefined) this.#abandoned.remove(row);
+    else this.#dropSet(row, set);
+    if (set?.user !== undefined) this.#countFor(set.user, -1);
+    this.#heapOf(row).remove(row);
+    this.#rows.remove(row);
   }
 
   /** Detaches all keys from a lease. The caller deletes the keys in the same command. */
   clear(id: LeaseId): void {
-    const lease = this.#byId.get(id);
-    if (lease === undefined) return;
-    const { size } = lease.keys;
-    lease.keys.clear();
-    lease.markers?.clear();
-    this.#count(lease, -size, -lease.copiedBytes);
+    const row = this.#rows.find(id);
+    if (row === NO_ROW || this.#keyCountOf(row) === 0) return;
+    const set = this.#rows.extra(row);
+    if (set === undefined) {
+      this.#detach(this.#handleIn(row), row);
+      return;
+    }
+    set.markers?.clear();
+    this.#dropSet(row, set);
+    // A frozen view may keep the set for its user.
+    set.keys.clear();
+    this.#rows.setField(row, KEYS_FIELD, NO_KEY);
+    if (this.#rows.isOfKey(row)) this.#abandoned.add(row, 0);
+    else this.#addSet(row, set.user);
   }
 
   /** Detaches a key from its lease without ending the lease. */
-  detach(key: Key, from: LeaseId): void {
-    const lease = this.#byId.get(from);
-    if (lease?.keys.delete(key) !== true) return;
-    this.#count(lease, -1, -copiedBytesOf(key));
-    this.#accountOf(lease, key)?.remove(key);
+  detach(key: KeyHandle, from: LeaseId): void {
+    const row = this.#rows.find(from);
+    if (row !== NO_ROW) this.#detach(key, row);
   }
 
   /** Moves `key` from one lease to another; either may be NO_LEASE, and both may be the same. `recordBytes` is the key's new size. */
-  move(key: Key, from: LeaseId, to: LeaseId, recordBytes: number): void {
+  move(key: KeyHandle, from: LeaseId, to: LeaseId, recordBytes: number): void {
+    const left = from === NO_LEASE ? NO_ROW : this.#rows.find(from);
     if (from === to) {
-      const account = to === NO_LEASE ? undefined : this.#accountOf(this.#byId.get(to), key);
-      account?.remove(key);
-      account?.add(key, recordBytes);
+      if (left !== NO_ROW) this.#resize(key, left, recordBytes);
       return;
     }
-    if (from !== NO_LEASE) {
-      this.detach(key, from);
-      if (this.get(from)?.ttlMs !== undefined && this.left.at(-1) !== from) this.left.push(from);
+    if (left !== NO_ROW) {
+      this.#detach(key, left);
+      if (this.#rows.isOfKey(left) && this.left.at(-1) !== from) this.left.push(from);
     }
-    if (to !== NO_LEASE) {
-      const lease = this.#byId.get(to);
-      if (lease === undefined) throw new Error(`lease ${to} is not there to hold a key`);
-      lease.keys.add(key);
-      this.#count(lease, 1, copiedBytesOf(key));
-      this.#accountOf(lease, key)?.add(key, recordBytes);
-    }
+    if (to === NO_LEASE) return;
+    const row = this.#rows.find(to);
+    if (row === NO_ROW) throw new Error(`lease ${to} is not there to hold a key`);
+    this.#attach(key, row, recordBytes);
   }
 
-  #count(lease: Lease, attachments: number, copiedBytes: number): void {
-    this.#attachments += attachments;
-    this.copiedBytes += copiedBytes;
-    lease.copiedBytes += copiedBytes;
-    if (lease.info.ttlMs === undefined) return;
-    if (lease.keys.size === 0) this.#abandoned.add(lease.info.lease);
-    else this.#abandoned.delete(lease.info.lease);
+  /** Call this when a key that names `lease` gets another handle. */
+  rehandle(lease: LeaseId, old: KeyHandle, key: KeyHandle): void {
+    const row = this.#rows.find(lease);
+    if (row === NO_ROW) return;
+    const isAttached = this.#rows.extra(row)?.keys.has(this.#keys.text(key)) ?? this.#handleIn(row) === old;
+    if (isAttached) this.#toggle(row, old ^ key);
   }
 
-  /** Throws if a heap or the grant order is inconsistent. Used by tests. */
+  #resize(handle: KeyHandle, row: Row, recordBytes: number): void {
+    const set = this.#rows.extra(row);
+    if (set?.user === undefined) return;
+    const key = this.#keys.text(handle);
+    const account = this.#accountOf(set, key);
+    account?.remove(key);
+    account?.add(key, recordBytes);
+  }
+
+  #attach(key: KeyHandle, row: Row, recordBytes: number): void {
+    if (this.#isAbandoned(row)) {
+      this.#abandoned.remove(row);
+      this.#countPacked(key, 1);
+    } else {
+      this.#addToSet(this.#rows.extra(row) ?? this.#promote(row), key, recordBytes);
+    }
+    this.#toggle(row, key);
+  }
+
+  /** Does nothing if the key is not attached to this lease. */
+  #detach(handle: KeyHandle, row: Row): void {
+    const set = this.#rows.extra(row);
+    if (set === undefined) {
+      if (this.#handleIn(row) !== handle) return;
+      this.#toggle(row, handle);
+      this.#countPacked(handle, -1);
+      this.#abandoned.add(row, 0);
+      return;
+    }
+    const key = this.#keys.text(handle);
+    if (!set.keys.delete(key)) return;
+    this.#toggle(row, handle);
+    this.#countInSet(set, key, -1);
+    this.#accountOf(set, key)?.remove(key);
+    if (set.keys.size > 1 || !this.#rows.isOfKey(row)) return;
+    this.#dropSet(row, set);
+    this.#countPacked(this.#handleIn(row), 1);
+  }
+
+  /** Gives a packed lease a KeySet with its key. */
+  #promote(row: Row): KeySet {
+    const set = this.#addSet(row, undefined);
+    this.#countPacked(this.#handleIn(row), -1);
+    this.#addToSet(set, this.#handleIn(row), 0);
+    return set;
+  }
+
+  #addSet(row: Row, user: string | undefined): KeySet {
+    const set = new KeySet(user);
+    this.#rows.setExtra(row, set);
+    this.#sets.count++;
+    return set;
+  }
+
+  #dropSet(row: Row, set: KeySet): void {
+    this.#rows.deleteExtra(row);
+    this.#sets.count--;
+    this.#sets.keys -= set.keys.size;
+    this.#sets.copiedBytes -= set.copiedBytes;
+  }
+
+  /** The set gets the key table's string, so that a long key is not in memory twice. */
+  #addToSet(set: KeySet, handle: KeyHandle, recordBytes: number): void {
+    const key = this.#keys.text(handle);
+    set.keys.add(key);
+    this.#countInSet(set, key, 1);
+    this.#accountOf(set, key)?.add(key, recordBytes);
+  }
+
+  #countInSet(set: KeySet, key: Key, sign: 1 | -1): void {
+    const bytes = sign * shortBytesOf(key.length);
+    set.copiedBytes += bytes;
+    this.#sets.copiedBytes += bytes;
+    this.#sets.keys += sign;
+  }
+
+  #countPacked(key: KeyHandle, sign: 1 | -1): void {
+    this.#packed.keys += sign;
+    this.#packed.shortBytes += sign * shortBytesOf(this.#keys.length(key));
+  }
+
+  /** Adds a handle to the XOR in the row, or takes it out. */
+  #toggle(row: Row, handle: number): void {
+    this.#rows.setField(row, KEYS_FIELD, this.#handleIn(row) ^ handle);
+  }
+
+  /** The key of a packed lease, or NO_KEY. */
+  #handleIn(row: Row): KeyHandle {
+    return this.#rows.field(row, KEYS_FIELD) as KeyHandle;
+  }
+
+  #keyCountOf(row: Row): number {
+    return this.#rows.extra(row)?.keys.size ?? (this.#handleIn(row) === NO_KEY ? 0 : 1);
+  }
+
+  #isAbandoned(row: Row): boolean {
+    return this.#handleIn(row) === NO_KEY && this.#rows.extra(row) === undefined;
+  }
+
+  #heapOf(row: Row): RowHeap {
+    return this.#rows.isOfKey(row) ? this.#ofKeys : this.#granted;
+  }
+
+  /** Throws if the rows or a heap are inconsistent. Used by tests. */
   check(): void {
+    const rows = this.#rows;
+    rows.check();
     for (const heap of [this.#granted, this.#ofKeys]) {
-      heap.check((lease) => this.#byId.get(lease.info.lease) === lease && this.#heapOf(lease.info) === heap);
+      heap.check((row, deadlineMs) => this.#heapOf(row) === heap && rows.info(row).deadlineMs === deadlineMs);
     }
-    for (const [id, { info, keys }] of this.#byId) {
-      assert(this.#abandoned.has(id) === (info.ttlMs !== undefined && keys.size === 0), 'abandoned leases are listed');
+    this.#abandoned.check((row) => rows.isOfKey(row) && this.#isAbandoned(row));
+    let sets = 0;
+    for (const row of rows) {
+      const isPacked = rows.extra(row) === undefined;
+      assert(
+        isPacked === (rows.isOfKey(row) && this.#keyCountOf(row) <= 1),
+        'the form of a lease follows from its keys',
+      );
+      if (!isPacked) sets++;
     }
-    for (const id of this.#abandoned) assert(this.#byId.has(id), 'an abandoned lease exists');
-    const grants = this.#order.freeze();
-    for (const info of grants) assert(this.get(info.lease) === info, 'the order of grants is up to date');
-    assert(
-      grants.size === this.size && this.#granted.size + this.#ofKeys.size === this.size,
-      'every index has all leases',
-    );
+    assert(sets === this.#sets.count, 'the sets are counted');
+    assert(this.#abandoned.size === this.size - sets - this.#packed.keys, 'abandoned leases are listed');
+    assert(this.#granted.size + this.#ofKeys.size === this.size, 'every lease has a deadline');
   }
 
   /** Maps each leased key to its lease. Used by tests. */
   attached(): Map<Key, LeaseId> {
     const attached = new Map<Key, LeaseId>();
-    let copiedBytes = 0;
-    for (const { info, keys } of this.#byId.values()) {
-      for (const key of keys) {
+    let shortBytes = 0;
+    for (const row of this.#rows) {
+      const lease = this.#rows.id(row);
+      for (const key of this.keysNow(lease)) {
         assert(!attached.has(key), 'a key is attached to one lease');
-        attached.set(key, info.lease);
-        copiedBytes += copiedBytesOf(key);
+        attached.set(key, lease);
+        shortBytes += shortBytesOf(key.length);
       }
     }
-    assert(attached.size === this.#attachments, `${attached.size} attachments, ${this.#attachments} on the account`);
-    assert(copiedBytes === this.copiedBytes, `${copiedBytes} bytes of keys, ${this.copiedBytes} on the account`);
+    assert(attached.size === this.#sets.keys + this.#packed.keys, 'the attached keys are counted');
+    assert(shortBytes === this.#sets.copiedBytes + this.#packed.shortBytes, 'the bytes of attached keys are counted');
     return attached;
   }
 }
 
-function copiedBytesOf({ length }: Key): number {
-  return length > PACKED_BYTES_MAX ? 0 : length;
+function shortBytesOf(keyBytes: number): number {
+  return keyBytes > PACKED_BYTES_MAX ? 0 : keyBytes;
 }
 
 /** Builds the lease for a key whose TTL starts at key time `timeMs`. */

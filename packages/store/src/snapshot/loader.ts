@@ -138,7 +138,7 @@ class Content implements StateSink {
       ? keyspace.versions.addTombstone(handle, modRevision, order, NO_VERSION)
       : this.#store(handle, modRevision, source, recordStart, end);
     this.#link(key, version, isNewest, isDelete ? 0 : end - recordStart);
-    if (isNewest) keyspace.leases.move(key, NO_LEASE, lease, end - recordStart);
+    if (isNewest) keyspace.leases.move(handle, NO_LEASE, lease, end - recordStart);
   }
 
   flush(): void {}

@@ -4,6 +4,7 @@
  */
 
 import { view } from '@quorate/common/byte-reader';
+import { LeaseRows, NO_ROW } from '../keyspace/lease-rows.js';
 import { RECORD_MORE } from '../keyspace/record.js';
 import { NO_AUTH } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
@@ -23,7 +24,7 @@ abstract class EntrySink implements StateSink {
   protected entries = 0;
   /** Whether to drop the entries that a compaction at `revision` would remove. */
   protected isCompacting = false;
-  readonly #leases: Set<LeaseId> = new Set();
+  readonly #leases: LeaseRows = new LeaseRows();
   /** Pending output: the bytes of this array from #start up to #end. */
   #source: Uint8Array = EMPTY;
   #start = 0;
@@ -34,12 +35,12 @@ abstract class EntrySink implements StateSink {
   /** Receives the output. `piece` is valid only during the call. */
   protected abstract take(piece: Uint8Array): void;
 
-  lease({ lease }: LeaseInfo, _source: Uint8Array, _start: number, _end: number): void {
+  lease(lease: LeaseInfo, _source: Uint8Array, _start: number, _end: number): void {
     this.#leases.add(lease);
   }
 
   hasLease(lease: LeaseId): boolean {
-    return this.#leases.has(lease);
+    return this.#leases.find(lease) !== NO_ROW;
   }
 
   get leases(): number {

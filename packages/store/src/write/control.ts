@@ -19,7 +19,7 @@ import type { Authors } from '../auth/authors.js';
 import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
 import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
-import type { FrozenGrants } from '../keyspace/grant-order.js';
+import type { FrozenGrants } from '../keyspace/lease-rows.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';

@@ -13,7 +13,8 @@
 
 import { commandIn } from '../codec/command.js';
 import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/plain-put.js';
-import { LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
+import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
+import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES, LIGHT_KEY_LEASE_VERSION } from '../keyspace/leases.js';
 import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
 import { SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
@@ -91,7 +92,7 @@ export class Cost {
 export type PresentBytes = (key: Key) => number;
 
 /** Returns the most that an encoded command can cost. */
-export function costOf(platform: Platform, data: Uint8Array, presentBytes: PresentBytes): Cost {
+export function costOf(platform: Platform, data: Uint8Array, presentBytes: PresentBytes, clusterVersion = 0): Cost {
   const cost = new Cost();
   // The most common command is not decoded. Its length stands in for the lengths of its key and value.
   const keyBytes = barePutKeyBytes(data);
@@ -105,7 +106,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
     new PlainPutReader(platform).read(data, 0, data.length) ?? commandIn(platform, data) ?? {};
   cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
-    addOperation(cost, operation, presentBytes);
+    addOperation(cost, operation, presentBytes, clusterVersion);
     if (cost.workBytes > 0) addMerges(cost, operation);
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
@@ -116,12 +117,15 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   return cost;
 }
 
-function addOperation(cost: Cost, operation: Operation, presentBytes: PresentBytes): void {
-  if (operation.kind === 'put') addPut(cost, operation, presentBytes);
+function addOperation(cost: Cost, operation: Operation, presentBytes: PresentBytes, clusterVersion: number): void {
+  if (operation.kind === 'put') {
+    addPut(cost, operation, presentBytes);
+    if (clusterVersion >= LIGHT_KEY_LEASE_VERSION) addPromotion(cost, operation);
+  }
   if (operation.kind !== 'txn') return;
   const [success, failure] = [new Cost(), new Cost()];
-  for (const nested of operation.success) addOperation(success, nested, presentBytes);
-  for (const nested of operation.failure) addOperation(failure, nested, presentBytes);
+  for (const nested of operation.success) addOperation(success, nested, presentBytes, clusterVersion);
+  for (const nested of operation.failure) addOperation(failure, nested, presentBytes, clusterVersion);
   success.cover(failure);
   cost.add(success);
 }
@@ -166,6 +170,13 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
     cost.growth ??= new Map();
     cost.growth.set(key, newBytes);
   }
+}
+
+/** A put that names a lease may be the second key of a packed lease, which then gets an object with a copy of its first key. */
+function addPromotion(cost: Cost, { lease, update }: PutOperation): void {
+  if (lease === NO_LEASE || update !== undefined) return;
+  addLease(cost);
+  cost.heapBytes += ATTACHMENT_OVERHEAD_BYTES + PACKED_BYTES_MAX;
 }
 
 function addLease(cost: Cost): void {

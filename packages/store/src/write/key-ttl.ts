@@ -48,7 +48,7 @@ export function updatedLease(
   if (isThere) record.read(head);
   const present = isThere ? record.lease : NO_LEASE;
   if ((isThere && computation !== undefined) || ttlMs === 0) return present;
-  const before = leases.get(present);
+  const before = present === NO_LEASE ? undefined : leases.get(present);
   if (before?.ttlMs !== undefined && isSole(keyspace, key, present)) {
     undo?.push({ lease: present, before });
     leases.renew(lastingMs(present, ttlMs, keyTimeMs));
@@ -62,17 +62,17 @@ export function updatedLease(
 }
 
 /**
- * Returns true if `key` is the lease's only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
+ * Returns true if `key`, which the lease holds, is its only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
  * the tree. This function therefore looks up each other key before counting it as live.
  */
 function isSole({ leases, tree }: Keyspace, key: Key, lease: LeaseId): boolean {
-  const keys = leases.keysNow(lease);
-  for (const other of keys) {
+  if (leases.keyCountNow(lease) === 1) return true;
+  for (const other of leases.keysNow(lease)) {
     if (other === key) continue;
     tree.find(other);
     // The lookup may have invalidated the tree's saved position.
     tree.locate(key);
-    if (keys.has(other)) return false;
+    if (leases.keysNow(lease).has(other)) return false;
   }
   return true;
 }

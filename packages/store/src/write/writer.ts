@@ -500,14 +500,13 @@ export class Writer {
   /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
   deleteLeased(lease: LeaseId): void {
     const { leases, tree } = this.#keyspace;
-    const attached = leases.keysNow(lease);
-    const span = leases.span(lease);
-    if (span === undefined) return;
-    if (attached.size < this.#markedKeysMin) {
+    if (leases.keyCountNow(lease) < this.#markedKeysMin) {
       for (const key of leases.keysOf(lease).toArray()) this.#deleteLive(key);
       return;
     }
-    const all = attached.toArray();
+    const span = leases.span(lease);
+    if (span === undefined) return;
+    const all = leases.keysNow(lease).toArray();
     const keys = leases.expandAt === undefined ? all : stillLive(tree.root, all, span);
     leases.clear(lease);
     if (keys.length > 0) this.#deleteLargeLease(keys, span);

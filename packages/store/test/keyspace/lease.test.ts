@@ -4,7 +4,6 @@ import { test } from 'node:test';
 import { apply, del, load, platform, put, range, serialise, txn } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
 import { type LeaseId, type LeaseInfo, type Response, Store } from '../../src/index.js';
-import { Leases, lastingMs } from '../../src/keyspace/leases.js';
 
 const grant = (lease: LeaseId, ttlSeconds: number, timeMs: number) =>
   ({ kind: 'lease-grant', lease, ttlSeconds, timeMs }) as const;
@@ -202,7 +201,7 @@ test('the heap of deadlines stays in order through grants, renewals and ends, an
   const anyStep = fc.tuple(fc.constantFrom('grant', 'renew', 'end'), fc.nat(40), fc.nat(100));
   fc.assert(
     fc.property(fc.array(anyStep, { maxLength: 200, size: 'max' }), fc.nat(110), (steps, timeMs) => {
-      const leases = new Leases();
+      const leases = new Store(platform).keyspace.leases;
       for (const [kind, id, deadlineMs] of steps) {
         const lease = BigInt(id + 1);
         if (kind === 'end' ? leases.has(lease) : kind === (leases.has(lease) ? 'renew' : 'grant')) {
@@ -219,7 +218,7 @@ test('the heap of deadlines stays in order through grants, renewals and ends, an
 });
 
 test('frozen leases keep their content and order through thousands of changes', () => {
-  const leases = new Leases();
+  const leases = new Store(platform).keyspace.leases;
   const model = new Map<LeaseId, LeaseInfo>();
   const frozen: { readonly grants: Iterable<LeaseInfo>; readonly expected: readonly LeaseInfo[] }[] = [];
   // End the leases in bursts. Leases are stored in blocks, so bursts test both emptied blocks and blocks with a few leases left.
@@ -243,8 +242,8 @@ test('frozen leases keep their content and order through thousands of changes', 
 });
 
 test('the keys of a lease are not copied for a check of permissions', () => {
-  const leases = new Leases();
-  leases.grant(lastingMs(1n, 1000, 0));
-  leases.move('key', 0n, 1n, 0);
+  const store = open(1n);
+  apply(store, put('key', '', { lease: 1n }));
+  const { leases } = store.keyspace;
   assert.equal(leases.keysOf(1n), leases.keysOf(1n));
 });

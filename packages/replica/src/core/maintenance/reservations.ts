@@ -101,7 +101,7 @@ export class Reservations {
 
   /** Returns the most that a command can cost if it is applied after the pending entries. */
   costOf(data: Uint8Array): Cost {
-    return costOf(this.#platform, data, this.presentBytes);
+    return costOf(this.#platform, data, this.presentBytes, this.#store().clusterVersion);
   }
 
   /** Reserves the cost of the command that the leader proposes next, at `index`. */

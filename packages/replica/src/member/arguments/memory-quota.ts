@@ -5,7 +5,7 @@
  * gets only half of the rest (SHARE), for two reasons: a member keeps its old state while receiving a snapshot, and overwritten values
  * fragment memory.
  *
- * The key tree, long keys and leases live on the JavaScript heap and have a separate quota. Part of the heap is reserved for short-lived
+ * The key tree, long keys and granted leases live on the JavaScript heap and have a separate quota. Part of the heap is reserved for short-lived
  * objects (HEAP_RESERVE_BYTES), and the quota is 45% of the rest (HEAP_SHARE).
  */
 import { totalmem } from 'node:os';
@@ -29,7 +29,7 @@ const HEAP_SHARE = 0.45;
  */
 const GROWN_SHARE = 0.75;
 
-/** Upper bound of the default limit on a user's leases: a tenth of all leases that a store can have. */
+/** Upper bound of the default limit on a user's leases: a tenth of all leases that a store can grant. */
 const USER_LEASES_MAX = 100_000;
 /** Fraction of the quota that the leases of one user may take by default. */
 const USER_LEASES_SHARE = 1 / 8;

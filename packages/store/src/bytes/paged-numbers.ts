@@ -1,0 +1,43 @@
+/** An array of numbers outside the JavaScript heap. It grows and shrinks by pages, so no change of its length copies the content. */
+
+const PAGE_BITS = 10;
+const PAGE_ITEMS: number = 1 << PAGE_BITS;
+
+type Page = Int32Array | Float64Array;
+
+export class PagedNumbers {
+  readonly #kind: new (
+    length: number,
+  ) => Page;
+  readonly #pages: Page[] = [];
+  length = 0;
+
+  constructor(kind: new (length: number) => Page) {
+    this.#kind = kind;
+  }
+
+  at(index: number): number {
+    return (this.#pages[index >>> PAGE_BITS] as Page)[index & (PAGE_ITEMS - 1)] as number;
+  }
+
+  set(index: number, value: number): void {
+    (this.#pages[index >>> PAGE_BITS] as Page)[index & (PAGE_ITEMS - 1)] = value;
+  }
+
+  push(value: number): void {
+    if (this.length === this.#pages.length * PAGE_ITEMS) this.#pages.push(new this.#kind(PAGE_ITEMS));
+    this.set(this.length++, value);
+  }
+
+  /** Removes and returns the last number, which must exist. */
+  pop(): number {
+    const value = this.at(--this.length);
+    // One empty page stays, so that a length that swings around the end of a page allocates nothing.
+    if (this.length <= (this.#pages.length - 2) * PAGE_ITEMS) this.#pages.pop();
+    return value;
+  }
+
+  get allocatedBytes(): number {
+    return this.#pages.length * (this.#pages[0]?.byteLength ?? 0);
+  }
+}

@@ -1,0 +1,384 @@
+/**
+ * Stores one row for each lease in typed arrays, in grant order, and finds a row by its lease id.
+ *
+ * Rows are appended to the last block of a list. Two neighbouring blocks are merged as soon as their rows fit into one, so the blocks stay
+ * more than half full whichever leases last. A merge gives rows new numbers: a Row is valid only until the next add() or remove().
+ *
+ * A frozen view shares the blocks' arrays. Ids are never overwritten, and a block copies its terms and extras before the first change that
+ * follows a freeze().
+ *
+ * Ids are indexed by linear hashing, which splits or joins one bucket at a time. No step rehashes the whole table.
+ */
+import { assert } from '@quorate/common/assert';
+import { PagedNumbers } from '../bytes/paged-numbers.js';
+import type { LeaseId, LeaseInfo } from '../model/types.js';
+
+/** The number of a block, followed by SLOT_BITS for the slot in that block. */
+export type Row = number;
+/** Block 0 is never used, so no lease has this row. */
+export const NO_ROW: Row = 0;
+
+const SLOT_BITS = 8;
+const BLOCK_ROWS: number = 1 << SLOT_BITS;
+const SLOT_MASK: number = BLOCK_ROWS - 1;
+
+/** A row's integers: the two halves of the id, the next row in its bucket, and three fields that leases.ts uses. */
+const ROW_INTS = 6;
+const ID_LOW = 0;
+const ID_HIGH = 1;
+const NEXT = 2;
+export const KEYS_FIELD = 3;
+export const DEADLINE_POSITION_FIELD = 4;
+export const ABANDONED_POSITION_FIELD = 5;
+
+/** A row's terms. TTL is the milliseconds of a key lease, the negated seconds of a granted lease, and 0 in a slot without a lease. */
+const ROW_TERMS = 2;
+const DEADLINE = 0;
+const TTL = 1;
+
+/** These arrays share their bytes, and convert between an id and its halves without arithmetic on bigints. */
+const ID: BigInt64Array = new BigInt64Array(1);
+const HALVES: Int32Array = new Int32Array(ID.buffer);
+
+/** An object that a row may carry. */
+interface Owned {
+  readonly user: string | undefined;
+}
+
+interface Content {
+  readonly ints: Int32Array;
+  readonly terms: Float64Array;
+  readonly extras: ReadonlyMap<number, Owned> | undefined;
+}
+
+class Block<Extra extends Owned> implements Content {
+  readonly number: number;
+  readonly ints: Int32Array = new Int32Array(BLOCK_ROWS * ROW_INTS);
+  terms: Float64Array = new Float64Array(BLOCK_ROWS * ROW_TERMS);
+  /** The objects of the rows that have one, by slot. */
+  extras: Map<number, Extra> | undefined = undefined;
+  /** Number of slots that have had a lease. */
+  used = 0;
+  live = 0;
+  /** Number of freeze() calls at the time when `terms` and `extras` were created. */
+  edition: number;
+  previous: Block<Extra> | undefined = undefined;
+  next: Block<Extra> | undefined = undefined;
+
+  constructor(number: number, edition: number) {
+    this.number = number;
+    this.edition = edition;
+  }
+}
+
+function ttlIn({ terms }: Content, slot: number): number {
+  return terms[slot * ROW_TERMS + TTL] as number;
+}
+
+function idIn({ ints }: Content, slot: number): LeaseId {
+  HALVES[0] = ints[slot * ROW_INTS + ID_LOW] as number;
+  HALVES[1] = ints[slot * ROW_INTS + ID_HIGH] as number;
+  return ID[0] as LeaseId;
+}
+
+function infoIn(content: Content, slot: number): LeaseInfo {
+  const lease = idIn(content, slot);
+  const ttl = ttlIn(content, slot);
+  const deadlineMs = content.terms[slot * ROW_TERMS + DEADLINE] as number;
+  if (ttl > 0) return { lease, ttlSeconds: Math.ceil(ttl / 1000), ttlMs: ttl, deadlineMs };
+  const user = content.extras?.get(slot)?.user;
+  return user === undefined ? { lease, ttlSeconds: -ttl, deadlineMs } : { lease, ttlSeconds: -ttl, deadlineMs, user };
+}
+
+function mix(value: number): number {
+  const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+  return twice ^ (twice >>> 16);
+}
+
+/** The leases of one moment, in grant order. */
+export class FrozenGrants {
+  readonly size: number;
+  readonly #blocks: readonly Content[];
+
+  constructor(size: number, blocks: readonly Content[]) {
+    this.size = size;
+    this.#blocks = blocks;
+  }
+
+  *[Symbol.iterator](): Generator<LeaseInfo, undefined> {
+    for (const content of this.#blocks) {
+      for (let slot = 0; slot < BLOCK_ROWS; slot++) if (ttlIn(content, slot) !== 0) yield infoIn(content, slot);
+    }
+    return undefined;
+  }
+}
+
+export class LeaseRows<Extra extends Owned = Owned> {
+  readonly #moved: (row: Row) => void;
+  /** Blocks by their number. */
+  readonly #blocks: (Block<Extra> | undefined)[] = [undefined];
+  readonly #freeNumbers: number[] = [];
+  #first: Block<Extra> | undefined;
+  /** The block that receives new rows. It is never merged, or a lease that comes and goes could cause a merge each time. */
+  #last: Block<Extra> | undefined;
+  /** The first row of each bucket. */
+  readonly #buckets: PagedNumbers = new PagedNumbers(Int32Array);
+  #edition = 0;
+  size = 0;
+
+  /** Calls `moved` with the new number of each row that a merge has moved. */
+  constructor(moved: (row: Row) => void = () => {}) {
+    this.#moved = moved;
+  }
+
+  /** Returns NO_ROW if there is no such lease. */
+  find(lease: LeaseId): Row {
+    ID[0] = lease;
+    if (this.size === 0 || ID[0] !== lease) return NO_ROW;
+    const low = HALVES[0] as number;
+    const high = HALVES[1] as number;
+    let row = this.#buckets.at(this.#bucketOf(low, high));
+    while (row !== NO_ROW) {
+      const { ints } = this.#blockOf(row);
+      const at = (row & SLOT_MASK) * ROW_INTS;
+      if (ints[at + ID_LOW] === low && ints[at + ID_HIGH] === high) break;
+      row = ints[at + NEXT] as Row;
+    }
+    return row;
+  }
+
+  /** Adds a lease with a new id. The row's fields are 0, and the lease's user is that of the extra which the caller sets. */
+  add(info: LeaseInfo): Row {
+    const block = this.#last === undefined || this.#last.used === BLOCK_ROWS ? this.#append() : this.#last;
+    const row = this.#take(block);
+    ID[0] = info.lease;
+    this.setField(row, ID_LOW, HALVES[0] as number);
+    this.setField(row, ID_HIGH, HALVES[1] as number);
+    this.setTerms(row, info);
+    if (++this.size > this.#buckets.length) this.#splitBucket();
+    this.#link(row);
+    return row;
+  }
+
+  /** Removes a row that has no extra. */
+  remove(row: Row): void {
+    const block = this.#blockOf(row);
+    this.#replaceLink(row, this.field(row, NEXT));
+    this.#own(block).terms[(row & SLOT_MASK) * ROW_TERMS + TTL] = 0;
+    block.live--;
+    this.size--;
+    while (this.#buckets.length > 2 * this.size + 1) this.#linkAll(this.#buckets.pop());
+    if (block !== this.#last) this.#tidy(block);
+  }
+
+  info(row: Row): LeaseInfo {
+    return infoIn(this.#blockOf(row), row & SLOT_MASK);
+  }
+
+  id(row: Row): LeaseId {
+    return idIn(this.#blockOf(row), row & SLOT_MASK);
+  }
+
+  /** Whether a put with a TTL has created the lease. */
+  isOfKey(row: Row): boolean {
+    return ttlIn(this.#blockOf(row), row & SLOT_MASK) > 0;
+  }
+
+  /** Replaces the row's TTL and deadline. */
+  setTerms(row: Row, { ttlMs, ttlSeconds, deadlineMs }: LeaseInfo): void {
+    const { terms } = this.#own(this.#blockOf(row));
+    terms[(row & SLOT_MASK) * ROW_TERMS + DEADLINE] = deadlineMs;
+    terms[(row & SLOT_MASK) * ROW_TERMS + TTL] = ttlMs ?? -ttlSeconds;
+  }
+
+  field(row: Row, field: number): number {
+    return this.#blockOf(row).ints[(row & SLOT_MASK) * ROW_INTS + field] as number;
+  }
+
+  setField(row: Row, field: number, value: number): void {
+    this.#blockOf(row).ints[(row & SLOT_MASK) * ROW_INTS + field] = value;
+  }
+
+  extra(row: Row): Extra | undefined {
+    return this.#blockOf(row).extras?.get(row & SLOT_MASK);
+  }
+
+  setExtra(row: Row, extra: Extra): void {
+    const block = this.#own(this.#blockOf(row));
+    block.extras ??= new Map();
+    block.extras.set(row & SLOT_MASK, extra);
+  }
+
+  deleteExtra(row: Row): void {
+    const block = this.#own(this.#blockOf(row));
+    block.extras?.delete(row & SLOT_MASK);
+    if (block.extras?.size === 0) block.extras = undefined;
+  }
+
+  /** Yields the rows in grant order. The caller must not add or remove any meanwhile. */
+  *[Symbol.iterator](): Generator<Row, void> {
+    for (let block = this.#first; block !== undefined; block = block.next) {
+      for (let slot = 0; slot < block.used; slot++)
+        if (ttlIn(block, slot) !== 0) yield (block.number << SLOT_BITS) | slot;
+    }
+  }
+
+  /** Returns a view that later changes do not affect. Takes time linear in the number of blocks. */
+  freeze(): FrozenGrants {
+    this.#edition++;
+    const blocks: Content[] = [];
+    for (let block = this.#first; block !== undefined; block = block.next) {
+      blocks.push({ ints: block.ints, terms: block.terms, extras: block.extras });
+    }
+    return new FrozenGrants(this.size, blocks);
+  }
+
+  /** Memory outside the heap, in bytes. */
+  get allocatedBytes(): number {
+    const blocks = this.#blocks.length - 1 - this.#freeNumbers.length;
+    return blocks * BLOCK_ROWS * (4 * ROW_INTS + 8 * ROW_TERMS) + this.#buckets.allocatedBytes;
+  }
+
+  /** Throws if the index or the blocks are inconsistent. Used by tests. */
+  check(): void {
+    let size = 0;
+    for (const row of this) {
+      assert(this.find(this.id(row)) === row, 'every row is found by its id');
+      size++;
+    }
+    assert(size === this.size, 'the rows are counted');
+    for (let block = this.#first; block !== undefined; block = block.next) {
+      assert(!this.#fitTogether(block, block.next), 'blocks are more than half full');
+    }
+  }
+
+  #blockOf(row: Row): Block<Extra> {
+    return this.#blocks[row >>> SLOT_BITS] as Block<Extra>;
+  }
+
+  #own(block: Block<Extra>): Block<Extra> {
+    if (block.edition !== this.#edition) {
+      block.terms = block.terms.slice();
+      block.extras &&= new Map(block.extras);
+      block.edition = this.#edition;
+    }
+    return block;
+  }
+
+  /** Takes the block's next slot. */
+  #take(block: Block<Extra>): Row {
+    block.live++;
+    return (block.number << SLOT_BITS) | block.used++;
+  }
+
+  #append(): Block<Extra> {
+    const full = this.#last;
+    const block = this.#insertAfter(full);
+    if (full !== undefined) this.#tidy(full);
+    return block;
+  }
+
+  #insertAfter(previous: Block<Extra> | undefined): Block<Extra> {
+    const block = new Block<Extra>(this.#freeNumbers.pop() ?? this.#blocks.length, this.#edition);
+    this.#blocks[block.number] = block;
+    this.#join(block, previous?.next);
+    this.#join(previous, block);
+    return block;
+  }
+
+  #drop(block: Block<Extra>): void {
+    this.#join(block.previous, block.next);
+    this.#blocks[block.number] = undefined;
+    this.#freeNumbers.push(block.number);
+  }
+
+  #join(previous: Block<Extra> | undefined, next: Block<Extra> | undefined): void {
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+  }
+
+  #fitTogether(left: Block<Extra> | undefined, right: Block<Extra> | undefined): boolean {
+    return left !== undefined && right !== undefined && right !== this.#last && left.live + right.live <= BLOCK_ROWS;
+  }
+
+  /** Drops a block that is empty, or merges it with a neighbour if their rows fit into one block. */
+  #tidy(block: Block<Extra>): void {
+    if (block.live === 0) this.#drop(block);
+    else if (this.#fitTogether(block.previous, block)) this.#merge(block.previous as Block<Extra>, block);
+    else if (this.#fitTogether(block, block.next)) this.#merge(block, block.next as Block<Extra>);
+  }
+
+  /** Moves the rows into a new block, because frozen views may share the old ones. */
+  #merge(left: Block<Extra>, right: Block<Extra>): void {
+    const merged = this.#insertAfter(right);
+    for (const block of [left, right]) {
+      for (let slot = 0; slot < block.used; slot++) if (ttlIn(block, slot) !== 0) this.#move(block, slot, merged);
+      this.#drop(block);
+    }
+  }
+
+  #move(from: Block<Extra>, slot: number, to: Block<Extra>): void {
+    const old = (from.number << SLOT_BITS) | slot;
+    const row = this.#take(to);
+    for (let field = 0; field < ROW_INTS; field++) this.setField(row, field, this.field(old, field));
+    for (let term = 0; term < ROW_TERMS; term++) {
+      to.terms[(row & SLOT_MASK) * ROW_TERMS + term] = from.terms[slot * ROW_TERMS + term] as number;
+    }
+    const extra = from.extras?.get(slot);
+    if (extra !== undefined) this.setExtra(row, extra);
+    this.#replaceLink(old, row);
+    this.#moved(row);
+  }
+
+  /** A hash has as many bits as the highest bucket. It loses its top bit if its bucket has not been split off yet. */
+  #bucketOf(low: number, high: number): number {
+    const { length } = this.#buckets;
+    const mask = -1 >>> Math.clz32(length);
+    const bucket = mix(low ^ mix(high)) & mask;
+    return bucket < length ? bucket : bucket & (mask >>> 1);
+  }
+
+  #bucketOfRow(row: Row): number {
+    return this.#bucketOf(this.field(row, ID_LOW), this.field(row, ID_HIGH));
+  }
+
+  #link(row: Row): void {
+    const bucket = this.#bucketOfRow(row);
+    this.setField(row, NEXT, this.#buckets.at(bucket));
+    this.#buckets.set(bucket, row);
+  }
+
+  /** Sorts a chain of rows that no bucket refers to into the buckets. */
+  #linkAll(first: Row): void {
+    for (let row = first; row !== NO_ROW; ) {
+      const next = this.field(row, NEXT);
+      this.#link(row);
+      row = next;
+    }
+  }
+
+  /** Makes the link that leads to `row` lead to `other`. */
+  #replaceLink(row: Row, other: Row): void {
+    const bucket = this.#bucketOfRow(row);
+    let before = this.#buckets.at(bucket);
+    if (before === row) {
+      this.#buckets.set(bucket, other);
+      return;
+    }
+    while (this.field(before, NEXT) !== row) before = this.field(before, NEXT);
+    this.setField(before, NEXT, other);
+  }
+
+  #splitBucket(): void {
+    const added = this.#buckets.length;
+    this.#buckets.push(NO_ROW);
+    if (added === 0) return;
+    const split = added ^ (1 << (31 - Math.clz32(added)));
+    const first = this.#buckets.at(split);
+    this.#buckets.set(split, NO_ROW);
+    this.#linkAll(first);
+  }
+}
