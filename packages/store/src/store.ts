@@ -241,6 +241,11 @@ export class Store {
     return this.#control.leases.size;
   }
 
+  /** Number of leases that this member has loaded or created. It only grows. */
+  get leasesCreated(): number {
+    return this.#control.leases.grants;
+  }
+
   /** Returns what counts against a user's limits: the number of granted leases, and the memory of the markers of `once`. */
   usageOf(user: string): { readonly leases: number; readonly markers: Readonly<MarkerUse> } {
     return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };

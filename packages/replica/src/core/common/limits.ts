@@ -56,10 +56,12 @@ export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 export const LEARNERS_MAX = 1;
 /** Number of keys to scan per tick when freeing the versions that a compaction has discarded. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
-/** Maximum number of leases and attached keys, in total, that one log entry may expire. Applying such an entry takes 1 to 2 ms. */
+/** Maximum number of leases and attached keys, in total, that one batch of expiries ends while nobody creates leases. It takes 1 to 2 ms. */
 export const EXPIRED_AT_ONCE_MAX = 250;
 /** That maximum while a new leader holds all requests. Small entries then let no request pass, and each costs a round of replication. */
 export const OVERDUE_AT_ONCE_MAX = 4_000;
+/** Maximum number of leases that one batch ends in addition, to match those that writers have created during the previous batch. */
+export const EXPIRY_MATCHED_MAX = 65_536;
 /**
  * Milliseconds between the log entries that checkpoint cluster time, the shared clock by which leases expire. If all members restart, that
  * clock resumes from the last checkpoint. A lease can then expire up to about one interval late.

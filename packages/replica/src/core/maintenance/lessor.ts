@@ -11,8 +11,11 @@
  *
  * A leader that was deposed during a pause does no harm, because its proposals cannot commit.
  *
- * Only one proposal is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
+ * Only one batch is in flight at a time, because two would list the same leases. Each batch is proposed as soon as the previous batch is
  * applied. A mass expiry thus finishes quickly, in small entries that do not block other requests.
+ *
+ * Writers can create thousands of leases in the time of one batch. The next batch is larger by their number, so that overdue leases become
+ * fewer at any rate of writes.
  *
  * Cluster time stops while all members are down, and resumes from the last timestamp in the log. Leases gain the time that has passed since
  * that timestamp. To keep the timestamp recent, the leader makes an empty proposal once the timestamp is TIME_MARK_MS old, provided that
@@ -21,7 +24,7 @@
 
 import type { LeaseId, Store } from '@quorate/store';
 import type { Clock } from '../../seams/index.js';
-import { EXPIRED_AT_ONCE_MAX, OVERDUE_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
+import { EXPIRED_AT_ONCE_MAX, EXPIRY_MATCHED_MAX, OVERDUE_AT_ONCE_MAX, TIME_MARK_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
 /** A gap between ticks longer than this many heartbeat intervals means that the process was paused [E31]. */
@@ -54,7 +57,8 @@ export class Lessor {
   #lastTickMs: number;
   /** End of the grace period, during which no granted lease expires. */
   #graceUntilMs = 0;
-  #isUnderWay = false;
+  /** Number of the current batch's entries that are in flight. */
+  #underWay = 0;
 
   constructor(options: LessorOptions, owner: LessorOwner) {
     this.#options = options;
@@ -70,7 +74,7 @@ export class Lessor {
     if (term !== this.#term || this.#stoodStill(nowMs)) this.#graceUntilMs = nowMs + electionTicks * tickMs;
     this.#lastTickMs = nowMs;
     this.#term = term;
-    this.#endWhatIsDue(nowMs);
+    this.#endWhatIsDue(nowMs, 0);
   }
 
   #stoodStill(nowMs: number): boolean {
@@ -78,27 +82,37 @@ export class Lessor {
     return nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs;
   }
 
-  #endWhatIsDue(clockMs: number): void {
-    if (this.#term === undefined || this.#isUnderWay) return;
+  /** `newLeases` is the number of leases that were created while the previous batch was in flight. */
+  #endWhatIsDue(clockMs: number, newLeases: number): void {
+    if (this.#term === undefined || this.#underWay > 0) return;
     const { time } = this.#owner;
     const store = this.#owner.store();
     if (store.nextLeaseDeadline() === undefined) return;
     const nowMs = time.nowMs;
     const isGrace = clockMs < this.#graceUntilMs;
-    const max = this.#owner.isHolding() ? OVERDUE_AT_ONCE_MAX : EXPIRED_AT_ONCE_MAX;
+    const entryMax = this.#owner.isHolding() ? OVERDUE_AT_ONCE_MAX : EXPIRED_AT_ONCE_MAX;
+    // A lease and its key count as two.
+    const extra = 2 * Math.min(newLeases, EXPIRY_MATCHED_MAX);
+    const max = entryMax + extra;
     const due = isGrace ? store.keyLeasesDue(nowMs, max) : store.leasesDue(nowMs, max);
-    due.push(...store.abandonedLeases(EXPIRED_AT_ONCE_MAX - due.length));
+    for (const lease of store.abandonedLeases(EXPIRED_AT_ONCE_MAX + extra - due.length)) due.push(lease);
     if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
-    this.#isUnderWay = this.#owner.propose(due, () => this.#over(due));
+    const { leasesCreated } = store;
+    for (let from = 0; from === 0 || from < due.length; from += entryMax) {
+      if (!this.#owner.propose(due.slice(from, from + entryMax), () => this.#over(due[0], leasesCreated))) return;
+      this.#underWay++;
+    }
   }
 
-  #over([first]: readonly LeaseId[]): void {
-    this.#isUnderWay = false;
+  #over(first: LeaseId | undefined, createdBefore: number): void {
+    if (--this.#underWay > 0) return;
+    const store = this.#owner.store();
     // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is active.
-    const hasEnded = first !== undefined && this.#owner.store().lease(first) === undefined;
+    const hasEnded = first !== undefined && store.lease(first) === undefined;
     const nowMs = this.#owner.clock.nowMs();
     // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
     // batch to the next tick, which starts a grace period.
-    if (hasEnded && this.#owner.leaderTerm() === this.#term && !this.#stoodStill(nowMs)) this.#endWhatIsDue(nowMs);
+    if (!hasEnded || this.#owner.leaderTerm() !== this.#term || this.#stoodStill(nowMs)) return;
+    this.#endWhatIsDue(nowMs, store.leasesCreated - createdBefore);
   }
 }

@@ -246,6 +246,19 @@ describe('leases that expire together', () => {
     assert.equal(leader.store.keyCount, 1);
   });
 
+  it('do not pile up behind writers who create more in a round trip than one entry ends', () => {
+    const cluster = new VirtualCluster(3);
+    const leader = cluster.theLeader;
+    cluster.network.setLatency(20, 20);
+    const update = { computation: undefined, ttlMs: 1 };
+    let created = 0;
+    const put = () => putOf(`key${++created}`, Buffer.alloc(1), { lease: BigInt(created), update });
+    for (let round = 0; round < 30; round++) {
+      leader.ask({ kind: 'txn', compares: [], success: Array.from({ length: 600 }, put), failure: [] });
+    }
+    assert.ok(leader.store.keyCount <= 3_000, `${leader.store.keyCount} of ${created} keys are left`);
+  });
+
   it('wait for the next tick while the store refuses to end them', () => {
     const cluster = new VirtualCluster(1);
     const { theLeader: member } = cluster;
