@@ -64,7 +64,7 @@ describe('the leases of keys with a TTL', () => {
   it('no longer keep an emptied store full', () => {
     const cluster = new VirtualCluster(1, { quotaBytes: 100_000 });
     const member = cluster.theLeader;
-    const kinds = timed(300).map((put) => member.ask(put).kind);
+    const kinds = timed(900).map((put) => member.ask(put).kind);
     assert.equal(kinds.at(-1), 'error');
     member.ask(del('k', 'l'));
     member.ask({ kind: 'compact', revision: member.store.revision });
