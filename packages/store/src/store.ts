@@ -83,7 +83,7 @@ export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
   readonly #platform: Platform;
-  /** Only history-scan.ts, the count of work (cost.ts) and tests read this field from outside. */
+  /** Only history-scan.ts, the count of work (cost.ts), the leader's check of slots and tests read this field from outside. */
   readonly keyspace: Keyspace;
   readonly readers: Readers;
   readonly debt: Debt;

@@ -49,6 +49,9 @@ const LISTED_MAX = 64;
  */
 const SPARSE = 0.75;
 
+const NO_ROOM =
+  "rate limits keep a key for each allowed call, and may take half of the room that other data leaves; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
+
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1) };
 
 const EXTENSIONS = new WeakMap<BasicStore, Extension>();
@@ -143,6 +146,9 @@ async function take(store: BasicStore, key: string, ttlMs: number, call: CallOpt
       .commit(call);
     return succeeded;
   } catch (error) {
+    if (error instanceof StoreError && error.code === 'no-space') {
+      throw new StoreError(error.code, error.outcome, `${error.message}: ${NO_ROOM}`, { cause: error });
+    }
     // Treat a missing lease as a failed attempt. On etcd, the key's lease is granted in a separate request and can expire before the put
     // arrives.
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;

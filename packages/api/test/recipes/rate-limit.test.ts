@@ -18,6 +18,25 @@ test('a full store still refuses a call beyond the limit, and fails only a call 
   await assert.rejects(store.rateLimit('free', limit), { kind: 'no-space' });
 });
 
+test('limits are refused with advice while other writes still have room', async (t) => {
+  const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
+  t.after(() => opened.close());
+  const { store } = opened;
+  const reached = { count: 1, perMs: 600_000 };
+  await store.rateLimit('reached', reached);
+  const call = (_: unknown, name: number) => store.rateLimit(`caller-${name % 20}`, { count: 5_000, perMs: 600_000 });
+  let failures: unknown[] = [];
+  for (let round = 0; round < 100 && failures.length === 0; round++) {
+    const results = await Promise.allSettled(Array.from({ length: 100 }, call));
+    failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
+  }
+  await assert.rejects(Promise.reject(failures[0]), { kind: 'no-space', message: /algorithm: 'token-bucket'/ });
+  assert.ok((await store.kv.range({ prefix: 'quorate/limits/', limit: 1 })).count > 2_000);
+  assert.equal((await store.rateLimit('reached', reached)).allowed, false);
+  await store.kv.put('order', 'x'.repeat(400_000));
+  assert.equal(await store.lock('a', () => 'held'), 'held');
+});
+
 test('earlier calls count against a count that was lowered or raised', async () => {
   const store = testStore();
   const call = (count: number): ReturnType<typeof store.rateLimit> => store.rateLimit('a', { count, perMs: 1_000 });

@@ -42,7 +42,7 @@ export const ATTACHMENT_OVERHEAD_BYTES = 24;
 /** Most memory of a packed lease, in bytes: 80 in a block that is half empty, 12 in its heap, 8 in buckets, and the block's objects. */
 export const PACKED_LEASE_BYTES = 108;
 /** The part of PACKED_LEASE_BYTES that is on the heap. */
-const PACKED_LEASE_HEAP_BYTES = 8;
+export const PACKED_LEASE_HEAP_BYTES = 8;
 
 /** No key has this handle. */
 const NO_KEY = 0;

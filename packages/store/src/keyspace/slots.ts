@@ -19,7 +19,7 @@ import { isTombstone, NO_VERSION } from './versions.js';
 export const LIMITS_PREFIX = 'quorate/limits/';
 /** Most keys that a check visits instead of keeping an index. */
 const VISITED_MAX = 8;
-/** Maximum number of kept indexes. It exceeds the number of limits that can have more than VISITED_MAX leases each. */
+/** Maximum number of kept indexes. Beyond it all are dropped, and the next checks build those that they need. */
 const INDEXES_MAX = 131_072;
 /** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_KEPT. */
 const FREE_PER_TAKEN_MAX = 4;
@@ -38,6 +38,11 @@ function slotOf(key: Key, at: number): number | undefined {
   const digits = key.slice(at);
   const number = /^(?:0|[1-9]\d*)$/.test(digits) ? Number(digits) : undefined;
   return Number.isSafeInteger(number) ? number : undefined;
+}
+
+/** Whether a key is a slot of some limit. */
+export function isSlot(key: Key): boolean {
+  return key.startsWith(LIMITS_PREFIX) && slotOf(key, key.lastIndexOf('/') + 1) !== undefined;
 }
 
 interface Slot {

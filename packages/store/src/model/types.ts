@@ -371,7 +371,7 @@ export type StoreErrorCode =
   | 'lease-not-found'
   | 'lease-exists'
   | 'lease-ttl-too-large'
-  /** The `no-space` alarm is active, or the number of leases has reached its limit (LEASES_MAX). */
+  /** The `no-space` alarm is active, the number of leases has reached its limit (LEASES_MAX), or rate limits their share of the quota. */
   | 'no-space'
   /** The `corrupt` alarm is active. */
   | 'corrupt'

@@ -16,7 +16,7 @@ import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
 import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES, LIGHT_KEY_LEASE_VERSION } from '../keyspace/leases.js';
 import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
-import { SLOT_BYTES } from '../keyspace/slots.js';
+import { isSlot, SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, type LeaseId, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
@@ -55,6 +55,8 @@ export class Cost {
   grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
   /** The merges of a single command, in any branch. */
   merges: PutOperation[] | undefined = undefined;
+  /** The puts of a single command that may take a slot of a rate limit, in any branch. */
+  slots: PutOperation[] | undefined = undefined;
   /** The markers of a single command. A sum of costs has none. */
   markers: MarkerPuts | undefined = undefined;
   /** Whether a single command may use the reserve above the quota. */
@@ -107,6 +109,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
   cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
     addOperation(cost, operation, presentBytes, clusterVersion);
+    addSlots(cost, operation);
     if (cost.workBytes > 0) addMerges(cost, operation);
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
@@ -138,6 +141,18 @@ function addMerges(cost: Cost, operation: Operation): void {
   cost.merges.push(operation);
 }
 
+/** A client may also choose a slot itself, and put it with a TTL. */
+function addSlots(cost: Cost, operation: Operation): void {
+  if (operation.kind === 'txn') {
+    for (const nested of operation.success) addSlots(cost, nested);
+    for (const nested of operation.failure) addSlots(cost, nested);
+  }
+  if (operation.kind !== 'put' || operation.update === undefined) return;
+  if (operation.update.slots === undefined && !isSlot(operation.key)) return;
+  cost.slots ??= [];
+  cost.slots.push(operation);
+}
+
 function addMarkers(cost: Cost, operation: Operation, author: NamedAuthor): void {
   if (operation.kind === 'txn') {
     for (const nested of operation.success) addMarkers(cost, nested, author);
@@ -156,11 +171,11 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   const computation = update?.computation;
   const keptBytes = ignoreValue || computation === 'append' || computation === 'merge' ? presentBytes(key) : 0;
   // A slot has a number at the end of its key, and another as its value.
-  const isSlot = update?.slots !== undefined;
-  const keyBytes = key.length + (isSlot ? NUMBER_BYTES_MAX : 0);
-  const newBytes = computation === 'increment' || isSlot ? NUMBER_BYTES_MAX : value.length;
+  const takesSlot = update?.slots !== undefined;
+  const keyBytes = key.length + (takesSlot ? NUMBER_BYTES_MAX : 0);
+  const newBytes = computation === 'increment' || takesSlot ? NUMBER_BYTES_MAX : value.length;
   cost.bytes += PUT_OVERHEAD_BYTES + keyBytes + keptBytes + newBytes;
-  cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (isSlot ? SLOT_BYTES : 0);
+  cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (takesSlot ? SLOT_BYTES : 0);
   cost.workBytes += workOfPut(operation, keptBytes);
   if (update !== undefined && lease !== NO_LEASE) addLease(cost);
   if (computation !== 'append' && computation !== 'merge' && newBytes <= SMALL_VALUE_BYTES_MAX) {

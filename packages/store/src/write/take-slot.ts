@@ -2,9 +2,18 @@
  * Decides a check of a rate limit: a put with PutUpdate.slots. Each allowed call holds one slot (keyspace/slots.ts) for the put's TTL, so
  * no window of that length has more calls than the limit has slots.
  */
-import type { Keyspace } from '../keyspace/keyspace.js';
-import { type Key, type PutOperation, putOf } from '../model/types.js';
+import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from '../keyspace/keyspace.js';
+import { PACKED_LEASE_BYTES, PACKED_LEASE_HEAP_BYTES } from '../keyspace/leases.js';
+import { LIMITS_PREFIX, SLOT_BYTES } from '../keyspace/slots.js';
+import { type Key, type KeyRange, type PutOperation, putOf } from '../model/types.js';
+import { countLatest } from '../read/read-view.js';
 import type { Control } from './control.js';
+
+/** Approximate memory of a slot without its key. Its record, with the lease and a TTL as the value, takes about 20 bytes. */
+const TAKEN_BYTES: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
+const TAKEN_HEAP_BYTES: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES + SLOT_BYTES;
+/** '0' is the character after '/'. */
+const ALL_LIMITS: KeyRange = { key: LIMITS_PREFIX, rangeEnd: `${LIMITS_PREFIX.slice(0, -1)}0` };
 
 export interface SlotDecision {
   /** The put that takes a slot, or undefined if the call is refused. */
@@ -40,4 +49,19 @@ export function decideSlot(
   // The leader deletes keys only at its ticks. Taking over a slot whose time has passed keeps the limit exact to the millisecond.
   if (leftMs <= 0 && size === slots && oldest < slots) return take(key, 0);
   return { put: undefined, value: digitsOf(-Math.max(1, leftMs)) };
+}
+
+/**
+ * Returns false if the put would add a slot although the slots of all limits already take more memory than is `free`. Limits thus get at
+ * most half of the room that other data leaves. Only the leader asks, before it proposes the put.
+ */
+export function hasRoomForSlot(
+  { tree, versions, slots }: Keyspace,
+  { key, update }: PutOperation,
+  free: { readonly bytes: number; readonly heapBytes: number },
+): boolean {
+  const slotsMax = Math.max(0, Math.min(free.bytes / (TAKEN_BYTES + key.length), free.heapBytes / TAKEN_HEAP_BYTES));
+  if (tree.liveCount <= slotsMax || countLatest(tree.root, versions, ALL_LIMITS) <= slotsMax) return true;
+  // A limit that is reached gains no slot, and its caller needs the answer.
+  return update?.slots !== undefined && slots.of(key).size >= update.slots;
 }

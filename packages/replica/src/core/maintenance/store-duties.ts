@@ -11,13 +11,16 @@ import {
   type Command,
   commandIn,
   encodeCommand,
+  type PutOperation,
   putsWithTtl,
   type Response,
   SEVENTH_VERSION,
   type Store,
   SYSTEM,
 } from '@quorate/store';
+import { LIGHT_KEY_LEASE_VERSION } from '@quorate/store/keyspace/leases';
 import type { MarkerPuts } from '@quorate/store/write/cost';
+import { hasRoomForSlot } from '@quorate/store/write/take-slot';
 import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
@@ -241,7 +244,7 @@ export class StoreDuties {
 
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
-   * active, a change to users or roles that exceeds their own memory limit, and a lease or a marker beyond its user's limit.
+   * active, a change to users or roles that exceeds their own memory limit, a lease or a marker beyond its user's limit, and a slot beyond the share of rate limits.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
@@ -272,6 +275,7 @@ export class StoreDuties {
     }
     const refusal =
       (cost.markers && this.#checkMarkers(store, cost.markers)) ??
+      (cost.slots && this.#checkSlots(store, cost.slots)) ??
       (cost.merges && checkMerges(store, cost.merges, reservations));
     if (refusal !== undefined) return refusal;
     const verdict = this.#quota.check(store, cost, reservations);
@@ -280,6 +284,13 @@ export class StoreDuties {
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
     reservations.reserve(cost, raft.lastIndex + 1);
     return undefined;
+  }
+
+  /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */
+  #checkSlots(store: Store, puts: readonly PutOperation[]): Result<Response> | undefined {
+    if (store.clusterVersion < LIGHT_KEY_LEASE_VERSION) return undefined;
+    const room = this.#quota.roomOf(store, this.#reservations);
+    return puts.every((put) => hasRoomForSlot(store.keyspace, put, room)) ? undefined : success(NO_SPACE);
   }
 
   #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
