@@ -27,6 +27,8 @@ import type { Key } from '../model/types.js';
 
 /** Garbage collection measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
+/** Removing a key searches the tree twice, and counts as visiting this many more keys. A mass expiry leaves nothing but such keys. */
+const REMOVAL_KEYS = 3;
 
 /** The tombstones of keys that were removed from the tree together. */
 interface Removed {
@@ -168,6 +170,7 @@ export class Sweeper {
   /** Removes a key whose only version is a compacted tombstone. */
   #remove(key: Key, tombstone: Version): void {
     const keyspace = this.#keyspace;
+    this.#budget -= REMOVAL_KEYS;
     keyspace.tree.locate(key);
     keyspace.tree.remove();
     const revision = keyspace.versions.modRevision(tombstone);
