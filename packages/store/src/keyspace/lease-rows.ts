@@ -6,11 +6,9 @@
  *
  * A frozen view shares the blocks' arrays. Ids are never overwritten, and a block copies its terms and extras before the first change that
  * follows a freeze().
- *
- * Ids are indexed by linear hashing, which splits or joins one bucket at a time. No step rehashes the whole table.
  */
 import { assert } from '@quorate/common/assert';
-import { PagedNumbers } from '../bytes/paged-numbers.js';
+import { HashIndex } from '../bytes/hash-index.js';
 import type { LeaseId, LeaseInfo } from '../model/types.js';
 
 /** The number of a block, followed by SLOT_BITS for the slot in that block. */
@@ -22,14 +20,13 @@ const SLOT_BITS = 8;
 const BLOCK_ROWS: number = 1 << SLOT_BITS;
 const SLOT_MASK: number = BLOCK_ROWS - 1;
 
-/** A row's integers: the two halves of the id, the next row in its bucket, and three fields that leases.ts uses. */
-const ROW_INTS = 6;
+/** A row's integers: the two halves of the id, and three fields that leases.ts uses. */
+const ROW_INTS = 5;
 const ID_LOW = 0;
 const ID_HIGH = 1;
-const NEXT = 2;
-export const KEYS_FIELD = 3;
-export const DEADLINE_POSITION_FIELD = 4;
-export const ABANDONED_POSITION_FIELD = 5;
+export const KEYS_FIELD = 2;
+export const DEADLINE_POSITION_FIELD = 3;
+export const ABANDONED_POSITION_FIELD = 4;
 
 /** A row's terms. TTL is the milliseconds of a key lease, the negated seconds of a granted lease, and 0 in a slot without a lease. */
 const ROW_TERMS = 2;
@@ -96,6 +93,10 @@ function mix(value: number): number {
   return twice ^ (twice >>> 16);
 }
 
+function hashOf(low: number, high: number): number {
+  return mix(low ^ mix(high));
+}
+
 /** The leases of one moment, in grant order. */
 export class FrozenGrants {
   readonly size: number;
@@ -122,8 +123,10 @@ export class LeaseRows<Extra extends Owned = Owned> {
   #first: Block<Extra> | undefined;
   /** The block that receives new rows. It is never merged, or a lease that comes and goes could cause a merge each time. */
   #last: Block<Extra> | undefined;
-  /** The first row of each bucket. */
-  readonly #buckets: PagedNumbers = new PagedNumbers(Int32Array);
+  readonly #byId: HashIndex = new HashIndex();
+  /** Whether a row has the id that is in HALVES. */
+  readonly #hasId = (row: Row): boolean =>
+    this.field(row, ID_LOW) === HALVES[0] && this.field(row, ID_HIGH) === HALVES[1];
   #edition = 0;
   size = 0;
 
@@ -135,17 +138,7 @@ export class LeaseRows<Extra extends Owned = Owned> {
   /** Returns NO_ROW if there is no such lease. */
   find(lease: LeaseId): Row {
     ID[0] = lease;
-    if (this.size === 0 || ID[0] !== lease) return NO_ROW;
-    const low = HALVES[0] as number;
-    const high = HALVES[1] as number;
-    let row = this.#buckets.at(this.#bucketOf(low, high));
-    while (row !== NO_ROW) {
-      const { ints } = this.#blockOf(row);
-      const at = (row & SLOT_MASK) * ROW_INTS;
-      if (ints[at + ID_LOW] === low && ints[at + ID_HIGH] === high) break;
-      row = ints[at + NEXT] as Row;
-    }
-    return row;
+    return ID[0] === lease ? this.#byId.find(hashOf(HALVES[0] as number, HALVES[1] as number), this.#hasId) : NO_ROW;
   }
 
   /** Adds a lease with a new id. The row's fields are 0, and the lease's user is that of the extra which the caller sets. */
@@ -156,19 +149,18 @@ export class LeaseRows<Extra extends Owned = Owned> {
     this.setField(row, ID_LOW, HALVES[0] as number);
     this.setField(row, ID_HIGH, HALVES[1] as number);
     this.setTerms(row, info);
-    if (++this.size > this.#buckets.length) this.#splitBucket();
-    this.#link(row);
+    this.size++;
+    this.#byId.add(this.#hashOf(row), row);
     return row;
   }
 
   /** Removes a row that has no extra. */
   remove(row: Row): void {
     const block = this.#blockOf(row);
-    this.#replaceLink(row, this.field(row, NEXT));
+    this.#byId.remove(this.#hashOf(row), row);
     this.#own(block).terms[(row & SLOT_MASK) * ROW_TERMS + TTL] = 0;
     block.live--;
     this.size--;
-    while (this.#buckets.length > 2 * this.size + 1) this.#linkAll(this.#buckets.pop());
     if (block !== this.#last) this.#tidy(block);
   }
 
@@ -237,7 +229,7 @@ export class LeaseRows<Extra extends Owned = Owned> {
   /** Memory outside the heap, in bytes. */
   get allocatedBytes(): number {
     const blocks = this.#blocks.length - 1 - this.#freeNumbers.length;
-    return blocks * BLOCK_ROWS * (4 * ROW_INTS + 8 * ROW_TERMS) + this.#buckets.allocatedBytes;
+    return blocks * BLOCK_ROWS * (4 * ROW_INTS + 8 * ROW_TERMS) + this.#byId.allocatedBytes;
   }
 
   /** Throws if the index or the blocks are inconsistent. Used by tests. */
@@ -329,56 +321,11 @@ export class LeaseRows<Extra extends Owned = Owned> {
     }
     const extra = from.extras?.get(slot);
     if (extra !== undefined) this.setExtra(row, extra);
-    this.#replaceLink(old, row);
+    this.#byId.replace(this.#hashOf(row), old, row);
     this.#moved(row);
   }
 
-  /** A hash has as many bits as the highest bucket. It loses its top bit if its bucket has not been split off yet. */
-  #bucketOf(low: number, high: number): number {
-    const { length } = this.#buckets;
-    const mask = -1 >>> Math.clz32(length);
-    const bucket = mix(low ^ mix(high)) & mask;
-    return bucket < length ? bucket : bucket & (mask >>> 1);
-  }
-
-  #bucketOfRow(row: Row): number {
-    return this.#bucketOf(this.field(row, ID_LOW), this.field(row, ID_HIGH));
-  }
-
-  #link(row: Row): void {
-    const bucket = this.#bucketOfRow(row);
-    this.setField(row, NEXT, this.#buckets.at(bucket));
-    this.#buckets.set(bucket, row);
-  }
-
-  /** Sorts a chain of rows that no bucket refers to into the buckets. */
-  #linkAll(first: Row): void {
-    for (let row = first; row !== NO_ROW; ) {
-      const next = this.field(row, NEXT);
-      this.#link(row);
-      row = next;
-    }
-  }
-
-  /** Makes the link that leads to `row` lead to `other`. */
-  #replaceLink(row: Row, other: Row): void {
-    const bucket = this.#bucketOfRow(row);
-    let before = this.#buckets.at(bucket);
-    if (before === row) {
-      this.#buckets.set(bucket, other);
-      return;
-    }
-    while (this.field(before, NEXT) !== row) before = this.field(before, NEXT);
-    this.setField(before, NEXT, other);
-  }
-
-  #splitBucket(): void {
-    const added = this.#buckets.length;
-    this.#buckets.push(NO_ROW);
-    if (added === 0) return;
-    const split = added ^ (1 << (31 - Math.clz32(added)));
-    const first = this.#buckets.at(split);
-    this.#buckets.set(split, NO_ROW);
-    this.#linkAll(first);
+  #hashOf(row: Row): number {
+    return hashOf(this.field(row, ID_LOW), this.field(row, ID_HIGH));
   }
 }

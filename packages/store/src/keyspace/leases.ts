@@ -39,8 +39,8 @@ export const LIGHT_KEY_LEASE_VERSION = 7;
 /** Estimated memory per lease that is not packed and per key attached to it, in bytes. */
 export const LEASE_OVERHEAD_BYTES = 384;
 export const ATTACHMENT_OVERHEAD_BYTES = 24;
-/** Most memory of a packed lease, in bytes: 80 in a block that is half empty, 12 in its heap, 8 in buckets, and the block's objects. */
-export const PACKED_LEASE_BYTES = 108;
+/** Most memory of a packed lease, in bytes: 72 in a block that is half empty, 12 in its heap, 27 in the index of ids, and the block's objects. */
+export const PACKED_LEASE_BYTES = 116;
 /** The part of PACKED_LEASE_BYTES that is on the heap. */
 export const PACKED_LEASE_HEAP_BYTES = 8;
 

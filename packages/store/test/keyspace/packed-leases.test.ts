@@ -240,6 +240,6 @@ test('a million leases of keys leave no room at cluster version 6, and do not co
     [-1n],
   );
   // Three million such leases must leave most of the default quota, 2 GiB, to their keys and values.
-  assert.ok(3 * store.bytes < 2 ** 31 / 6);
+  assert.ok(3 * store.bytes < 2 ** 31 / 5);
   assert.equal(load(serialise(store.freeze())).leaseCount, LEASES_MAX + 2);
 });
