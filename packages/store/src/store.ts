@@ -83,7 +83,7 @@ export const REVISION_MAX: number = 2 ** 52;
 
 export class Store {
   readonly #platform: Platform;
-  /** Only history-scan.ts, the count of work (cost.ts), the leader's check of slots and tests read this field from outside. */
+  /** Only history-scan.ts, the count of work (cost.ts), the leader's duties and tests read this field from outside. */
   readonly keyspace: Keyspace;
   readonly readers: Readers;
   readonly debt: Debt;
@@ -239,11 +239,6 @@ export class Store {
 
   get leaseCount(): number {
     return this.#control.leases.size;
-  }
-
-  /** Number of leases that this member has loaded or created. It only grows. */
-  get leasesCreated(): number {
-    return this.#control.leases.grants;
   }
 
   /** Returns what counts against a user's limits: the number of granted leases, and the memory of the markers of `once`. */

@@ -16,6 +16,7 @@ import { compareByDeadline, lastingMs, PACKED_LEASE_BYTES } from '../../src/keys
 
 const lasting = (key: string, lease: LeaseId, ttlMs = 60_000) =>
   put(key, '', { lease, update: { computation: undefined, ttlMs } });
+const name = (number: number): string => `key${1_000 + number}`;
 const grant = (lease: LeaseId) => ({ kind: 'lease-grant', lease, ttlSeconds: 60, timeMs: 0 }) as const;
 
 function open(clusterVersion: number): Store {
@@ -187,7 +188,6 @@ for (const clusterVersion of [6, 7]) {
 
 test('leases find their keys after the sweep has moved them', () => {
   const store = open(7);
-  const name = (number: number): string => `key${1_000 + number}`;
   for (let number = 1; number <= 1_000; number++) apply(store, lasting(name(number), BigInt(number)));
   apply(store, put(name(301), '', { lease: 300n }));
   const handleOf = (key: string) => store.keyspace.versions.keyHandle(store.keyspace.tree.find(key));

@@ -97,14 +97,14 @@ export class Lessor {
     const due = isGrace ? store.keyLeasesDue(nowMs, max) : store.leasesDue(nowMs, max);
     for (const lease of store.abandonedLeases(EXPIRED_AT_ONCE_MAX + extra - due.length)) due.push(lease);
     if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
-    const { leasesCreated } = store;
+    const { grants } = store.keyspace.leases;
     for (let from = 0; from === 0 || from < due.length; from += entryMax) {
-      if (!this.#owner.propose(due.slice(from, from + entryMax), () => this.#over(due[0], leasesCreated))) return;
+      if (!this.#owner.propose(due.slice(from, from + entryMax), () => this.#over(due[0], grants))) return;
       this.#underWay++;
     }
   }
 
-  #over(first: LeaseId | undefined, createdBefore: number): void {
+  #over(first: LeaseId | undefined, grantsBefore: number): void {
     if (--this.#underWay > 0) return;
     const store = this.#owner.store();
     // Check that the first lease of the batch is really gone. The store expires no leases while a corruption alarm is active.
@@ -113,6 +113,6 @@ export class Lessor {
     // If this member is still the leader of the same term and was not paused, expire the next batch of leases at once. Otherwise leave the
     // batch to the next tick, which starts a grace period.
     if (!hasEnded || this.#owner.leaderTerm() !== this.#term || this.#stoodStill(nowMs)) return;
-    this.#endWhatIsDue(nowMs, store.leasesCreated - createdBefore);
+    this.#endWhatIsDue(nowMs, store.keyspace.leases.grants - grantsBefore);
   }
 }

@@ -22,6 +22,7 @@ class Leader {
       timeMs: 0,
       leasesDue,
       keyLeasesDue: () => [],
+      keyspace: { leases: { grants: 0 } },
       abandonedLeases: () => [],
     };
     this.#lessor = new Lessor(OPTIONS, {
