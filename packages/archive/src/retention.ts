@@ -6,7 +6,7 @@ import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
 import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
-import { type Full, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
+import { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
 import { type Question, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 
@@ -57,8 +57,10 @@ export function planRetention(fulls: readonly Full[], window: RetentionWindow): 
   // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
   const replacesLater = (full: UsableFull): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
+  // Every full after a dispute may have the same wrong state, and only an operator can tell.
+  const disputedIndex = fulls.find(isDisputed)?.index ?? Infinity;
   const base = baseOf(
-    usable.filter((full) => !isDoubted(full) && !replacesLater(full)),
+    usable.filter((full) => full.index < disputedIndex && !isDoubted(full) && !replacesLater(full)),
     window,
   );
   const isAbandoned = (full: Full): boolean =>
@@ -88,6 +90,8 @@ export async function proveRetention(
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
+  if (timeline.fulls.some((one) => isDisputed(one) && one.index <= (plan.earliest?.index ?? 0)))
+    throw new ArchiveError('ambiguous', 'a full has come into dispute');
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
   // Only the whole log shows a stray, so the plan may not know of it.
   const full = oldest.find((one) => !isDoubted(one))?.name;
@@ -220,6 +224,10 @@ export async function planPrune(
   requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
+  const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
+  // An earlier timeline may be the only right source of a doubted state, and may hold the only evidence.
+  const [doubt] = reading?.doubts ?? [];
+  if (doubt !== undefined) throw new ArchiveError('ambiguous', doubt, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);
   if (oldest === undefined || oldest.name === latest.reading?.full.name) return ids;

@@ -260,10 +260,17 @@ test('a restore from a distant ancestor inherits its doubts, wherever the timeli
   await fill(archive, childOf('3', '4', 90, 0, 80));
   const full = (await listFulls(archive, id('1'))).at(-1);
   assert.ok(full);
-  await noteSuspicion(archive, full, 'dispute');
-  const catalog = await readCatalog(archive);
-  const inherited = catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length);
-  assert.deepEqual(inherited, [0, 0, 0, 1]);
+  for (const [suspicion, expected] of [
+    ['doubt', [0, 0, 0, 1]],
+    ['dispute', [0, 1, 1, 1]],
+  ] as const) {
+    await noteSuspicion(archive, full, suspicion);
+    const catalog = await readCatalog(archive);
+    assert.deepEqual(
+      catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length),
+      expected,
+    );
+  }
 });
 
 test('a moment before a gap comes with a warning if another writer has gone on after it', async () => {
@@ -419,4 +426,15 @@ test('neither retention nor pruning relies on a full that a rehearsal has found 
   await assert.rejects(proveRetention(archive, id('2'), plan), /110-a.*verify` has failed at it/);
   await noteBad(archive, newest);
   await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
+});
+
+test('retention keeps the full before a dispute, however many follow, and pruning keeps its timeline', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  for (const index of [10, 20]) await new Writer(archive).full(index);
+  await noteSuspicion(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
+  await new Writer(archive).full(30);
+  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
+  await fill(archive, childOf('1', '2', 100, 30, 30));
+  await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
 });

@@ -6,13 +6,14 @@ import {
   type Catalog,
   deleteTimeline,
   type Moment,
+  notedDamage,
   planPrune,
   readCatalog,
   restorable,
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
-import { checksums } from '@quorate/replica/rebuild/read-full';
+import { parsing } from '@quorate/replica/rebuild/read-full';
 import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
 import { verify } from '@quorate/replica/rebuild/verify';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -70,7 +71,7 @@ function described(timeline: Timeline, isCurrent: boolean): Described {
       ? []
       : [{ name, index: full.index, revision: full.revision, timeMs: full.timeMs, bytes: fullBytes }],
   );
-  const problems = timeline.problems.map(({ message }) => message);
+  const problems = [...timeline.problems, ...notedDamage(timeline)].map(({ message }) => message);
   const about = {
     clusterId: record?.clusterId,
     parent: record?.parent?.timeline,
@@ -148,9 +149,9 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const timelines = ids.map((id) => timelineIn(catalog, id));
     if (flags.timeline !== undefined) {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));
+      warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
       warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
     }
-    if (ids.length > 0) warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
     for (const { id, earliest, latest, bytes } of timelines) {
       const about = `timeline ${id} (${amountOf(bytes, 'bytes')}; latest: ${momentText(latest)})`;
       if (flags.timeline !== undefined && flags.yes !== true && !dryRun) {
@@ -171,7 +172,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
   try {
     const window = { nowMs: Date.now(), keepMs };
     return await withProgress(io, { label: 'reading what remains' }, () =>
-      planPrune(archive, catalog, window, checksums(setImmediate)),
+      planPrune(archive, catalog, window, parsing(setImmediate)),
     );
   } catch (cause) {
     if (!(cause instanceof ArchiveError)) throw cause;
@@ -185,7 +186,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
 async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
   const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), {
     evidence: 'read',
-    checkState: checksums(setImmediate),
+    checkState: parsing(setImmediate),
   });
   if (problem !== undefined) return [`without timeline ${id}, a restore fails: ${problem.message}`];
   const isOlder = reading !== undefined && reading.reached.timeMs < (latest?.timeMs ?? 0);

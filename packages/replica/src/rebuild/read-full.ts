@@ -1,17 +1,41 @@
 /** Reads the snapshot in a full. The archive checks only the files around it. */
+import { createHash } from 'node:crypto';
 import { ArchiveError, type Moment, type Reading, type StateCheck } from '@quorate/archive';
+import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { StateMachine } from '../core/state/state-machine.js';
+import { StateStream } from '../core/state/state-stream.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
 import { VERSIONS } from '../wire/versions.js';
 
 /** Bytes of a full between two pauses. */
-const SLICE_BYTES = 4 * 1024 * 1024;
+const SLICE_BYTES = 256 * 1024;
 
-/** Checks the snapshot's own checksums, which needs no memory for a second state. */
-export function checksums(pause: () => Promise<void>): StateCheck {
-  return (reading) => readFull(reading, () => {}, pause);
+/** Parses a full as a restore does, but keeps nothing, because a leader has no memory for a second state. */
+export function parsing(pause: () => Promise<void>): StateCheck {
+  return async (reading) => {
+    const store = new StateReader(nodePlatform, discarding());
+    const stream = new StateStream(store);
+    await readFull(reading, (block) => stream.push(block), pause);
+    understood(reading.full.name, () => store.finish());
+  };
+}
+
+function nothing(): void {}
+
+function discarding(): StateSink {
+  let leasesLeft = 0;
+  return {
+    header: ({ leases }) => void (leasesLeft = leases),
+    lease: () => void (leasesLeft -= 1),
+    // The reader expects a new id while the leases come, and a known one afterwards.
+    hasLease: () => leasesLeft === 0,
+    version: nothing,
+    plain: nothing,
+    flush: nothing,
+    end: nothing,
+  };
 }
 
 /** Passes the state's bytes in a full to `take`, and returns the full's header. */
@@ -20,9 +44,13 @@ export async function readFull(
   take: (block: Uint8Array) => void,
   pause: () => Promise<void>,
 ): Promise<SnapshotHeader> {
-  const { name, clusterVersion, index, timeline } = reading.full;
+  const { name, clusterVersion, index, timeline, stateHash } = reading.full;
   requireKnown(clusterVersion, undefined);
-  const unframer = new SnapshotUnframer(nodePlatform, name, take);
+  const hash = createHash('sha256');
+  const unframer = new SnapshotUnframer(nodePlatform, name, (block) => {
+    hash.update(block);
+    take(block);
+  });
   for await (const part of reading.state()) {
     for (let at = 0; at < part.length; at += SLICE_BYTES) {
       understood(name, () => unframer.push(part.subarray(at, at + SLICE_BYTES)));
@@ -30,17 +58,23 @@ export async function readFull(
     }
   }
   const header = understood(name, () => unframer.finish());
-  if (header.metadata.index === index && header.ids.clusterId === timeline.clusterId) return header;
-  throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+  if (header.metadata.index !== index || header.ids.clusterId !== timeline.clusterId)
+    throw new ArchiveError('foreign', `${name} holds another state than its record says`, { file: name });
+  if (hash.digest('hex') !== stateHash)
+    throw new ArchiveError('damaged', `${name} does not have the hash that it records`, { file: name });
+  return header;
 }
 
-export async function loadFull(reading: Reading, pause: () => Promise<void>): Promise<StateMachine> {
+export async function loadFull(
+  reading: Reading,
+  pause: () => Promise<void>,
+): Promise<{ readonly state: StateMachine; readonly memberId: number }> {
   const { name, parts } = reading.full;
   const loader = StateMachine.loader(nodePlatform);
   loader.expect(parts.reduce((sum, { contentBytes }) => sum + contentBytes, 0));
-  const { metadata } = await readFull(reading, (block) => loader.push(block), pause);
+  const { metadata, ids } = await readFull(reading, (block) => loader.push(block), pause);
   while (understood(name, () => loader.prepare())) await pause();
-  return understood(name, () => loader.finish(metadata));
+  return { state: understood(name, () => loader.finish(metadata)), memberId: ids.memberId };
 }
 
 function understood<T>(file: string, work: () => T): T {

@@ -1,4 +1,5 @@
 /** Verifies a backup: rehearses the restore of its timelines (rehearsal.ts), and notes the findings in the bucket. */
+import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
@@ -8,14 +9,21 @@ import {
   deleteBad,
   isFinished,
   isUsable,
+  type Moment,
   noteBad,
+  notedDamage,
   noteSuspicion,
+  parseLogName,
   readCatalog,
   restorable,
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { parsing } from './read-full.js';
 import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
+
+const UNNOTED =
+  'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';
 
 export interface VerifiedLine extends Verified {
   /** The earlier timelines that were rehearsed too. */
@@ -49,6 +57,8 @@ async function verifyLine(archive: Archive, catalog: Catalog, options: VerifyOpt
     for (const warning of found) warnings.add(warning);
     if (isVerified) ancestors.push(ancestor.id);
   }
+  const unread = ancestorsOf(catalog, own).filter(({ id }) => !ancestors.includes(id));
+  for (const error of unread.flatMap(notedDamage)) warnings.add(unreadWarning(error));
   return { ...verified, ancestors, warnings: [...warnings] };
 }
 
@@ -93,12 +103,25 @@ async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOpti
   // Somebody may have mended the files since the last rehearsal.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
   const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
-    if (error instanceof ArchiveError) await ifWritable(noteFailure(archive, catalog, options, error));
-    throw error;
+    if (!(error instanceof ArchiveError) || (await ifWritable(noteFailure(archive, catalog, options, error))))
+      throw error;
+    throw new ArchiveError(error.kind, `${error.message}; ${UNNOTED}`, error);
   });
-  for (const file of catalog.timelines.find(({ id }) => id === verified.timeline)?.notes.bad ?? [])
-    await ifWritable(deleteBad(archive, file));
-  return verified;
+  const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
+  const unread = notedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
+  for (const name of timeline.notes.bad)
+    if (!unread.some(({ file }) => file === name)) await ifWritable(deleteBad(archive, name));
+  return { ...verified, warnings: [...verified.warnings, ...unread.map(unreadWarning)] };
+}
+
+function unreadWarning({ message }: ArchiveError): string {
+  return `${message}, and only a rehearsal with --all reads that file again`;
+}
+
+function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment): boolean {
+  const full = fulls.find(({ name }) => name === file);
+  if (full === undefined) return (parseLogName(file)?.last ?? 0) <= index;
+  return full.index < index || (full.index === index && (full.record?.timeMs ?? 0) < timeMs);
 }
 
 /** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */
@@ -112,7 +135,8 @@ async function noteFailure(
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls))
     if (error.choices.includes(full.name))
       await noteSuspicion(archive, full, error.choices.length > 1 ? 'dispute' : 'doubt');
-  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read' });
+  const checkState = parsing(setImmediate);
+  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
     // Sound files have derailed the replay, so the cluster's state differed from that of the last full before.
     const { index } = error.lastGood;
@@ -126,10 +150,13 @@ async function noteFailure(
   }
 }
 
-async function ifWritable(writing: Promise<void>): Promise<void> {
+/** Returns false if the bucket has failed. */
+async function ifWritable(writing: Promise<void>): Promise<boolean> {
   try {
     await writing;
+    return true;
   } catch (error) {
     if (!(error instanceof BucketError)) throw error;
+    return false;
   }
 }

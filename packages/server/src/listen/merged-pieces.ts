@@ -1,15 +1,15 @@
 /** Bounds the objects and the time that input in tiny pieces costs. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
-import { COSTLY_BYTES, Turns } from '@quorate/grpc';
+import { Turns } from '@quorate/grpc';
 import { GatheredBytes } from './gathered-bytes.js';
 
 /** Parsing has a line of its own, so that a flood of chunks does not hold up the costly requests of gRPC. */
 const parsing = new Turns();
 
 /**
- * Spreads the parsing of long reads over turns of the event loop. One read can hold ten thousand chunks, and node:http would parse the
- * reads of all connections in one turn. A short read, such as a probe, never waits. Call this once node:http serves the socket.
+ * Spreads parsing over turns of the event loop. One read can hold ten thousand chunks, and node:http would parse the
+ * reads of all connections in one turn. Call this once node:http serves the socket.
  */
 export function parseInTurns(socket: Socket): void {
   const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
@@ -22,14 +22,80 @@ export function parseInTurns(socket: Socket): void {
   // A listener for data makes node:http give up its direct path from the socket to the parser.
   socket.off('data', parse).on('data', (bytes: Buffer) => {
     if (socket.destroyed) return;
-    if (!isWaiting && bytes.length < COSTLY_BYTES) parse(bytes);
-    else if (!isWaiting && !parsing.isSpent) parsing.run(() => parse(bytes));
-    else {
+    if (!isWaiting && parsing.admits(socket, bytes.length)) {
+      const begunMs = performance.now();
+      parse(bytes);
+      parsing.spend(performance.now() - begunMs);
+    } else {
       socket.pause().unshift(bytes);
       if (!isWaiting) parsing.wait(proceed);
       isWaiting = true;
     }
   });
+}
+
+/** The part of a socket's handle that stops its reads. `reading` is what the socket itself wants. */
+interface ReadHandle {
+  readonly reading?: boolean;
+  readStart?(): void;
+  readStop?(): void;
+}
+
+/** TLS records of all connections in one turn of the event loop. They take about 10 ms. */
+const TURN_RECORDS_MAX = 2_000;
+
+function handleOf(socket: Socket): ReadHandle | undefined {
+  return (socket as { _handle?: ReadHandle | null })._handle ?? undefined;
+}
+
+/**
+ * Spreads the decryption of TLS records over turns of the event loop. One read can hold thousands of them, and Node.js decrypts them all,
+ * even for a paused socket. So a turn that has had its records stops the reads of every socket, before the next one gets its own.
+ */
+export class RecordTurns {
+  /** The sockets that read again in the next turn. */
+  readonly #sockets = new Set<Socket>();
+  /** The sockets that have used up a turn. One of them reads again in each turn, so that the others overtake a flood. */
+  readonly #line = new Set<Socket>();
+  #records = 0;
+  #isScheduled = false;
+
+  add(socket: Socket): void {
+    this.#sockets.add(socket);
+    socket.once('close', () => void (this.#sockets.delete(socket) || this.#line.delete(socket)));
+    const push = socket.push.bind(socket);
+    socket.push = (record: Uint8Array | null): boolean => {
+      this.#count(socket);
+      return push(record);
+    };
+  }
+
+  #count(socket: Socket): void {
+    this.#records += 1;
+    this.#schedule();
+    if (this.#records === TURN_RECORDS_MAX) for (const other of this.#sockets) handleOf(other)?.readStop?.();
+    if (this.#records < TURN_RECORDS_MAX) return;
+    handleOf(socket)?.readStop?.();
+    if (this.#sockets.delete(socket)) this.#line.add(socket);
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      const stopped = this.#records < TURN_RECORDS_MAX ? [] : [...this.#sockets];
+      this.#records = 0;
+      this.#isScheduled = false;
+      const [next] = this.#line;
+      if (next !== undefined) {
+        this.#line.delete(next);
+        this.#sockets.add(next);
+        stopped.push(next);
+        this.#schedule();
+      }
+      for (const handle of stopped.map(handleOf)) if (handle?.reading === true) handle.readStart?.();
+    });
+  }
 }
 
 /**

@@ -25,13 +25,14 @@ import {
   isUsable,
   type Moment,
   noteClock,
+  notedDamage,
   noteUnchosen,
   planRetention,
   proveRetention,
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
-import { checksums } from '../../rebuild/read-full.js';
+import { parsing } from '../../rebuild/read-full.js';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
@@ -56,6 +57,8 @@ import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './ta
 type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock' | 'doubt';
 type Subject =
   | 'gap'
+  | 'damage'
+  | 'parent-damage'
   | 'rehearsal'
   | 'key'
   | 'parent-key'
@@ -145,6 +148,9 @@ export class Uploader {
         counts.uploads += 1;
         counts.uploadedBytes += file.bytes.length;
         this.#dates = { ...this.#dates, lastUploadMs: Math.floor(calendar.dateMs()) };
+      },
+      noteVerdicts: async (timeline, entries) => {
+        if (await this.#doubts.noteAmong(timeline, entries)) this.#surveyDueMs = Number.NEGATIVE_INFINITY;
       },
     };
     // A note is not worth a second attempt, which would hold up a member that stops.
@@ -473,6 +479,7 @@ export class Uploader {
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));
     this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
+    this.#warn('damage', notedDamage(timeline).at(-1)?.message);
     this.#warn('key', otherKey(timeline.fulls));
     this.#warn('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;
@@ -494,11 +501,12 @@ export class Uploader {
   async #checkChoice(record: TimelineRecord): Promise<void> {
     const { archive, attempts } = this.#context;
     this.#isChoiceDue = false;
-    const { choice, key, clock, disputed, missed } = await attempts.repeated((signal) =>
+    const { choice, key, clock, disputed, damage, missed } = await attempts.repeated((signal) =>
       surveyFamily(archive, record, signal),
     );
     this.#warn('choice', choice ?? missed);
     this.#warn('parent-key', key);
+    this.#warn('parent-damage', damage);
     this.#warn('parent-dispute', disputeWarning(disputed, OWN_DATA));
     this.#sharedTimes = clock;
   }
@@ -556,8 +564,8 @@ export class Uploader {
     this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
-      if (plan.earliest?.index !== this.#provenIndex) {
-        const checkState = checksums(() => attempts.breathe());
+      if (plan.earliest?.index !== this.#provenIndex || timeline.notes.bad.length > 0) {
+        const checkState = parsing(() => attempts.breathe());
         await attempts.once((signal) => proveRetention(archive, id, plan, checkState, signal), limits.surveyMs);
         if (plan.fulls.some(isFinished)) this.#provenIndex = plan.earliest?.index;
       }
