@@ -1,5 +1,6 @@
 /** Turns a frozen state into a database that etcd restores, in slices of bounded work. */
-import type { FrozenStore, LeaseInfo } from '@quorate/store';
+import type { FrozenStore } from '@quorate/store';
+import { sortedPlaces } from '@quorate/store/snapshot/version-order';
 import { LOCKED_HASH } from '../adapters/system/passwords.js';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { framedState } from '../core/state/framed-state.js';
@@ -50,39 +51,44 @@ function* paused<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
   }
 }
 
-/** Sorts by the bytes of the id, as bbolt needs. A merge sort can pause, and the built-in sort of a million leases would take a second. */
-function* sortLeases(all: Iterable<LeaseInfo>): Generator<void, readonly LeaseInfo[]> {
-  let from: LeaseInfo[] = [];
-  for (const lease of all) if (from.push(lease) % SLICE_LEASES === 0) yield;
-  for (let width = 1; width < from.length; width *= 2) {
-    const to: LeaseInfo[] = [];
-    for (let start = 0; start < from.length; start += 2 * width) {
-      const [middle, end] = [Math.min(start + width, from.length), Math.min(start + 2 * width, from.length)];
-      for (let left = start, right = middle; left < middle || right < end; ) {
-        const isLeft = right === end || (left < middle && isBefore(from[left] as LeaseInfo, from[right] as LeaseInfo));
-        if (to.push(from[isLeft ? left++ : right++] as LeaseInfo) % SLICE_LEASES === 0) yield;
-      }
-    }
-    from = to;
-  }
-  return from;
+/** The leases in typed arrays, because their objects might not fit the heap. `places` has their indexes in order. */
+interface SortedLeases {
+  readonly ids: BigInt64Array;
+  readonly seconds: Float64Array;
+  readonly places: Uint32Array;
 }
 
-/** Negative ids come last, because their bytes begin with a set bit. */
-function isBefore({ lease: one }: LeaseInfo, { lease: other }: LeaseInfo): boolean {
-  return one < 0n === other < 0n ? one < other : other < 0n;
+/** Sorts by the bytes of the id, as bbolt needs, so negative ids come last. */
+function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, SortedLeases> {
+  const { size } = all;
+  const [ids, seconds] = [new BigInt64Array(size), new Float64Array(size)];
+  const [lows, highs] = [new Uint32Array(size), new Uint32Array(size)];
+  let at = 0;
+  for (const { lease, ttlSeconds } of all) {
+    ids[at] = lease;
+    seconds[at] = ttlSeconds;
+    lows[at] = Number(BigInt.asUintN(32, lease));
+    highs[at] = Number(BigInt.asUintN(32, lease >> 32n));
+    if (++at % SLICE_LEASES === 0) yield;
+  }
+  const places = yield* sortedPlaces(size, [
+    [lows, 2 ** 32 - 1],
+    [highs, 2 ** 32 - 1],
+  ]);
+  return { ids, seconds, places };
 }
 
 /** The rows have no remaining time, because an etcd without lease checkpoints would renew the lease by that time for ever. */
-function* leaseRows(leases: readonly LeaseInfo[]): Generator<WrittenRow, void> {
-  for (const { lease, ttlSeconds } of leases) {
+function* leaseRows({ ids, seconds, places }: SortedLeases): Generator<WrittenRow, void> {
+  for (const place of places) {
+    const lease = ids[place] as bigint;
     const key = Buffer.allocUnsafe(8);
     key.writeBigInt64BE(lease);
     yield rowOf(
       key,
       messageOf([
         [1, lease],
-        [2, BigInt(ttlSeconds)],
+        [2, BigInt(seconds[place] as number)],
       ]),
     );
   }
@@ -90,7 +96,11 @@ function* leaseRows(leases: readonly LeaseInfo[]): Generator<WrittenRow, void> {
 
 /** Says, in a sentence each, what an etcd loses when it restores this state. */
 export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
-  const leases = [...control.leases];
+  let [ofKeys, ofUsers] = [0, 0];
+  for (const { ttlMs, user } of control.leases) {
+    if (ttlMs !== undefined) ofKeys++;
+    if (user !== undefined) ofUsers++;
+  }
   const lockedOut = [...control.auth.users.values()].filter(
     ({ passwordHash }) => passwordHash !== LOCKED_HASH && !/^(?:$|\$2)/.test(passwordHash),
   );
@@ -101,12 +111,9 @@ export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
       `these users need a new password at etcd, which checks only bcrypt hashes: ${namesOf(lockedOut)}`,
     ],
     [roles.length, `these roles lose the permissions backup and monitor: ${namesOf(roles)}`],
-    [leases.length, 'every lease gets its whole time to live again'],
-    [
-      leases.filter(({ ttlMs }) => ttlMs !== undefined).length,
-      'keys with ttlMs get that time again, rounded up to seconds',
-    ],
-    [leases.filter(({ user }) => user !== undefined).length, 'leases have no owner'],
+    [control.leases.size, 'every lease gets its whole time to live again'],
+    [ofKeys, 'keys with ttlMs get that time again, rounded up to seconds'],
+    [ofUsers, 'leases have no owner'],
     [control.alarms.length, 'the alarms are cleared'],
     [1, 'changes have no date and no author'],
   ];

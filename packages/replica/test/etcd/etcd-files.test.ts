@@ -97,6 +97,12 @@ describe("a state in etcd's format", () => {
     }
   });
 
+  it('needs no room on the heap for each lease', async () => {
+    const program = fileURLToPath(new URL('./many-leases.js', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=24', program]);
+    assert.ok(Number(stdout) > 250_000 * 8, stdout);
+  });
+
   it('loses its appendix once etcd has changed the file', async () => {
     const state = sampleState(3, 50);
     const file = Buffer.concat([...etcdDatabaseOf(IDS, state.freeze())]);

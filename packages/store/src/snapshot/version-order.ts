@@ -56,7 +56,6 @@ export function* orderVersions(state: FrozenState): Generator<void, OrderedVersi
   const revisions = new Float64Array(count);
   const orders = new Uint32Array(count);
   const record = new RecordReader(state.versions);
-  let places: Uint32Array = new Uint32Array(count);
   let [at, orderMax] = [0, 0];
   yield* walk(state, (version) => {
     record.read(version);
@@ -64,20 +63,33 @@ export function* orderVersions(state: FrozenState): Generator<void, OrderedVersi
     revisions[at] = record.modRevision;
     orders[at] = record.order;
     orderMax = Math.max(orderMax, record.order);
-    places[at] = at++;
+    at++;
   });
-  // The walk is in the order of keys, and each pass is stable.
-  let spare: Uint32Array = new Uint32Array(count);
-  for (const [values, max] of [
+  // The walk is in the order of keys, and the sort is stable.
+  const places = yield* sortedPlaces(count, [
     [orders, orderMax],
     [revisions, state.revision],
-  ] as const) {
+  ]);
+  return new OrderedVersions(state, versions, places);
+}
+
+/** Sorts the indexes of `count` rows, outside the heap and with pauses. Each column comes with its largest value, and the last one counts most. */
+export function* sortedPlaces(
+  count: number,
+  columns: readonly (readonly [values: Uint32Array | Float64Array, max: number])[],
+): Generator<void, Uint32Array> {
+  let [places, spare] = [new Uint32Array(count), new Uint32Array(count)];
+  for (let place = 0; place < count; place++) {
+    if (place % SLICE_STEPS === 0) yield;
+    places[place] = place;
+  }
+  for (const [values, max] of columns) {
     for (let unit = 1; unit <= max; unit *= RADIX) {
       yield* sortByDigit(places, spare, values, unit);
       [places, spare] = [spare, places];
     }
   }
-  return new OrderedVersions(state, versions, places);
+  return places;
 }
 
 function* walk(state: FrozenState, visit: (version: Version) => void): Generator<void, void> {
