@@ -37,6 +37,14 @@ test('limits are refused with advice while other writes still have room', async 
   assert.equal(await store.lock('a', () => 'held'), 'held');
 });
 
+test('a limit with a long name is not refused while most of the quota is free', async (t) => {
+  const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
+  t.after(() => opened.close());
+  const limit = { count: 5_000, perMs: 600_000 };
+  await Promise.all(Array.from({ length: 900 }, () => opened.store.rateLimit('a', limit)));
+  assert.equal((await opened.store.rateLimit('x'.repeat(900), limit)).allowed, true);
+});
+
 test('earlier calls count against a count that was lowered or raised', async () => {
   const store = testStore();
   const call = (count: number): ReturnType<typeof store.rateLimit> => store.rateLimit('a', { count, perMs: 1_000 });

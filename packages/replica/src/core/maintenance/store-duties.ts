@@ -290,7 +290,7 @@ export class StoreDuties {
   #checkSlots(store: Store, puts: readonly PutOperation[]): Result<Response> | undefined {
     if (store.clusterVersion < LIGHT_KEY_LEASE_VERSION) return undefined;
     const room = this.#quota.roomOf(store, this.#reservations);
-    return puts.every((put) => hasRoomForSlot(store.keyspace, put, room)) ? undefined : success(NO_SPACE);
+    return puts.every((put) => hasRoomForSlot(store, put, room)) ? undefined : success(NO_SPACE);
   }
 
   #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
